@@ -7,7 +7,9 @@ use aeterna_index::search::{self as engine, Finding, Gap, Intent, Match, MatchKi
 use aeterna_repo::collection::is_of_documents;
 
 use crate::access::Me;
+use crate::navigation::REPOSITORY_ARCHIVED;
 use crate::question::SearchMode;
+use crate::report::Completeness;
 use crate::result::write_finding;
 use crate::search::{SearchAnswer, Skipped};
 
@@ -47,6 +49,17 @@ impl Skipped {
 
     pub(crate) fn decode(&self) -> Option<Gap> {
         Gap::decode(&self.reason, &self.message, &self.items)
+    }
+}
+
+impl Completeness {
+    /// Derives the value for a response that lacks it: a lookup, a count, or a search of an earlier release.
+    pub fn decode(is_complete: bool, skipped: &[Skipped]) -> Self {
+        let of_gap = |gap: &Skipped| match gap.reason.as_str() {
+            REPOSITORY_ARCHIVED | "notPermitted" | "noScipIndex" => Self::Indexed,
+            _ => gap.decode().as_ref().map_or(Self::Truncated, Self::from),
+        };
+        Self::of_gaps(is_complete, skipped.iter().map(of_gap))
     }
 }
 

@@ -20,6 +20,7 @@ use super::alert_args::{
 use super::client::Client;
 use super::git_credentials::{read, secret_of};
 use super::saved::find_search;
+use super::search::reading::note_watched;
 use super::terminal::{aligned, print_headed_table, printable};
 use super::{CommandError, Exit};
 
@@ -63,6 +64,7 @@ async fn add(client: &Client, args: &AddAlertArgs) -> Result<CreatedAlert, Comma
         Some(name) => find_search(client, name).await?.query,
         None => args.query.clone().unwrap_or_default(),
     };
+    note_watched(client, &query).await;
     let request = AlertRequest {
         name: args.name.clone(),
         query,
@@ -80,6 +82,9 @@ async fn set(client: &Client, args: &SetAlertArgs) -> Result<CreatedAlert, Comma
     let url = |file: &Option<PathBuf>, kind: &str| {
         url_in(file.as_ref()).map(|url| url.or_else(|| is_removed(kind).then(|| Secret::new(""))))
     };
+    if let Some(query) = &args.query {
+        note_watched(client, query).await;
+    }
     let change = AlertChange {
         name: args.name.clone(),
         query: args.query.clone(),

@@ -4,6 +4,7 @@ use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 
 use aeterna_node_api::counts::{Counts, FIRST_CURSOR, Figure, Row, Trend};
+use aeterna_node_api::report::Completeness;
 use aeterna_node_api::search::{SearchNotice, Skipped};
 use aeterna_query::Query;
 use clap::Args;
@@ -11,8 +12,9 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 
 use super::access::{get, print_json};
 use super::client::{Client, ClientError};
-use super::outcome::{exit_status, lacks_results};
+use super::outcome::exit_status;
 use super::query::{index_needs, typed_query};
+use super::search::reading::counted;
 use super::search::skipped_line;
 use super::search_args::SearchArgs;
 use super::server_args::ServerArgs;
@@ -57,9 +59,10 @@ pub struct TrendArgs {
 }
 
 pub async fn trend(args: &TrendArgs) -> Result<Exit, CommandError> {
+    let typed = typed_query(args.query.as_str());
     let client = match args.local {
         true => {
-            let needs = index_needs(&typed_query(args.query.as_str()));
+            let needs = index_needs(&typed);
             let session = local::session(Path::new("."), needs, (false, true)).await?;
             local::client(&session)?.reopening(Path::new("."), needs)
         }
@@ -68,14 +71,15 @@ pub async fn trend(args: &TrendArgs) -> Result<Exit, CommandError> {
     let optional = [("since", &args.since), ("branch", &args.branch)];
     let optional = optional.into_iter().filter_map(|(name, value)| Some((name, value.as_deref()?)));
     let parameters = Vec::from_iter(optional.chain([("step", &*args.step)]));
-    let in_parts = add_up_parts(&client, &args.query, &parameters).await;
+    let query = counted(&client, &typed, args.json).await;
+    let in_parts = add_up_parts(&client, query.text(), &parameters).await;
     show_progress("");
     let answer: Trend = match in_parts {
         // A server of an earlier release has no cursors.
         Err(CommandError::Search { problem, .. })
             if problem.parameter.as_deref() == Some("cursor") =>
         {
-            ask(&client, &["search", "trend"], &args.query, &parameters).await?
+            ask(&client, &["search", "trend"], query.text(), &parameters).await?
         }
         answer => answer?,
     };
@@ -121,6 +125,7 @@ pub async fn by_value(
     query: &Query,
     by: &str,
 ) -> Result<Exit, CommandError> {
+    let query = counted(client, query, args.json).await;
     let is_for_people = io::stdout().is_terminal() && !args.json;
     let limit = args.limit.unwrap_or(if is_for_people { SHOWN_VALUES } else { MAX_VALUES });
     let limit = limit.min(MAX_VALUES).to_string();
@@ -146,7 +151,7 @@ pub async fn by_value(
     }
     // As with lines, a pipe gets all values unless a limit was asked for.
     if answer.other_values > 0 && args.limit.is_none() && !is_for_people {
-        return Ok(exit_status(true, true));
+        return Ok(exit_status(true, Completeness::Truncated));
     }
     Ok(exit(&rows, answer.complete, &answer.skipped))
 }
@@ -168,7 +173,8 @@ async fn ask<T: DeserializeOwned>(
 /// A count of zero is an error whatever the reason why the answer is incomplete.
 fn exit(rows: &[Row], is_complete: bool, skipped: &[Skipped]) -> Exit {
     let is_found = rows.iter().any(|row| matches(row) > 0);
-    exit_status(is_found, lacks_results(is_complete, skipped) || !is_found && !is_complete)
+    let best = if is_complete { Completeness::Complete } else { Completeness::Uncertain };
+    exit_status(is_found, Completeness::decode(is_complete, skipped).max(best))
 }
 
 fn matches(row: &Row) -> u64 {
@@ -195,7 +201,8 @@ fn print(
         out.write_all(aligned(&rows).as_bytes())?;
     } else {
         // One repository that cannot be indexed must not change what every script reads, as it does not fail them.
-        let is_failure = lacks_results(skipped.is_empty(), skipped);
+        let is_failure =
+            Completeness::decode(skipped.is_empty(), skipped) == Completeness::Truncated;
         for one in values {
             let count = match one.matches {
                 Figure::AtLeast(number) if !is_failure => Figure::Exact(number),

@@ -1,16 +1,17 @@
 //! `aeterna definitions`, `references` and `implementations`: look up the name at a position in a file.
 
 use std::collections::HashSet;
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
 
 use aeterna_node_api::navigation::{
     DEFAULT_FILES, Lookup, MAX_FILES, Navigation, Place, PositionParameters,
 };
+use aeterna_node_api::report::Completeness;
 use reqwest::Method;
 
 use super::client::Client;
 use super::navigation_args::PositionArgs;
-use super::outcome::{exit_status, lacks_results};
+use super::outcome::exit_status;
 use super::repos::print_json;
 use super::search::skipped_line;
 use super::terminal::printable;
@@ -24,17 +25,21 @@ pub async fn run(lookup: Lookup, args: &PositionArgs) -> Result<Exit, CommandErr
         let request = client.request(Method::GET, &["api", "v1", lookup.as_str()]);
         client.json::<Navigation>(request.query(&position))
     };
-    let files = args.files.unwrap_or(DEFAULT_FILES);
-    let mut answer = ask(files.min(MAX_FILES), None).await?;
+    // As with a search, a pipe gets every result unless a limit was asked for.
+    let files =
+        args.files.unwrap_or(if io::stdout().is_terminal() { DEFAULT_FILES } else { u32::MAX });
+    // Only references have pages, and the server's limits apply to each of them.
+    let page = if lookup == Lookup::References { DEFAULT_FILES } else { MAX_FILES };
+    let mut answer = ask(files.min(page), None).await?;
     while let Some(cursor) = answer.next_cursor.clone()
         && let left @ 1.. = files.saturating_sub(count_files(&answer))
     {
-        answer.append(ask(left.min(MAX_FILES), Some(cursor)).await?);
+        answer.append(ask(left.min(page), Some(cursor)).await?);
     }
-    let is_cut_short = lacks_results(answer.complete, &answer.skipped);
+    let completeness = Completeness::decode(answer.complete, &answer.skipped);
     if args.json {
         print_json(&answer)?;
-        return Ok(exit_status(!answer.results.is_empty(), is_cut_short));
+        return Ok(exit_status(!answer.results.is_empty(), completeness));
     }
     let mut out = io::stdout().lock();
     for Place { repository, path, line, column, confidence, text, .. } in &answer.results {
@@ -51,7 +56,7 @@ pub async fn run(lookup: Lookup, args: &PositionArgs) -> Result<Exit, CommandErr
     if answer.next_cursor.is_some() {
         eprintln!("incomplete: more files have this name; raise `--files` to list them");
     }
-    Ok(exit_status(!answer.results.is_empty(), is_cut_short))
+    Ok(exit_status(!answer.results.is_empty(), completeness))
 }
 
 fn count_files(answer: &Navigation) -> u32 {

@@ -2,8 +2,9 @@
 
 use std::collections::HashSet;
 
-use aeterna_index::search::GapReason;
-use aeterna_node_api::search::{SearchAnswer, Skipped};
+use aeterna_node_api::report::Completeness;
+use aeterna_node_api::search::Skipped;
+use aeterna_node_cli_print::spool::SpooledAnswer;
 
 use super::Exit;
 use super::search::skipped_line;
@@ -11,69 +12,53 @@ use super::search::skipped_line;
 /// Maximum number of different gaps that are reported for the later pages of a search.
 const MAX_REPORTED: usize = 100;
 
-/// Output that lacks results is an error, also if something was found.
-pub fn exit_status(has_results: bool, is_cut_short: bool) -> Exit {
-    if is_cut_short && !has_results {
-        eprintln!("aeterna: nothing was found in the part that was searched");
+/// Files and revisions that are not indexed are no error, as they would fail every search.
+pub fn exit_status(has_results: bool, completeness: Completeness) -> Exit {
+    match (completeness, has_results) {
+        (Completeness::Complete | Completeness::Indexed, _) | (Completeness::Uncertain, true) => {
+            Exit::found(has_results)
+        }
+        (Completeness::Truncated, true) => Exit::Error,
+        (Completeness::Uncertain | Completeness::Truncated, false) => {
+            eprintln!("aeterna: nothing was found in the part that was searched");
+            Exit::Error
+        }
     }
-    if is_cut_short { Exit::Error } else { Exit::found(has_results) }
-}
-
-/// Returns whether an answer lacks results that the index has: a shard did not answer, or the search ended early. Files
-/// and revisions that are not indexed do not count, as they would fail every search.
-pub fn lacks_results(is_complete: bool, skipped: &[Skipped]) -> bool {
-    !is_complete && (skipped.is_empty() || skipped.iter().any(hides_results))
-}
-
-pub fn is_cut_short(answer: &SearchAnswer) -> bool {
-    lacks_results(answer.complete, &answer.skipped) || is_undecided(answer)
-}
-
-/// Returns whether nothing was found, but the query asks about a past that the index knows only in part. "Nothing"
-/// would then be a guess.
-fn is_undecided(answer: &SearchAnswer) -> bool {
-    let is_of_the_past = |skipped: &Skipped| {
-        matches!(skipped.gap_reason(), Some(GapReason::LastChangeUnknown | GapReason::HistoryCut))
-    };
-    answer.stats.document_count.value == 0
-        && answer.related.is_empty()
-        && answer.skipped.iter().any(is_of_the_past)
-}
-
-fn hides_results(skipped: &Skipped) -> bool {
-    let reasons = [
-        GapReason::ShardRestoring.as_str(),
-        GapReason::ShardUnavailable.as_str(),
-        GapReason::ShardTimeout.as_str(),
-        GapReason::MatchLimit.as_str(),
-        // A lookup of references has this reason if one of its searches has failed.
-        "requestFailed",
-    ];
-    // Repositories that wait for their indexing are named; one that disappears during a pipe cannot be.
-    let is_gone =
-        skipped.reason == GapReason::RepositoryNotIndexed.as_str() && skipped.items.is_empty();
-    is_gone || reasons.contains(&skipped.reason.as_str())
 }
 
 /// The gaps in the pages of one search.
+#[derive(Default)]
 pub struct Gaps {
-    pub is_cut_short: bool,
+    pub completeness: Completeness,
     reported: HashSet<String>,
 }
 
 impl Gaps {
-    /// The caller reports the gaps of the first page.
-    pub fn new(first: &SearchAnswer) -> Self {
-        let reported = first.skipped.iter().map(skipped_line).collect();
-        Self { is_cut_short: is_cut_short(first), reported }
-    }
-
-    /// Adds a later page, and returns the reasons for missing results that no earlier page had.
-    pub fn add(&mut self, page: &SearchAnswer) -> Vec<Skipped> {
-        self.is_cut_short |= lacks_results(page.complete, &page.skipped);
+    /// Adds a page. If it is truncated or worse than the pages before, returns the gaps that they did not have.
+    pub fn add(&mut self, page: &SpooledAnswer) -> Vec<Skipped> {
+        let matters =
+            page.completeness > self.completeness || page.completeness == Completeness::Truncated;
+        self.completeness = self.completeness.max(page.completeness);
         let mut is_new = |one: &Skipped| {
             self.reported.len() < MAX_REPORTED && self.reported.insert(skipped_line(one))
         };
-        page.skipped.iter().filter(|one| hides_results(one) && is_new(one)).cloned().collect()
+        page.rest.skipped.iter().filter(|one| matters && is_new(one)).cloned().collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_reliable_answer_says_that_nothing_exists() {
+        for (completeness, expected) in [
+            (Completeness::Complete, [Exit::Nothing, Exit::Success]),
+            (Completeness::Indexed, [Exit::Nothing, Exit::Success]),
+            (Completeness::Uncertain, [Exit::Error, Exit::Success]),
+            (Completeness::Truncated, [Exit::Error, Exit::Error]),
+        ] {
+            assert_eq!([false, true].map(|found| exit_status(found, completeness)), expected);
+        }
     }
 }

@@ -2,19 +2,14 @@
 //!
 //! The server may be of another release, so only it rejects a query: one that is invalid here is sent as typed.
 
-use aeterna_index::search::{Intent, new_query};
+use aeterna_index::search::Intent;
 use aeterna_node_control::Needs;
 use aeterna_query::tree::{Count, ResultType, Select};
-use aeterna_query::{About, AnyLanguage, Qualifier, Query, Together};
+use aeterna_query::{About, AnyLanguage, Qualifier, Query};
 
 /// Accepts every language, since the server may know more of them.
 pub fn typed_query(text: impl Into<String>) -> Query {
     Query::new(text, &AnyLanguage)
-}
-
-/// Checks languages too, so that the server reports an unknown one in the query as typed.
-pub fn together(query: &Query) -> Option<Together> {
-    new_query(query.text()).together()
 }
 
 /// Combines a saved query with more terms; results must match both.

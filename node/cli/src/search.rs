@@ -2,24 +2,27 @@
 
 mod other_kinds;
 mod pipe;
+pub mod reading;
 mod related;
 
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::path::Path;
 
-use aeterna_index::search::{GapReason, Intent};
+use aeterna_index::search::{GapReason, Intent, reads_as_sentence};
 use aeterna_node_api::json as api_json;
 use aeterna_node_api::lines::{FILE_ORDER, LINES_TYPE};
 use aeterna_node_api::pasted::may_be_pasted;
+use aeterna_node_api::qualified::take_definitions;
 use aeterna_node_api::question::{SearchMode, remove_repeated};
+use aeterna_node_api::report::{Completeness, Report};
 use aeterna_node_api::search::{
-    Corrected, MAX_LINE_BYTES, MAX_RANGES_PER_FILE, SearchAnswer, SearchParameters, Skipped,
+    Corrected, Count, MAX_LINE_BYTES, MAX_RANGES_PER_FILE, SearchAnswer, SearchParameters, Skipped,
 };
 use aeterna_node_cli_print::listing::{PAGE, total};
 use aeterna_node_cli_print::paths::LocalPaths;
 use aeterna_node_cli_print::printer;
 use aeterna_node_cli_print::spool::SpooledAnswer;
-use aeterna_query::{Query, Together};
+use aeterna_query::Query;
 use reqwest::Method;
 use reqwest::header::ACCEPT;
 
@@ -28,8 +31,8 @@ use self::pipe::Pipe;
 use super::client::{Client, ClientError};
 use super::grep_args::GrepArgs;
 use super::listing::listing_for;
-use super::outcome::{Gaps, exit_status, is_cut_short};
-use super::query::{count, index_needs, limited, narrowed, together, typed_query, wants_all};
+use super::outcome::{Gaps, exit_status};
+use super::query::{count, index_needs, limited, narrowed, typed_query, wants_all};
 use super::saved::find_search;
 use super::search_args::SearchArgs;
 use super::terminal::{printable, use_colors};
@@ -83,6 +86,9 @@ async fn connect(
 
 /// The start of every serialised answer.
 const START: &[u8] = b"{\"results\":[";
+
+/// Number of matches per file for a sentence, whose short words match thousands of times.
+const SENTENCE_RANGES: i64 = 16;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Order {
@@ -169,6 +175,8 @@ impl Search<'_> {
         if self.wants_every_line(query) {
             body.ranges_per_file = Some(MAX_RANGES_PER_FILE.into());
             body.line_bytes = (!io::stdout().is_terminal()).then_some(MAX_LINE_BYTES.into());
+        } else if self.shows_related() && count(query).is_none() && reads_as_sentence(query) {
+            body.ranges_per_file = Some(SENTENCE_RANGES);
         }
         // Do not make the server search for related results that would not be printed.
         let wants_related = self.shows_related() || self.args.json && !self.args.exact;
@@ -188,13 +196,14 @@ impl Search<'_> {
             found = pipe.begin(query, found).await?;
         }
         let has_results = found.results > 0 || self.is_question && !found.rest.related.is_empty();
-        let mut gaps = Gaps::new(&found.rest);
+        let mut gaps = Gaps::default();
+        gaps.add(&found);
         let mut out = BufWriter::new(io::stdout().lock());
         if found.rest.next_cursor.is_none() || !wants_all {
             found.write_to(&mut out)?;
             out.write_all(b"\n")?;
             out.flush()?;
-            return Ok(exit_status(has_results, gaps.is_cut_short));
+            return Ok(exit_status(has_results, gaps.completeness));
         }
         // The counts on the first page cover the results of all pages.
         let mut rest = found.rest.clone();
@@ -206,14 +215,16 @@ impl Search<'_> {
             let is_empty = self.is_question && found.rest.related.is_empty();
             let Some(next) = found.rest.next_cursor.take().filter(|_| !is_empty) else { break };
             found = pipe.next(query, PAGE, next).await?;
-            rest.skipped.extend(gaps.add(&found.rest));
+            rest.skipped.extend(gaps.add(&found));
             rest.related.extend_from_slice(&found.rest.related);
         }
         rest.next_cursor = None;
-        out.write_all(&api_json(&rest)[START.len()..])?;
+        let query = found.query.unwrap_or_else(|| query.to_string());
+        let report = Report { answer: rest, query, completeness: gaps.completeness };
+        out.write_all(&api_json(&report)[START.len()..])?;
         out.write_all(b"\n")?;
         out.flush()?;
-        Ok(exit_status(has_results || !is_first, gaps.is_cut_short))
+        Ok(exit_status(has_results || !is_first, gaps.completeness))
     }
 
     async fn text(&self, typed: &Query) -> Result<Exit, CommandError> {
@@ -228,22 +239,27 @@ impl Search<'_> {
         // On a terminal, prefer lines that contain the words as a phrase. A script gets every line with one of the
         // words.
         let is_for_people = listing.is_for_people() && cursor.is_none() && !is_about;
-        let (mut query, apart) = match is_for_people {
-            true => self.together(typed).await?,
-            false => (typed.clone(), None),
-        };
-        if is_for_people
-            && apart.is_none()
-            && self.shows_related()
-            && let Some(exit) = self.instead_of_matches(typed).await?
+        let wants_related = is_for_people && self.shows_related();
+        if wants_related
+            && may_be_pasted(typed)
+            && let Some(exit) = self.pasted(typed).await?
         {
             return Ok(exit);
         }
-        let (mut is_first, mut gaps, mut related) = (true, None, Vec::new());
+        let phrase = if is_for_people { reading::phrase(client, typed).await? } else { None };
+        let is_sentence = wants_related && phrase.is_none() && reads_as_sentence(typed);
+        if is_sentence && let Some(exit) = self.typed_question(typed).await? {
+            return Ok(exit);
+        }
+        let (query, apart) = phrase.unzip();
+        let mut query = query.unwrap_or_else(|| typed.clone());
+        let (mut is_first, mut gaps, mut related) = (true, Gaps::default(), Vec::new());
         let mut first_count = None;
         let (mut pipe, mut fetched) = (Pipe::new(self), None);
-        let mut others =
-            if is_for_people { OtherKinds::start(client, typed) } else { OtherKinds::default() };
+        let start_others = |query: &Query| {
+            if is_for_people { OtherKinds::start(client, query) } else { OtherKinds::default() }
+        };
+        let mut others = start_others(&query);
         loop {
             let mut found = match fetched.take() {
                 Some(found) => found,
@@ -252,12 +268,16 @@ impl Search<'_> {
             if first_count.is_none() && is_piped_whole && !is_about {
                 found = pipe.begin(&query, found).await?;
             }
-            let gaps = gaps.get_or_insert_with(|| Gaps::new(&found.rest));
-            gaps.add(&found.rest).iter().for_each(|one| eprintln!("{}", skipped_line(one)));
-            if !is_first {
+            let new_gaps = gaps.add(&found);
+            if !std::mem::take(&mut is_first) {
+                new_gaps.iter().for_each(|one| eprintln!("{}", skipped_line(one)));
                 print_unexplained_gap(&found.rest);
-            }
-            if std::mem::take(&mut is_first) {
+            } else {
+                let definitions = take_definitions(&mut found.rest);
+                if wants_related && !definitions.is_empty() {
+                    self.passages("Definition:", typed, &definitions)?;
+                    writeln!(io::stdout())?;
+                }
                 print_notices(&found.rest);
                 related = std::mem::take(&mut found.rest.related);
                 let mut corrected = found.rest.corrected.take().filter(|_| !args.explain);
@@ -271,6 +291,8 @@ impl Search<'_> {
                 if let Some(corrected) = corrected {
                     remove_repeated(&mut related, &corrected.results);
                     query = typed_query(corrected.query);
+                    others.wait().await;
+                    others = start_others(&query);
                     listing = listing_for(args, limit, self.paths.for_query(&query));
                     let shown = printable(query.text().as_bytes());
                     eprintln!("no results for the query as typed; showing results for: {shown}");
@@ -278,7 +300,7 @@ impl Search<'_> {
                 }
             }
             if is_about {
-                return print_facets_or_plan(args, &found.rest, found.results > 0);
+                return print_facets_or_plan(args, &found, found.results > 0);
             }
             // The counts of later pages leave out the results before them.
             let count = *first_count.get_or_insert(found.rest.stats.document_count);
@@ -302,12 +324,14 @@ impl Search<'_> {
             listing.end(&query, count, has_more)?;
             if lacks_lines {
                 eprintln!("aeterna: some matching lines are missing; narrow the query");
-                return Ok(exit_status(true, true));
+                return Ok(exit_status(true, Completeness::Truncated));
             }
             if let Some(apart) = apart {
                 let found = self.ask_beside(&mut others, &apart, Some(1), None).await?;
                 let files = found.rest.stats.document_count;
                 if files != count {
+                    // That search stops early, and each file with the phrase has the words too.
+                    let files = Count { value: files.value.max(count.value).max(shown), ..files };
                     let (files, apart) = (total(files), printable(apart.text().as_bytes()));
                     eprintln!(
                         "showing exact phrase matches; {files} files contain all the words: {apart}"
@@ -316,20 +340,8 @@ impl Search<'_> {
             }
             self.related(typed, &related, shown > 0)?;
             others.print(client, shown > 0).await;
-            return Ok(exit_status(shown > 0, gaps.is_cut_short));
+            return Ok(exit_status(shown > 0, gaps.completeness));
         }
-    }
-
-    /// If the words of the query occur as a phrase, returns the query for the phrase and the query for the separate
-    /// words. Otherwise returns the query unchanged.
-    async fn together(&self, query: &Query) -> Result<(Query, Option<Query>), CommandError> {
-        if let Some(Together { phrase, apart }) = together(query) {
-            let phrase = typed_query(phrase);
-            if self.ask(&phrase, Some(1), None).await?.results > 0 {
-                return Ok((phrase, Some(typed_query(apart))));
-            }
-        }
-        Ok((query.clone(), None))
     }
 }
 
@@ -400,10 +412,10 @@ fn parameters(
 /// Prints the facets or the explanation instead of the results.
 fn print_facets_or_plan(
     args: &SearchArgs,
-    answer: &SearchAnswer,
+    found: &SpooledAnswer,
     has_results: bool,
 ) -> Result<Exit, CommandError> {
-    let mut out = io::stdout().lock();
+    let (mut out, answer) = (io::stdout().lock(), &found.rest);
     if let (true, Some(facets)) = (args.facets, &answer.facets) {
         printer::facets(&mut out, facets)?;
     }
@@ -411,7 +423,7 @@ fn print_facets_or_plan(
         printer::explain(&mut out, explain)?;
     }
     out.flush()?;
-    Ok(exit_status(has_results, is_cut_short(answer)))
+    Ok(exit_status(has_results, found.completeness))
 }
 
 /// Prints alerts and skipped items to standard error, so that they do not end up in a pipe.
@@ -472,21 +484,6 @@ mod tests {
             },
         }))
         .unwrap()
-    }
-
-    #[test]
-    fn an_answer_that_lacks_a_part_of_the_index_is_an_error() {
-        for (reasons, expected) in [
-            (&["shardUnavailable"][..], Exit::Error),
-            (&["fileNotIndexed", "shardTimeout"], Exit::Error),
-            (&[], Exit::Error),
-            (&["fileNotIndexed"], Exit::Nothing),
-            (&["revisionNotIndexed"], Exit::Nothing),
-        ] {
-            assert_eq!(exit_status(false, is_cut_short(&answer(reasons))), expected, "{reasons:?}");
-            let found = if expected == Exit::Error { Exit::Error } else { Exit::Success };
-            assert_eq!(exit_status(true, is_cut_short(&answer(reasons))), found, "{reasons:?}");
-        }
     }
 
     #[test]

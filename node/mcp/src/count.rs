@@ -1,10 +1,13 @@
 //! The tool `count`.
 
 use aeterna_node_api::counts::{Counts, FIRST_CURSOR, Trend};
+use aeterna_query::Query;
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Call, Failure, ask};
 use super::gaps::describe;
+use super::query::{phrase_of_words, refuse_count, tool_query};
+use super::results::sample;
 use super::tools::Arguments;
 
 /// Maximum number of requests for one trend. Each request counts further repositories for about two seconds.
@@ -16,7 +19,11 @@ pub async fn count(
     mut answer: Answer,
 ) -> Result<String, Failure> {
     let text = |name| arguments.text(name).unwrap_or_default().to_owned();
-    let (query, by, since) = (text("query"), text("by"), text("since"));
+    let (mut query, by, since) = (text("query"), text("by"), text("since"));
+    if let Some(shown) = instead_of(api, &tool_query(query.as_str())).await {
+        answer.note(format!("as with `search`, these are the matches of {shown}"));
+        query = shown;
+    }
     let (title, values, others, skipped, alerts) = if matches!(&*by, "week" | "month") {
         let trend = trend(api, query, vec![("step", by), ("since", since)]).await?;
         let mut dates = trend.rows();
@@ -44,6 +51,18 @@ pub async fn count(
         answer.note(format!("{more} more rows are not shown"));
     }
     Ok(answer.whole())
+}
+
+/// Returns the phrase or the correction that the tool `search` would show. Errors are left to the count.
+async fn instead_of(api: &impl Api, typed: &Query) -> Option<String> {
+    refuse_count(typed).ok()?;
+    if let Some(phrase) = phrase_of_words(typed)
+        && !sample(api, &phrase, 1).await.ok()?.results.is_empty()
+    {
+        return Some(phrase.to_string());
+    }
+    typed.interpretations().queries.first()?;
+    Some(sample(api, typed, 1).await.ok()?.corrected?.query)
 }
 
 async fn trend(

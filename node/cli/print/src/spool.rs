@@ -5,6 +5,7 @@ use std::fmt;
 use std::io::{self, BufReader, Read, Seek, Write};
 
 use aeterna_node_api::lines::{END, FILE, RESULT, read_header, split_file};
+use aeterna_node_api::report::Completeness;
 use aeterna_node_api::search::{SearchAnswer, SearchResult};
 use serde::de::{
     DeserializeOwned, DeserializeSeed, Error, IgnoredAny, MapAccess, SeqAccess, Visitor,
@@ -32,6 +33,9 @@ pub struct SpooledAnswer {
     is_framed: bool,
     /// All fields except the results.
     pub rest: SearchAnswer,
+    /// The query that was run. A server of an earlier release does not name it.
+    pub query: Option<String>,
+    pub completeness: Completeness,
     pub results: u64,
     /// Whether any result is an [`Entry::File`].
     pub has_lines: bool,
@@ -46,7 +50,7 @@ impl SpooledAnswer {
             Ok(())
         };
         let rest = parse(&mut body, count)?;
-        Ok(Self { body, is_framed: false, rest, results, has_lines: false })
+        Self::new(body, &rest, results)
     }
 
     /// Like [`read`](Self::read), for the lines format. It fails unless the answer is whole.
@@ -57,8 +61,20 @@ impl SpooledAnswer {
             has_lines |= kind == FILE;
             Ok(())
         })?;
-        let rest = serde_json::from_slice(&end).map_err(unreadable)?;
-        Ok(Self { body, is_framed: true, rest, results, has_lines })
+        Ok(Self { is_framed: true, has_lines, ..Self::new(body, &end, results)? })
+    }
+
+    fn new(body: SpooledTempFile, json: &[u8], results: u64) -> Result<Self, PrintError> {
+        #[derive(Deserialize)]
+        struct Reported {
+            query: Option<String>,
+            completeness: Option<Completeness>,
+        }
+        let rest: SearchAnswer = serde_json::from_slice(json).map_err(unreadable)?;
+        let Reported { query, completeness } = serde_json::from_slice(json).map_err(unreadable)?;
+        let completeness =
+            completeness.unwrap_or_else(|| Completeness::decode(rest.complete, &rest.skipped));
+        Ok(Self { body, is_framed: false, rest, query, completeness, results, has_lines: false })
     }
 
     /// Passes on the results of an answer in either format.
@@ -138,10 +154,11 @@ fn unreadable(reason: impl fmt::Display) -> PrintError {
     PrintError::Answer(format!("the server's answer cannot be read: {reason}"))
 }
 
+/// Passes on the results, and returns the JSON without them.
 fn parse<T: DeserializeOwned>(
     body: &mut SpooledTempFile,
     mut take: impl FnMut(T) -> Result<(), PrintError>,
-) -> Result<SearchAnswer, PrintError> {
+) -> Result<Vec<u8>, PrintError> {
     body.rewind()?;
     let mut failure = None;
     let mut take = |one: T| match take(one) {
@@ -154,7 +171,7 @@ fn parse<T: DeserializeOwned>(
     let mut json = serde_json::Deserializer::from_reader(BufReader::new(body));
     let rest = Members(&mut take).deserialize(&mut json);
     // `from_value` would compile the parsers of all types of an answer once more.
-    let answer = rest.and_then(|rest| serde_json::from_slice(&serde_json::to_vec(&rest)?));
+    let answer = rest.and_then(|rest| serde_json::to_vec(&rest));
     match failure {
         Some(error) => Err(error),
         None => answer.map_err(unreadable),

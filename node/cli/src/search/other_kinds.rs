@@ -1,13 +1,14 @@
 //! Counts the issues, pull requests, wiki pages and accounts that match the query of a code search. The requests run beside
 //! that for the first page, so the command does not wait for them one after the other.
 
-use aeterna_node_api::search::{Count, SearchAnswer, SearchParameters};
+use aeterna_node_api::search::Count;
 use aeterna_node_cli_print::listing::total;
 use aeterna_query::tree::ResultType;
 use aeterna_query::{About, Query, TicketKind};
-use reqwest::{Method, StatusCode};
+use reqwest::StatusCode;
 use tokio::task::JoinHandle;
 
+use super::reading::files;
 use crate::client::{Client, ClientError};
 use crate::terminal::printable;
 
@@ -49,9 +50,9 @@ impl OtherKinds {
         // The server will probably refuse a query that is invalid here, and then nothing is counted.
         if options.is_some() {
             for kind in &mut tickets {
-                let (client, text) = (client.clone(), kind.query.text().to_owned());
+                let (client, query) = (client.clone(), kind.query.clone());
                 kind.count =
-                    Counting::Running(tokio::spawn(async move { count(&client, text).await }));
+                    Counting::Running(tokio::spawn(async move { files(&client, &query).await }));
             }
         }
         let history = kind("diff", ("change in the history", "changes in the history"));
@@ -79,7 +80,7 @@ impl OtherKinds {
         for kind in self.history.filter(|_| !has_code).into_iter().chain(self.tickets) {
             let found = match kind.count {
                 Counting::Ended(found) => found,
-                _ => count(client, kind.query.text().to_owned()).await.ok(),
+                _ => files(client, &kind.query).await.ok(),
             };
             if let Some(found) = found.filter(|found| found.value > 0) {
                 let name = if found.value == 1 { kind.names.0 } else { kind.names.1 };
@@ -93,15 +94,4 @@ impl OtherKinds {
 pub(super) fn is_over_limit(error: &ClientError) -> bool {
     let too_many = StatusCode::TOO_MANY_REQUESTS.as_u16();
     matches!(error, ClientError::Problem(problem) if problem.status == too_many)
-}
-
-async fn count(client: &Client, q: String) -> Result<Count, ClientError> {
-    let parameters = SearchParameters {
-        q,
-        page_size: Some(1),
-        chunks: Some(false),
-        ..SearchParameters::default()
-    };
-    let request = client.request(Method::POST, &["api", "v1", "search"]).json(&parameters);
-    Ok(client.json::<SearchAnswer>(request).await?.stats.document_count)
 }

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use aeterna_index::search::GapReason;
 use aeterna_node_api::lines::MAX_LINES_PAGE;
+use aeterna_node_api::report::Completeness;
 use aeterna_node_api::search::{Count, Relation, SearchAnswer};
 use aeterna_node_cli_print::listing::{Listing, PAGE};
 use aeterna_node_cli_print::spool::SpooledAnswer;
@@ -18,7 +19,6 @@ use tokio::time::sleep;
 use super::{Order, Search};
 use crate::CommandError;
 use crate::client::ClientError;
-use crate::outcome::is_cut_short;
 
 /// Time that the server should take for a large page, in milliseconds. It is far below the usual deadline.
 const PAGE_MS: f64 = 1_000.0;
@@ -99,7 +99,7 @@ impl<'a> Pipe<'a> {
         let ask = |size| search.ask_in(order, query, size, cursor.clone());
         if self.may_grow && size > PAGE {
             match ask(Some(size)).await {
-                Ok(page) if !is_cut_short(&page.rest) => return Ok(page),
+                Ok(page) if page.completeness != Completeness::Truncated => return Ok(page),
                 // Limits apply to each page, so smaller ones may succeed. Any other failure is repeated below.
                 _ => self.may_grow = false,
             }
@@ -156,7 +156,7 @@ fn names_shards(answer: &SearchAnswer, reason: GapReason) -> bool {
 
 /// Returns the size of the page after this one. Each page plans the search again, so few pages are faster.
 fn size_after(page: &SpooledAnswer) -> u64 {
-    if !page.has_lines || is_cut_short(&page.rest) {
+    if !page.has_lines || page.completeness == Completeness::Truncated {
         return PAGE;
     }
     let size = page.results as f64 * PAGE_MS / page.rest.stats.duration_ms;

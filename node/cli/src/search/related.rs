@@ -3,16 +3,16 @@
 
 use std::io::{self, IsTerminal, Write};
 
-use aeterna_index::search::reads_as_sentence;
-use aeterna_node_api::pasted::{Certainty, PastedKind, PastedText, may_be_pasted};
+use aeterna_node_api::pasted::{Certainty, PastedKind, PastedText};
 use aeterna_node_api::search::SearchResult;
 use aeterna_node_cli_print::listing::PAGE;
+use aeterna_node_cli_print::spool::SpooledAnswer;
 use aeterna_query::Query;
 use anstyle::Style;
 
 use super::{Search, print_facets_or_plan, print_notices};
 use crate::listing::listing_for;
-use crate::outcome::{exit_status, is_cut_short};
+use crate::outcome::{Gaps, exit_status};
 use crate::query::{count, wants_all};
 use crate::terminal::{paint, use_colors};
 use crate::{CommandError, Exit};
@@ -31,16 +31,17 @@ impl Search<'_> {
         let default = count(query).is_none().then_some(DEFAULT_RESULTS);
         let wants_all = wants_all(query, self.limit);
         let mut listing = listing_for(args, self.limit.or(default), self.paths.for_query(query));
-        let (mut cursor, mut is_first, mut is_cut) = (args.cursor.clone(), true, false);
+        let (mut cursor, mut is_first, mut gaps) = (args.cursor.clone(), true, Gaps::default());
         loop {
-            let answer = self.ask(query, listing.left(), cursor.take()).await?.rest;
-            is_cut |= is_cut_short(&answer);
+            let found = self.ask(query, listing.left(), cursor.take()).await?;
+            gaps.add(&found);
             if std::mem::take(&mut is_first) {
-                print_notices(&answer);
+                print_notices(&found.rest);
             }
             if args.facets || args.explain {
-                return print_facets_or_plan(args, &answer, !answer.related.is_empty());
+                return print_facets_or_plan(args, &found, !found.rest.related.is_empty());
             }
+            let answer = found.rest;
             listing.passages(&answer.related)?;
             let wants_more = wants_all || listing.left().is_some_and(|left| left > 0);
             cursor = answer.next_cursor.filter(|_| !answer.related.is_empty());
@@ -52,64 +53,57 @@ impl Search<'_> {
             if cursor.is_some() {
                 eprintln!("showing the best {shown} files; use --limit N for more");
             }
-            return Ok(exit_status(shown > 0, is_cut));
+            return Ok(exit_status(shown > 0, gaps.completeness));
         }
     }
 
-    /// Prints the answer to pasted text or to a sentence, which no file has as a phrase. Returns `None` for other queries.
-    pub(super) async fn instead_of_matches(
+    /// Prints results that are not matches, below a heading unless that is empty.
+    pub(super) fn passages(
         &self,
+        heading: &str,
         typed: &Query,
-    ) -> Result<Option<Exit>, CommandError> {
-        if may_be_pasted(typed)
-            && let Some(exit) = self.pasted(typed).await?
-        {
-            return Ok(Some(exit));
+        results: &[SearchResult],
+    ) -> Result<(), CommandError> {
+        if !heading.is_empty() {
+            let mut out = io::stdout().lock();
+            paint(&mut out, Style::new().bold(), use_colors(self.args.color), heading.as_bytes())?;
+            out.write_all(b"\n\n")?;
         }
-        match reads_as_sentence(typed) {
-            true => self.typed_question(typed).await,
-            false => Ok(None),
-        }
+        let mut listing = listing_for(self.args, None, self.paths.for_query(&typed.as_question()));
+        listing.passages(results)?;
+        Ok(listing.finish()?)
     }
 
     /// Prints the places of pasted frames, or the lines that print a pasted message. Returns `None` if there are none;
     /// the exact search then reports any error.
-    async fn pasted(&self, typed: &Query) -> Result<Option<Exit>, CommandError> {
+    pub(super) async fn pasted(&self, typed: &Query) -> Result<Option<Exit>, CommandError> {
         let found = self.ask(typed, self.limit.map(|limit| limit.min(PAGE)), None).await;
-        let Ok(mut answer) = found.map(|found| found.rest) else { return Ok(None) };
+        let Ok(SpooledAnswer { rest: mut answer, completeness, .. }) = found else {
+            return Ok(None);
+        };
         let Some(kind) = PastedKind::in_answer(&answer) else { return Ok(None) };
         answer.alerts.retain(|alert| PastedKind::of_notice(alert).is_none());
         print_notices(&answer);
-        let heading = format!("{}:", kind.heading());
-        let mut out = io::stdout().lock();
-        paint(&mut out, Style::new().bold(), use_colors(self.args.color), heading.as_bytes())?;
-        out.write_all(b"\n\n")?;
-        let mut listing = listing_for(self.args, None, self.paths.for_query(&typed.as_question()));
-        listing.passages(&answer.related)?;
-        listing.finish()?;
+        self.passages(&format!("{}:", kind.heading()), typed, &answer.related)?;
         if answer.stats.document_count.value > 0 {
             eprintln!("these are not matches; `--exact` shows the files with all of the words");
         }
-        Ok(Some(exit_status(true, is_cut_short(&answer))))
+        Ok(Some(exit_status(true, completeness)))
     }
 
     /// Prints the passages for a sentence that no file has. Returns `None` if there are none, or the server cannot answer
     /// questions; the exact search then reports the error.
-    async fn typed_question(&self, typed: &Query) -> Result<Option<Exit>, CommandError> {
+    pub(super) async fn typed_question(&self, typed: &Query) -> Result<Option<Exit>, CommandError> {
         let question = typed.as_question();
         let found = self.ask(&question, Some(self.limit.unwrap_or(TYPED_RESULTS)), None).await;
-        let Some(answer) = found.ok().map(|found| found.rest).filter(|one| !one.related.is_empty())
-        else {
-            return Ok(None);
-        };
-        print_notices(&answer);
-        let mut listing = listing_for(self.args, None, self.paths.for_query(&question));
-        listing.passages(&answer.related)?;
-        listing.finish()?;
+        let found = found.ok().filter(|found| !found.rest.related.is_empty());
+        let Some(SpooledAnswer { rest, completeness, .. }) = found else { return Ok(None) };
+        print_notices(&rest);
+        self.passages("", typed, &rest.related)?;
         eprintln!(
             "these passages fit best; `--question` shows more, and `--exact` the files with all of the words"
         );
-        Ok(Some(exit_status(true, is_cut_short(&answer))))
+        Ok(Some(exit_status(true, completeness)))
     }
 
     /// Returns whether a pipe gets the matches of a log's text, although `--exact` did not ask for matches alone.
@@ -133,20 +127,11 @@ impl Search<'_> {
         if related.is_empty() || !self.shows_related() {
             return Ok(());
         }
-        let mut out = io::stdout().lock();
-        let heading = match after_matches {
-            true => "\nmost of these words:",
-            false => "no match; most of these words:",
+        let (heading, shown) = match after_matches {
+            true => ("\nmost of these words:", related.len().min(MAX_AFTER_MATCHES)),
+            false => ("no match; most of these words:", related.len()),
         };
-        paint(&mut out, Style::new().bold(), use_colors(self.args.color), heading.as_bytes())?;
-        out.write_all(b"\n\n")?;
-        let shown = match after_matches {
-            true => related.len().min(MAX_AFTER_MATCHES),
-            false => related.len(),
-        };
-        let mut listing = listing_for(self.args, None, self.paths.for_query(&typed.as_question()));
-        listing.passages(&related[..shown])?;
-        listing.finish()?;
+        self.passages(heading, typed, &related[..shown])?;
         eprintln!("these are not matches; `--question` shows more of them, and `--exact` none");
         Ok(())
     }

@@ -1,0 +1,105 @@
+//! The answer of a search together with the query that was run and its completeness.
+//!
+//! Links, counts, exports and alerts are made from [`Report::query`], and exit statuses from [`Completeness`].
+
+use aeterna_index::search::{Gap, GapReason, SearchOutcome};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::search::SearchAnswer;
+
+/// The response of a search.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+#[schema(as = SearchReport)]
+pub struct Report {
+    #[serde(flatten)]
+    pub answer: SearchAnswer,
+    /// The query that was run. It differs from `q` for pasted text and with `mode=question`.
+    pub query: String,
+    pub completeness: Completeness,
+}
+
+/// How far an answer can be relied on, from best to worst. Several pages have the worst value of any of them.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema,
+)]
+#[serde(rename_all = "lowercase")]
+pub enum Completeness {
+    /// Everything that may match was searched, or is on a later page.
+    #[default]
+    Complete,
+    /// The whole index was searched, but some files, revisions or repositories are not indexed.
+    Indexed,
+    /// The index knows only a part of what the query asks about, so an empty answer proves nothing.
+    Uncertain,
+    /// Results are missing, because a shard did not answer or the search ended early.
+    #[serde(other)]
+    Truncated,
+}
+
+impl Completeness {
+    /// An incomplete answer without gaps has ended early.
+    pub(crate) fn of_gaps(is_complete: bool, gaps: impl Iterator<Item = Self>) -> Self {
+        if is_complete { Self::Complete } else { gaps.max().unwrap_or(Self::Truncated) }
+    }
+}
+
+impl From<&SearchOutcome> for Completeness {
+    fn from(outcome: &SearchOutcome) -> Self {
+        Self::of_gaps(outcome.complete, outcome.skipped.iter().map(Self::from))
+    }
+}
+
+impl From<&Gap> for Completeness {
+    fn from(gap: &Gap) -> Self {
+        use GapReason::{FileNotIndexed, IndexStale, RepositoryNotIndexed, RevisionNotIndexed};
+        match (gap.reason, gap.reason.broad()) {
+            (GapReason::LastChangeUnknown, _) | (_, IndexStale) => Self::Uncertain,
+            (_, FileNotIndexed | RevisionNotIndexed) => Self::Indexed,
+            // A repository that disappears during a pipe has no name.
+            (_, RepositoryNotIndexed) if !gap.items.is_empty() => Self::Indexed,
+            _ => Self::Truncated,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Completeness::{Complete, Indexed, Truncated, Uncertain};
+    use super::*;
+    use crate::search::Skipped;
+
+    #[test]
+    fn the_worst_gap_decides_whatever_its_message() {
+        for (reasons, expected) in [
+            (&[GapReason::ShardUnavailable][..], Truncated),
+            (&[GapReason::FileNotIndexed, GapReason::ShardTimeout], Truncated),
+            (&[], Truncated),
+            (&[GapReason::FileNotIndexed, GapReason::RevisionNotIndexed], Indexed),
+            (&[GapReason::IndexStale], Uncertain),
+            (&[GapReason::HistoryCut], Uncertain),
+            (&[GapReason::LastChangeUnknown], Uncertain),
+        ] {
+            let mut outcome = SearchOutcome::default();
+            outcome.complete = false;
+            outcome.skipped = reasons.iter().map(|reason| Gap::new(*reason, "any")).collect();
+            assert_eq!(Completeness::from(&outcome), expected, "{reasons:?}");
+        }
+    }
+
+    #[test]
+    fn unknown_values_and_reasons_count_as_missing_results() {
+        assert_eq!(serde_json::from_str::<Completeness>("\"later\"").unwrap(), Truncated);
+        assert_eq!(Completeness::decode(true, &[]), Complete);
+        for (reason, expected) in [
+            ("later", Truncated),
+            ("limitReached", Truncated),
+            ("indexStale", Uncertain),
+            ("noScipIndex", Indexed),
+        ] {
+            let gap = Gap::new(GapReason::MatchLimit, "");
+            let skipped = Skipped { reason: reason.to_owned(), ..gap.into() };
+            assert_eq!(Completeness::decode(false, &[skipped]), expected, "{reason}");
+        }
+    }
+}
