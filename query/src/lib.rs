@@ -41,6 +41,7 @@ mod lex;
 mod line_ends;
 mod names;
 mod options;
+mod outline;
 mod parse;
 mod parts;
 pub mod past;

@@ -50,6 +50,8 @@ pub mod pasted;
 pub mod problem;
 pub mod query;
 pub mod question;
+#[doc(hidden)]
+pub mod report;
 pub mod repos;
 pub mod requests;
 pub mod result;

@@ -18,7 +18,7 @@ pub struct PositionArgs {
     /// Branch, tag or commit. Default: the default branch.
     #[arg(long, value_name = "REVISION")]
     pub rev: Option<String>,
-    /// Maximum number of files with results. Default: 100.
+    /// Maximum number of files with results. Default: 100 on a terminal, and all in a pipe.
     #[arg(long, value_name = "NUMBER")]
     pub files: Option<u32>,
     #[command(flatten)]
