@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use aeterna_backoff::Backoff;
 use aeterna_index::ShardOptions;
 use uuid::Uuid;
 
@@ -178,10 +179,7 @@ impl Default for RetryConfig {
 impl RetryConfig {
     /// Returns the delay after `failures` failed attempts, or `None` if no attempt is left.
     pub fn wait(&self, failures: u32) -> Option<Duration> {
-        if failures == 0 || failures >= self.attempts {
-            return None;
-        }
-        let doubled = self.first.checked_mul(1u32.checked_shl(failures - 1).unwrap_or(u32::MAX));
-        Some(doubled.unwrap_or(self.longest).min(self.longest))
+        let delays = Backoff::new(self.first, self.longest);
+        (1..self.attempts).contains(&failures).then(|| delays.delay(failures - 1))
     }
 }

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use aeterna_backoff::Backoff;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
@@ -26,9 +27,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of consecutive checks that must find a shard spare. Meanwhile searches end, and the leader can give the shard
 /// back. Checks are counted, not seconds, because gossip is stale after a pause of the process.
 const GRACE_CHECKS: u32 = 8;
-/// Delay after the first attempt to delete a shard. It doubles with each further one.
-const FIRST_RETRY: Duration = Duration::from_secs(4);
-const LAST_RETRY: Duration = Duration::from_secs(600);
+/// Delays between attempts to delete a shard.
+const RETRIES: Backoff = Backoff::new(Duration::from_secs(4), Duration::from_secs(600));
 
 pub(super) struct Cleanup {
     pub host: Arc<dyn ShardHost>,
@@ -68,8 +68,7 @@ impl Cleanup {
                 let is_due = known.checks > GRACE_CHECKS || deletes_at_once();
                 if is_due && known.retry_at.is_none_or(|at| at <= Instant::now()) {
                     self.discard(*shard, has_stayed, known.attempts == 0).await;
-                    let delay = FIRST_RETRY.saturating_mul(2_u32.saturating_pow(known.attempts));
-                    known.retry_at = Some(Instant::now() + delay.min(LAST_RETRY));
+                    known.retry_at = Some(Instant::now() + RETRIES.delay(known.attempts));
                     known.attempts = known.attempts.saturating_add(1);
                 }
             }

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use aeterna_backoff::Backoff;
+
 use super::changes::Changes;
 use super::reports::Reports;
 use super::restarts::Intent;
@@ -87,9 +89,9 @@ impl NodeRecord {
 
     /// Returns when the node's probation ends.
     fn probation_ends_at(&self, rules: &Rules) -> Option<Duration> {
+        let probation = Backoff::new(rules.return_grace, rules.return_grace * LONGEST_PROBATION);
         // The first restart does not count: it may be an upgrade.
-        let doublings = self.restarts.saturating_sub(1).min(LONGEST_PROBATION.ilog2());
-        self.run.map(|(_, since)| since + rules.return_grace * (1 << doublings))
+        self.run.map(|(_, since)| since + probation.delay(self.restarts.saturating_sub(1)))
     }
 }
 

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use aeterna_backoff::Backoff;
 use tokio::sync::watch;
 use tokio::task::{Id, JoinError, JoinSet};
 use tokio::time::{Instant, sleep_until};
@@ -24,9 +25,7 @@ use crate::shard_map::{Command, Refusal, ShardMap};
 
 /// Maximum number of concurrent steps that cost little, such as closing a shard.
 const CHEAP_AT_ONCE: usize = 16;
-/// Delay after the first failure. It doubles with each further one.
-const FIRST_RETRY: Duration = Duration::from_millis(250);
-const LAST_RETRY: Duration = Duration::from_secs(30);
+const RETRIES: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(30));
 const WAIT_RETRY: Duration = Duration::from_secs(2);
 const PROPOSE_DEADLINE: Duration = Duration::from_secs(10);
 /// How long the map may take to show a committed proposal.
@@ -409,7 +408,7 @@ impl ReconcilerState {
     fn failed(&mut self, shard: ShardId, step: Step) -> Duration {
         let before = self.retries.get(&shard).filter(|retry| retry.step == step);
         let failures = before.map_or(0, |retry| retry.failures).saturating_add(1);
-        let delay = FIRST_RETRY.saturating_mul(1 << (failures - 1).min(16)).min(LAST_RETRY);
+        let delay = RETRIES.delay(failures - 1);
         self.retries.insert(shard, Retry { step, failures, at: Instant::now() + delay });
         delay
     }

@@ -328,7 +328,10 @@ impl Forges {
             left = failed;
             if !left.is_empty()
                 && !self
-                    .wait_unless_stopped(tokio::time::sleep(super::scan::RETRIES.0), &Notify::new())
+                    .wait_unless_stopped(
+                        tokio::time::sleep(super::scan::RETRIES.delay(0)),
+                        &Notify::new(),
+                    )
                     .await
             {
                 return;

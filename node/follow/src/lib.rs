@@ -66,6 +66,7 @@ use std::time::{Duration, Instant};
 
 use aeterna_access::token::Secret;
 use aeterna_access::{Actor, SignInMethod};
+use aeterna_backoff::Backoff;
 use aeterna_forge::ResponseCache;
 use aeterna_forge::webhook::{Event, Message};
 use aeterna_index::RepositoryId;
@@ -91,7 +92,7 @@ pub use self::widening::{ChangedBy, WIDEN};
 const SCAN_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the addition of a repository waits for the poll that finds out whether it is private.
 const LISTING_TIMEOUT: Duration = Duration::from_secs(15);
-const LISTING_PAUSE: Duration = Duration::from_millis(100);
+const LISTING_PAUSES: Backoff = Backoff::new(Duration::from_millis(100), LISTING_TIMEOUT);
 
 #[derive(SendSync)]
 pub struct Forges {
@@ -236,15 +237,15 @@ impl Forges {
     /// Waits for the poll that a new repository is hidden until, if there is one, for at most `LISTING_TIMEOUT`.
     pub async fn wait_until_listed(&self, id: RepositoryId) -> Result<(), ManagerError> {
         let Some(access) = &self.access else { return Ok(()) };
-        let (started, mut pause) = (Instant::now(), LISTING_PAUSE);
+        let (started, mut polls) = (Instant::now(), 0);
         while access.awaits_poll(id).await? {
             self.asked.notify_one();
             let left = LISTING_TIMEOUT.saturating_sub(started.elapsed());
-            let paused = tokio::time::sleep(pause.min(left));
+            let paused = tokio::time::sleep(LISTING_PAUSES.delay(polls).min(left));
             if left.is_zero() || !self.wait_unless_stopped(paused, &Notify::new()).await {
                 break;
             }
-            pause *= 2;
+            polls += 1;
         }
         Ok(())
     }

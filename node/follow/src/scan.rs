@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use aeterna_access::credential::{ForgeLayout, LoginSecret, Protocol, Remote};
 use aeterna_access::without_secrets;
+use aeterna_backoff::Backoff;
 use aeterna_forge::{
     Address, AddressError, ClientOptions, Forge, ForgeError, IdentifiedReaders, Kind,
     ListedRepository, Login, RepositoryDetails, Visibility,
@@ -36,9 +37,8 @@ const MAX_CONCURRENT_SCANS: usize = 4;
 const MAX_OPEN_SCANS: usize = 64;
 /// Maximum number of pages in a forge's list of repositories.
 const MAX_PAGES: usize = 20_000;
-/// First and longest pause after failures.
-pub(super) const RETRIES: (Duration, Duration) =
-    (Duration::from_secs(10), Duration::from_secs(3600));
+pub(super) const RETRIES: Backoff =
+    Backoff::new(Duration::from_secs(10), Duration::from_secs(3600));
 /// How long read permissions from GitHub are cached, as it allows only 5,000 requests per hour.
 const GITHUB_READERS_TTL: Duration = Duration::from_secs(3600);
 /// A push time older than this is final: no later push can get the same timestamp, even with clock skew.
@@ -183,7 +183,7 @@ impl Forges {
         };
         let next = match &outcome {
             Ok(()) => self.interval,
-            Err(_) => RETRIES.0.saturating_mul(1 << connection.attempts.min(16)).min(RETRIES.1),
+            Err(_) => RETRIES.delay(connection.attempts),
         };
         let error_parts = outcome.err().map(|error| (error.code(), error.to_string()));
         if let Some((code, error)) = &error_parts {

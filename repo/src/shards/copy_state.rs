@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use aeterna_backoff::Backoff;
 use serde::Serialize;
 use tokio::time::Instant;
 
@@ -19,9 +20,8 @@ const IDLE_FACTOR: u32 = 5;
 const IDLE_TIME_DIVISOR: u32 = 10;
 /// Time without an answer of the owner after which a copy polls at intervals.
 const OWNER_SILENCE: Duration = Duration::from_secs(3);
-/// Pause after the first repair of a copy. It doubles with each further one, as the disk or the upload may be at fault.
-const FIRST_REPAIR_PAUSE: Duration = Duration::from_secs(2);
-const MAX_REPAIR_PAUSE: Duration = Duration::from_secs(600);
+/// The pause between repairs of a copy grows, as the disk or the upload may be at fault.
+const REPAIR_PAUSES: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(600));
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -127,8 +127,8 @@ impl CopyState {
     }
 
     pub(super) fn begin_repair(&mut self) {
-        let pause = self.repaired.map_or(FIRST_REPAIR_PAUSE, |(_, pause)| pause * 2);
-        self.repaired = Some((Instant::now(), pause.min(MAX_REPAIR_PAUSE)));
+        let pause = REPAIR_PAUSES.after(self.repaired.map(|(_, pause)| pause));
+        self.repaired = Some((Instant::now(), pause));
     }
 
     pub(crate) fn is_whole(&self) -> bool {

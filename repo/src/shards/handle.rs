@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use aeterna_backoff::Backoff;
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, Notify, OwnedSemaphorePermit, watch};
 // Tokio's clock, which the simulation controls.
@@ -243,10 +244,8 @@ impl ShardHandle {
     /// Records why an upload failed, and doubles the wait before the next one.
     pub(crate) fn upload_failed(&self, error: String, config: &ClusterShards) {
         let mut failing = self.failing.lock();
-        let wait = failing
-            .as_ref()
-            .map_or(config.upload_retry, |failing| failing.wait * 2)
-            .min(config.upload_retry_longest);
+        let wait = Backoff::new(config.upload_retry, config.upload_retry_longest)
+            .after(failing.as_ref().map(|failing| failing.wait));
         *failing = Some(UploadFailure { error, wait, again: Instant::now() + wait });
     }
 

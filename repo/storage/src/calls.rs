@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use aeterna_backoff::Backoff;
 use aeterna_repo_model::spans;
 use bytes::Bytes;
 use futures_util::TryStreamExt;
@@ -138,7 +139,7 @@ impl Calls {
     where
         F: Future<Output = object_store::Result<T>>,
     {
-        let mut wait = self.limits.first_wait;
+        let retries = Backoff::new(self.limits.first_wait, MAX_RETRY_DELAY);
         let mut attempt = 1;
         loop {
             let span = tracing::debug_span!(
@@ -185,8 +186,7 @@ impl Calls {
             }
             self.counters.count(action, ColdOutcome::Retried);
             tracing::debug!(?action, key, attempt, reason, "cold storage is asked again");
-            tokio::time::sleep(wait).await;
-            wait = (wait * 2).min(MAX_RETRY_DELAY);
+            tokio::time::sleep(retries.delay(attempt - 1)).await;
             attempt += 1;
         }
     }

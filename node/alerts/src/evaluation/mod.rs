@@ -12,6 +12,7 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use aeterna_backoff::Backoff;
 use aeterna_index::RepositoryId;
 use aeterna_index::search::SearchFailure;
 use aeterna_node_search::state::ServerState;
@@ -27,9 +28,9 @@ pub use self::query::check_query;
 
 /// Number of repositories that are evaluated at once, so that a large push does not hold up others.
 const MAX_RUNNING: usize = 4;
-/// Interval at which the queue is polled when no push is signalled. Also the first retry delay.
+/// Interval at which the queue is polled when no push is signalled.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
-const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
+const RETRIES: Backoff = Backoff::new(POLL_INTERVAL, Duration::from_secs(60));
 
 /// Reasons why a push stays queued.
 #[derive(Debug, thiserror::Error)]
@@ -149,7 +150,7 @@ impl Scheduler {
         let Some(id) = self.running.remove(&task) else { return };
         let before = self.failed.remove(&id);
         let Err(error) = result else { return };
-        let delay = before.map_or(POLL_INTERVAL, |(_, delay)| (delay * 2).min(MAX_RETRY_DELAY));
+        let delay = RETRIES.after(before.map(|(_, delay)| delay));
         self.failed.insert(id, (Instant::now(), delay));
         state.metrics.evaluation.failures.inc();
         tracing::warn!(repository = %id, %error, ?delay, "cannot evaluate alerts; the push stays queued");

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use aeterna_backoff::Backoff;
 use aeterna_index::RepositoryId;
 use parking_lot::{Condvar, Mutex};
 use time::OffsetDateTime;
@@ -19,8 +20,7 @@ use crate::shards::MAX_BEHIND;
 
 /// Passes that nobody waits for leave the other threads free.
 const MAX_BACKGROUND_PASSES: usize = 2;
-const FIRST_RETRY_DELAY: Duration = Duration::from_millis(250);
-const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
+const RETRIES: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(60));
 /// After this many passes, a mirror that is behind waits for the next read or push.
 const MAX_PASSES_BEHIND: u32 = 10;
 /// Passes that the upkeep requests for a mirror whose jobs are in the way.
@@ -196,7 +196,7 @@ impl MirrorQueue {
                 slot.due
             });
             match self.wait_for((id, asked), |entry| entry.last_erasure, &stop) {
-                Some(Outcome::Deferred) => self.sleep(FIRST_RETRY_DELAY * attempt),
+                Some(Outcome::Deferred) => self.sleep(RETRIES.delay(0) * attempt),
                 outcome => return outcome,
             }
         }
@@ -460,7 +460,7 @@ impl Drop for Turn<'_> {
             if needs.erase {
                 entry.last_erasure = entry.last;
             }
-            let delay = FIRST_RETRY_DELAY.saturating_mul(2_u32.saturating_pow(entry.failures));
+            let delay = RETRIES.delay(entry.failures);
             entry.failures = entry.failures.saturating_add(1);
             let next = match outcome {
                 Outcome::Done => {
@@ -469,7 +469,7 @@ impl Drop for Turn<'_> {
                 }
                 Outcome::Behind if entry.failures >= MAX_PASSES_BEHIND => None,
                 // An erasure reads the whole history, so only the upkeep repeats it.
-                _ => Some((Needs { erase: false, ..needs }, now + delay.min(MAX_RETRY_DELAY))),
+                _ => Some((Needs { erase: false, ..needs }, now + delay)),
             };
             if let Some((needs, due)) = next {
                 entries.schedule(id, needs, Slot { is_background: true, due });

@@ -19,6 +19,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
+use aeterna_backoff::Backoff;
 use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
 use parking_lot::Mutex;
@@ -43,8 +44,7 @@ const SHARED_ATTEMPTS: u32 = 2;
 /// or not. Memory can run out faster than the blame is recorded.
 const MAX_UNEXPLAINED: u32 = 16;
 /// Time for a killed node to return and for its copies to be restored. It doubles with each further kill.
-const FIRST_DELAY: Duration = Duration::from_secs(60);
-const MAX_DOUBLINGS: u32 = 4;
+const DELAYS: Backoff = Backoff::new(Duration::from_secs(60), Duration::from_secs(16 * 60));
 
 type Key = (RepositoryId, Work);
 
@@ -125,7 +125,7 @@ impl Count {
     }
 
     fn delay(self) -> Duration {
-        FIRST_DELAY * 2u32.pow(self.unfinished.saturating_sub(1).min(MAX_DOUBLINGS))
+        DELAYS.delay(self.unfinished.saturating_sub(1))
     }
 
     /// Returns the count of a suspect that is set aside if it exhausts the memory once more.

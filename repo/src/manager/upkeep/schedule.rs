@@ -3,10 +3,11 @@
 use std::collections::HashMap;
 use std::time::{Duration, SystemTime};
 
+use aeterna_backoff::Backoff;
+
 /// After a start, restores and fetches come first.
 const START_DELAY: Duration = Duration::from_secs(300);
-const FIRST_RETRY_DELAY: Duration = Duration::from_secs(600);
-const MAX_RETRY_DELAY: Duration = Duration::from_secs(6 * 3600);
+const RETRIES: Backoff = Backoff::new(Duration::from_secs(600), Duration::from_secs(6 * 3600));
 /// A time that is further in the future comes from a wrong clock, and postpones nothing.
 const MAX_CLOCK_SKEW: Duration = Duration::from_secs(300);
 
@@ -44,8 +45,7 @@ impl Schedule {
     /// Returns the delay of the next attempt.
     pub(super) fn failed(&mut self, key: Key, now: SystemTime) -> Duration {
         let before = self.pauses.get(&key).filter(|pause| pause.follows_failure);
-        let length = before.map_or(FIRST_RETRY_DELAY, |pause| pause.length * 2);
-        let length = length.min(MAX_RETRY_DELAY).min(self.every);
+        let length = RETRIES.after(before.map(|pause| pause.length)).min(self.every);
         self.pauses.insert(key, Pause { since: now, length, follows_failure: true });
         length
     }
@@ -83,6 +83,6 @@ mod tests {
         let minutes = [(); 8].map(|()| schedule.failed(OWNED, at(1)).as_secs() / 60);
         assert_eq!(minutes, [10, 20, 40, 80, 160, 320, 360, 360]);
         schedule.ended(OWNED, at(2));
-        assert_eq!(schedule.failed(OWNED, at(26)), FIRST_RETRY_DELAY);
+        assert_eq!(schedule.failed(OWNED, at(26)), RETRIES.delay(0));
     }
 }
