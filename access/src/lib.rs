@@ -49,6 +49,8 @@ pub mod audit;
 pub mod caller;
 mod compat;
 pub mod credential;
+#[doc(hidden)]
+pub mod http_client;
 mod memberships;
 #[doc(hidden)]
 pub mod names;

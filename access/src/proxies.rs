@@ -1,12 +1,12 @@
-//! Proxies from environment variables, for clients that otherwise connect only to public addresses.
+//! Proxies from environment variables.
 
 use std::ffi::OsString;
-use std::sync::Arc;
 
 use reqwest::dns::{Name, Resolve, Resolving};
 use reqwest::{NoProxy, Proxy};
 
-use crate::network::{AddressPolicy, CheckedResolver, SystemResolver};
+use crate::http_client::Guard;
+use crate::network::AddressPolicy;
 
 /// A resolver that allows any address for the operator's proxies, and only public addresses for all other names. Names
 /// that are requested through a proxy are resolved by the proxy.
@@ -18,24 +18,21 @@ pub struct PublicResolver {
 impl PublicResolver {
     /// Creates a resolver for clients that use the proxies with these URLs.
     pub fn new(proxies: &[String]) -> Self {
-        let host = |proxy: &String| {
-            let rest = proxy.split_once("://").map_or(proxy.as_str(), |(_, rest)| rest);
-            let authority = rest.split('/').next().unwrap_or_default();
-            let host = authority.rsplit('@').next().unwrap_or_default();
-            host.rsplit_once(':').map_or(host, |(host, _)| host).to_lowercase()
-        };
-        Self { proxies: proxies.iter().map(host).collect() }
+        Self { proxies: proxies.iter().map(|url| host_of(url)).collect() }
     }
 }
 
 impl Resolve for PublicResolver {
     fn resolve(&self, name: Name) -> Resolving {
-        if self.proxies.iter().any(|proxy| proxy == name.as_str()) {
-            return SystemResolver.resolve(name);
-        }
-        let policy = AddressPolicy::public();
-        CheckedResolver { resolver: Arc::new(SystemResolver), policy }.resolve(name)
+        Guard::new(AddressPolicy::public()).with_proxies(&self.proxies).resolve(name)
     }
+}
+
+pub(crate) fn host_of(proxy: &str) -> String {
+    let rest = proxy.split_once("://").map_or(proxy, |(_, rest)| rest);
+    let authority = rest.split('/').next().unwrap_or_default();
+    let host = authority.rsplit('@').next().unwrap_or_default();
+    host.rsplit_once(':').map_or(host, |(host, _)| host).to_lowercase()
 }
 
 /// Returns the proxies that environment variables configure, and their URLs.

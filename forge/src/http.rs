@@ -1,18 +1,16 @@
 //! HTTP client for forges. It only connects to the forge's own host, with deadlines and limits on the size of
 //! responses.
 
-use std::env;
 use std::time::Duration;
 
-use aeterna_access::network::{AddressPolicy, RefusedUrl, is_loopback};
-use aeterna_access::proxies::{self, PublicResolver};
+use aeterna_access::http_client::{self, Guard, Route, Trust};
+use aeterna_access::network::{AddressPolicy, RefusedUrl};
 use aeterna_access::token::Secret;
 use aeterna_access::{trusted, without_secrets};
 use parking_lot::Mutex;
 use reqwest::header::{
     ACCEPT, CONTENT_TYPE, DATE, ETAG, HeaderMap, HeaderValue, IF_NONE_MATCH, LINK,
 };
-use reqwest::redirect::Policy;
 use reqwest::{Client, Method, Response, StatusCode};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -105,24 +103,12 @@ impl Http {
         let failed =
             |reason| ForgeError::Unreachable { url: without_secrets(base.as_str()), reason };
         let tls = trusted::client_config().map_err(failed)?;
-        let mut builder = Client::builder()
+        let guard = access.public_only.then(|| Guard::new(AddressPolicy::public()));
+        let builder = http_client::builder(Route::Environment, Trust::Config(&tls), guard)
+            .map_err(failed)?
             .user_agent(concat!("aeterna/", env!("CARGO_PKG_VERSION")))
             .connect_timeout(CONNECT_DEADLINE)
-            .timeout(RESPONSE_TIMEOUT)
-            .tls_backend_preconfigured(tls)
-            // A redirect could send the credential to another host.
-            .redirect(Policy::none());
-        // A proxy cannot reach this machine's loopback address, so local forges are contacted directly.
-        let is_here = is_loopback(&base);
-        if is_here || access.public_only {
-            builder = builder.no_proxy();
-        }
-        if access.public_only {
-            let variables = |name: &str| env::var_os(name).filter(|_| !is_here);
-            let (urls, proxies) = proxies::of_environment(&variables);
-            builder = builder.dns_resolver(PublicResolver::new(&urls));
-            builder = proxies.into_iter().fold(builder, |builder, proxy| builder.proxy(proxy));
-        }
+            .timeout(RESPONSE_TIMEOUT);
         let client = builder.build().map_err(|error| failed(error.to_string()))?;
         let ClientOptions { login, public_only, answers } = access;
         let (kind, server, login) = (address.kind, address.server.clone(), Mutex::new(login));
@@ -357,7 +343,7 @@ impl Http {
     async fn reply(
         &self,
         url: &Url,
-        mut response: Response,
+        response: Response,
         is_conditional: bool,
     ) -> Result<Option<Reply>, ForgeError> {
         let url = self.shown(url);
@@ -372,14 +358,9 @@ impl Http {
             return self.refusal(url, response).await;
         }
         let headers = response.headers().clone();
-        let mut body = Vec::new();
-        while let Some(chunk) = response.chunk().await.map_err(failed)? {
-            if body.len() + chunk.len() > MAX_RESPONSE_BYTES {
-                let reason = format!("more than {MAX_RESPONSE_BYTES} bytes");
-                return Err(ForgeError::Unexpected { url, reason });
-            }
-            body.extend_from_slice(&chunk);
-        }
+        let body = http_client::read_body(response, MAX_RESPONSE_BYTES).await.map_err(failed)?;
+        let reason = format!("more than {MAX_RESPONSE_BYTES} bytes");
+        let body = body.ok_or(ForgeError::Unexpected { url, reason })?;
         Ok(Some(Reply { is_unchanged, headers, body }))
     }
 

@@ -5,15 +5,14 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use reqwest::redirect::Policy;
 use reqwest::{Client, RequestBuilder, StatusCode};
 use serde::de::DeserializeOwned;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
+use crate::http_client::{self, Route, Trust};
 use crate::network::root_cause;
 use crate::token::Secret;
-use crate::trusted;
 
 const CONNECT_DEADLINE: Duration = Duration::from_secs(5);
 const DEADLINE: Duration = Duration::from_secs(10);
@@ -41,12 +40,8 @@ impl Exchange {
         if let Some(client) = self.client.get() {
             return Ok(client);
         }
-        let builder = Client::builder()
-            .user_agent("aeterna")
-            .connect_timeout(CONNECT_DEADLINE)
-            .timeout(DEADLINE)
-            .tls_backend_preconfigured(trusted::client_config_of_readable()?)
-            .redirect(Policy::none());
+        let builder = http_client::builder(Route::Environment, Trust::Default, None)?;
+        let builder = builder.connect_timeout(CONNECT_DEADLINE).timeout(DEADLINE);
         let client = builder.build().map_err(|error| error.to_string())?;
         Ok(self.client.get_or_init(|| client))
     }
@@ -58,14 +53,10 @@ impl Exchange {
     ) -> Result<(StatusCode, T), String> {
         let failed = |error: reqwest::Error| root_cause(&error.without_url()).to_string();
         let request = request.header("accept", "application/json");
-        let mut answer = request.send().await.map_err(failed)?;
-        let (status, mut body) = (answer.status(), Vec::new());
-        while let Some(chunk) = answer.chunk().await.map_err(failed)? {
-            if body.len() + chunk.len() > MAX_RESPONSE_BYTES {
-                return Err(format!("{status}, with more than {MAX_RESPONSE_BYTES} bytes"));
-            }
-            body.extend_from_slice(&chunk);
-        }
+        let answer = request.send().await.map_err(failed)?;
+        let status = answer.status();
+        let body = http_client::read_body(answer, MAX_RESPONSE_BYTES).await.map_err(failed)?;
+        let body = body.ok_or_else(|| format!("{status}, with over {MAX_RESPONSE_BYTES} bytes"))?;
         let parsed = serde_json::from_slice(&body);
         parsed
             .map(|parsed| (status, parsed))

@@ -1,5 +1,5 @@
 use crate::network::RefusedUrl;
-use crate::oidc::{SignInError, in_brackets};
+use crate::oidc::{ProviderError, SignInError, in_brackets};
 use crate::token::RandomnessError;
 
 /// Reason why a forge gave no token or no answer. It is meant for people and for the log, and has no secret.
@@ -38,6 +38,18 @@ impl From<SignInError> for OAuthError {
         match error {
             SignInError::Refused { code, description } => Self::Refused { code, description },
             error => Self::Flow(error),
+        }
+    }
+}
+
+#[doc(hidden)]
+impl From<ProviderError> for OAuthError {
+    fn from(error: ProviderError) -> Self {
+        match error {
+            ProviderError::Url(refused) => Self::Url(refused),
+            ProviderError::Unreachable { url, reason } => Self::Unreachable { url, reason },
+            ProviderError::Unexpected { url, reason } => Self::Unexpected { url, reason },
+            error => Self::Flow(error.into()),
         }
     }
 }

@@ -10,9 +10,9 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::github::{GitHub, GitHubError};
-use super::http::Answer;
 use super::{ForgeAccount, Grant, OAuthError, below};
 use crate::names::folded;
+use crate::oidc::http::HttpResponse;
 
 /// Deadline for all requests about one person's groups.
 const DEADLINE: Duration = Duration::from_secs(20);
@@ -205,9 +205,9 @@ fn team_group(organization: &str, slug: &str) -> String {
     format!("{organization}/{}", folded(slug))
 }
 
-fn read<T: DeserializeOwned>(answer: &Answer, what: &str) -> Result<T, GitHubError> {
+fn read<T: DeserializeOwned>(answer: &HttpResponse, what: &str) -> Result<T, GitHubError> {
     if answer.status != StatusCode::FORBIDDEN {
-        return Ok(answer.json()?);
+        return Ok(answer.document().map_err(super::OAuthError::from)?);
     }
     let what = what.to_owned();
     Err(match answer.header(SSO_HEADER) {

@@ -3,6 +3,7 @@
 //! [`OAuthClient::authorize`] returns the forge's page for the browser, [`OAuthClient::exchange`] turns the callback into
 //! a [`Grant`], and [`OAuthClient::account`] asks whose it is. [`github`] builds a sign-in on this.
 
+mod code;
 mod device;
 mod error;
 pub mod github;
@@ -11,22 +12,24 @@ mod http;
 mod memberships;
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
-use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use time::{Duration, OffsetDateTime};
 use url::Url;
 
+pub use self::code::PendingAuthorization;
 pub use self::error::OAuthError;
 pub use self::grant::Grant;
 use self::grant::{Exposed, Tokens};
-use self::http::{Answer, Http};
-use crate::network::AddressPolicy;
-use crate::oidc::{BROWSER_DEADLINE, Callback, read_client_secret};
-use crate::token::{Secret, sha256};
+use crate::network::{AddressPolicy, SystemResolver};
+use crate::oidc::http::Http;
+use crate::oidc::{Callback, read_client_secret};
+use crate::token::Secret;
 
 const MAX_LOGIN_BYTES: usize = 255;
+/// A page of 100 teams repeats their organisation 100 times, and takes about 300 KB.
+const MAX_RESPONSE_BYTES: usize = 4 << 20;
 
 /// The kind of forge, which decides the paths and scopes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,17 +57,6 @@ pub struct OAuthClient {
     secret: ClientSecret,
     scope: &'static str,
     http: Http,
-}
-
-/// State of a pending authorisation. Store its JSON in a cookie of the same browser (`HttpOnly`, `Secure`,
-/// `SameSite=Lax`): any node can then handle the callback, and a forged callback link fails.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct PendingAuthorization {
-    state: Exposed,
-    verifier: Exposed,
-    redirect: Url,
-    #[serde(with = "time::serde::timestamp")]
-    ends_at: OffsetDateTime,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -107,6 +99,8 @@ impl OAuthClient {
             Dialect::GitLab => "read_user",
             Dialect::Gitea => "read:user",
         };
+        let mut http = Http::new(policy, Arc::new(SystemResolver)).map_err(OAuthError::Client)?;
+        http.max_response_bytes = MAX_RESPONSE_BYTES;
         Ok(Self {
             dialect,
             url: url.clone(),
@@ -114,7 +108,7 @@ impl OAuthClient {
             client_id: client_id.to_owned(),
             secret,
             scope,
-            http: Http::new(policy)?,
+            http,
         })
     }
 
@@ -125,27 +119,11 @@ impl OAuthClient {
     /// Returns the forge's page for the browser, and the state to keep until the callback. `redirect` is the callback's
     /// URL as registered at the forge.
     pub fn authorize(&self, redirect: &Url) -> Result<(Url, PendingAuthorization), OAuthError> {
-        let (state, verifier) = (Secret::random()?, Secret::random()?);
-        let challenge = URL_SAFE_NO_PAD.encode(sha256(verifier.expose().as_bytes()));
-        let mut page = match self.dialect {
+        let page = match self.dialect {
             Dialect::GitHub | Dialect::Gitea => below(&self.url, "login/oauth/authorize"),
             Dialect::GitLab => below(&self.url, "oauth/authorize"),
         };
-        page.query_pairs_mut()
-            .append_pair("response_type", "code")
-            .append_pair("client_id", &self.client_id)
-            .append_pair("redirect_uri", redirect.as_str())
-            .append_pair("scope", self.scope)
-            .append_pair("state", state.expose())
-            .append_pair("code_challenge", &challenge)
-            .append_pair("code_challenge_method", "S256");
-        let pending = PendingAuthorization {
-            state: Exposed(state),
-            verifier: Exposed(verifier),
-            redirect: redirect.clone(),
-            ends_at: OffsetDateTime::now_utc() + BROWSER_DEADLINE,
-        };
-        Ok((page, pending))
+        Ok(PendingAuthorization::start(page, &self.client_id, self.scope, redirect)?)
     }
 
     /// Checks that a callback belongs to the pending authorisation, and exchanges its code.
@@ -154,16 +132,10 @@ impl OAuthClient {
         pending: &PendingAuthorization,
         callback: &Callback,
     ) -> Result<Grant, OAuthError> {
-        let code = callback.checked_code(&pending.state.0, pending.ends_at)?;
+        let mut form = pending.grant(callback)?.to_vec();
         let secret = self.secret.read()?;
-        self.request_grant(&[
-            ("grant_type", "authorization_code"),
-            ("client_secret", secret.expose()),
-            ("code", code.expose()),
-            ("redirect_uri", pending.redirect.as_str()),
-            ("code_verifier", pending.verifier.0.expose()),
-        ])
-        .await
+        form.push(("client_secret", secret.expose()));
+        self.request_grant(&form).await
     }
 
     /// Replaces a grant that expires. The forge then refuses the old tokens.
@@ -190,17 +162,13 @@ impl OAuthClient {
         if answer.status == reqwest::StatusCode::FORBIDDEN && !answer.message().is_empty() {
             return Err(OAuthError::AccountRefused(answer.message()));
         }
-        let User { id, login, username } = answer.json()?;
+        let User { id, login, username } = answer.document()?;
         let is_usable = |login: &String| {
             (1..=MAX_LOGIN_BYTES).contains(&login.len()) && !login.contains(char::is_control)
         };
         let login = login.or(username).filter(is_usable);
-        let login = login.ok_or_else(|| answer.unexpected("it has no usable login name"))?;
+        let login = login.ok_or_else(|| answer.unexpected("it has no usable login name".into()))?;
         Ok(ForgeAccount { id, login })
-    }
-
-    async fn get(&self, grant: &Grant, url: &Url) -> Result<Answer, OAuthError> {
-        self.http.get(url, &grant.0.access_token.0).await
     }
 
     async fn request_grant(&self, form: &[(&str, &str)]) -> Result<Grant, OAuthError> {
@@ -208,10 +176,8 @@ impl OAuthClient {
             Dialect::GitHub | Dialect::Gitea => below(&self.url, "login/oauth/access_token"),
             Dialect::GitLab => below(&self.url, "oauth/token"),
         };
-        let mut form = form.to_vec();
-        form.push(("client_id", self.client_id.as_str()));
         let asked_at = OffsetDateTime::now_utc();
-        let response: TokenResponse = self.http.post(&url, &form).await?.json()?;
+        let response: TokenResponse = self.post(&url, form).await?.document()?;
         let end = |seconds: u32| asked_at + Duration::seconds(seconds.into());
         Ok(Grant(Tokens {
             access_token: response.access_token,

@@ -1,15 +1,13 @@
 //! Sign-in through a browser: authorization code flow with PKCE, `state` and `nonce`.
 
-use aws_lc_rs::digest::{SHA256, digest};
-use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
-use time::{Duration, OffsetDateTime};
+use time::Duration;
 use url::Url;
 
 use super::Provider;
-use super::error::{SignInError, quoted};
+use super::error::SignInError;
 use super::tokens::Login;
+use crate::oauth::PendingAuthorization;
 use crate::token::Secret;
 
 /// Time that a person has for a sign-in.
@@ -20,14 +18,9 @@ pub const BROWSER_DEADLINE: Duration = Duration::minutes(15);
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct BrowserSignIn {
     #[serde(serialize_with = "Secret::serialize_exposed")]
-    state: Secret,
-    #[serde(serialize_with = "Secret::serialize_exposed")]
     nonce: Secret,
-    #[serde(serialize_with = "Secret::serialize_exposed")]
-    verifier: Secret,
-    redirect: Url,
-    #[serde(with = "time::serde::timestamp")]
-    ends_at: OffsetDateTime,
+    #[serde(flatten)]
+    pending: PendingAuthorization,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -38,27 +31,6 @@ pub struct Callback {
     pub error_description: Option<String>,
 }
 
-impl Callback {
-    /// Returns the authorization code if the callback belongs to the sign-in with this `state`, and has come in time.
-    pub(crate) fn checked_code(
-        &self,
-        state: &Secret,
-        ends_at: OffsetDateTime,
-    ) -> Result<&Secret, SignInError> {
-        if !self.state.as_ref().is_some_and(|sent| state.matches(sent.expose())) {
-            return Err(SignInError::StateMismatch);
-        }
-        if let Some(code) = &self.error {
-            let description = quoted(self.error_description.as_deref().unwrap_or_default());
-            return Err(SignInError::Refused { code: quoted(code), description });
-        }
-        if ends_at < OffsetDateTime::now_utc() {
-            return Err(SignInError::TimedOut);
-        }
-        self.code.as_ref().ok_or(SignInError::StateMismatch)
-    }
-}
-
 impl Provider {
     /// Starts a sign-in. Returns the provider's URL for the browser, and the state to keep until the callback.
     /// `redirect` is the callback's URL as registered at the provider.
@@ -67,26 +39,13 @@ impl Provider {
         redirect: &Url,
     ) -> Result<(Url, BrowserSignIn), SignInError> {
         let metadata = self.metadata.get().await?;
-        let sign_in = BrowserSignIn {
-            state: Secret::random()?,
-            nonce: Secret::random()?,
-            verifier: Secret::random()?,
-            redirect: redirect.clone(),
-            ends_at: OffsetDateTime::now_utc() + BROWSER_DEADLINE,
-        };
-        let verifier = digest(&SHA256, sign_in.verifier.expose().as_bytes());
         let scope = self.settings.scope(metadata.endpoints.scopes_supported.as_deref());
-        let mut url = metadata.endpoints.authorization_endpoint.clone();
-        url.query_pairs_mut()
-            .append_pair("response_type", "code")
-            .append_pair("client_id", &self.settings.client_id)
-            .append_pair("redirect_uri", redirect.as_str())
-            .append_pair("scope", &scope)
-            .append_pair("state", sign_in.state.expose())
-            .append_pair("nonce", sign_in.nonce.expose())
-            .append_pair("code_challenge", &URL_SAFE_NO_PAD.encode(verifier))
-            .append_pair("code_challenge_method", "S256");
-        Ok((url, sign_in))
+        let page = metadata.endpoints.authorization_endpoint.clone();
+        let (mut url, pending) =
+            PendingAuthorization::start(page, &self.settings.client_id, &scope, redirect)?;
+        let nonce = Secret::random()?;
+        url.query_pairs_mut().append_pair("nonce", nonce.expose());
+        Ok((url, BrowserSignIn { nonce, pending }))
     }
 
     pub async fn finish_browser_login(
@@ -94,13 +53,7 @@ impl Provider {
         sign_in: &BrowserSignIn,
         callback: &Callback,
     ) -> Result<Login, SignInError> {
-        let code = callback.checked_code(&sign_in.state, sign_in.ends_at)?;
-        let grant = [
-            ("grant_type", "authorization_code"),
-            ("code", code.expose()),
-            ("redirect_uri", sign_in.redirect.as_str()),
-            ("code_verifier", sign_in.verifier.expose()),
-        ];
+        let grant = sign_in.pending.grant(callback)?;
         self.request_tokens(&grant, Some(sign_in.nonce.expose())).await
     }
 }
@@ -109,7 +62,11 @@ impl Provider {
 mod tests {
     use std::collections::HashMap;
 
+    use aws_lc_rs::digest::{SHA256, digest};
+    use base64::Engine;
+    use base64::engine::general_purpose::URL_SAFE_NO_PAD;
     use serde_json::json;
+    use time::OffsetDateTime;
 
     use super::super::error::TokenRefusal;
     use super::super::testing::{FakeProvider, TOKENS};
@@ -131,6 +88,13 @@ mod tests {
         let mut claims = fake.claims("ann");
         claims.insert("nonce".to_owned(), json!(nonce));
         fake.answer(TOKENS, 200, &json!({"id_token": fake.sign(&claims)}).to_string());
+    }
+
+    #[test]
+    fn the_cookie_has_the_format_of_earlier_releases() {
+        let cookie = json!({"state": "s", "nonce": "n", "verifier": "v", "redirect": REDIRECT, "ends_at": 7});
+        let sign_in: BrowserSignIn = serde_json::from_str(&cookie.to_string()).unwrap();
+        assert_eq!(serde_json::to_value(sign_in).unwrap(), cookie);
     }
 
     #[tokio::test]
@@ -192,8 +156,8 @@ mod tests {
     async fn a_callback_after_the_deadline_is_refused() {
         let fake = FakeProvider::start().await;
         let provider = fake.provider(|_| {});
-        let (query, sign_in) = begin(&provider).await;
-        let sign_in = BrowserSignIn { ends_at: OffsetDateTime::UNIX_EPOCH, ..sign_in };
+        let (query, mut sign_in) = begin(&provider).await;
+        sign_in.pending.ends_at = OffsetDateTime::UNIX_EPOCH;
         let error = provider.finish_browser_login(&sign_in, &callback(&query)).await.unwrap_err();
         assert!(matches!(error, SignInError::TimedOut), "{error}");
     }

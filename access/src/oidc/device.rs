@@ -8,6 +8,7 @@ use url::Url;
 
 use super::Provider;
 use super::error::{ProviderError, SignInError};
+use super::http::{Http, HttpResponse};
 use super::tokens::Login;
 use crate::token::Secret;
 
@@ -15,10 +16,10 @@ pub(crate) const GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
 /// Default polling interval in seconds: RFC 8628, section 3.2.
 const INTERVAL: u64 = 5;
 /// Seconds added to the interval after `slow_down` or a failed connection.
-pub(crate) const SLOW_DOWN: u64 = 5;
+const SLOW_DOWN: u64 = 5;
 /// Upper limits in seconds for the provider's polling interval and the lifetime of a code.
-pub(crate) const MAX_INTERVAL: u64 = 60;
-pub(crate) const MAX_LIFETIME: u64 = 3600;
+const MAX_INTERVAL: u64 = 60;
+const MAX_LIFETIME: u64 = 3600;
 /// Maximum length of a user code, in bytes.
 const MAX_USER_CODE: usize = 64;
 
@@ -34,9 +35,9 @@ pub struct DeviceSignIn {
     #[serde(with = "time::serde::timestamp")]
     pub ends_at: OffsetDateTime,
     #[serde(serialize_with = "Secret::serialize_exposed")]
-    device_code: Secret,
+    pub(crate) device_code: Secret,
     /// Seconds between two polls.
-    interval: u64,
+    pub(crate) interval: u64,
 }
 
 #[derive(Clone, Debug)]
@@ -77,25 +78,7 @@ impl Provider {
         let endpoint = endpoint.ok_or(ProviderError::NoDeviceFlow)?;
         let scope = self.settings.scope(metadata.endpoints.scopes_supported.as_deref());
         let answer = self.post_as_client(endpoint, &[("scope", &scope)]).await?;
-        let codes: DeviceCodes = answer.json()?;
-        // The code is printed to a terminal, which interprets control characters.
-        let is_printable = codes.user_code.chars().all(|character| !character.is_control());
-        if codes.user_code.len() > MAX_USER_CODE || !is_printable {
-            return Err(answer.unexpected("an unprintable user code".to_owned()).into());
-        }
-        let links = [Some(&codes.verification_uri), codes.verification_uri_complete.as_ref()];
-        for link in links.into_iter().flatten() {
-            self.http.check(link).map_err(ProviderError::from)?;
-        }
-        let lifetime = Duration::from_secs(codes.expires_in.min(MAX_LIFETIME));
-        Ok(DeviceSignIn {
-            verification_uri: codes.verification_uri,
-            verification_uri_complete: codes.verification_uri_complete,
-            user_code: codes.user_code,
-            ends_at: OffsetDateTime::now_utc() + lifetime,
-            device_code: codes.device_code,
-            interval: codes.interval.unwrap_or(INTERVAL).clamp(1, MAX_INTERVAL),
-        })
+        Ok(DeviceSignIn::read(&answer, &self.http)?)
     }
 
     /// Asks the provider once whether the person has confirmed the sign-in.
@@ -106,23 +89,17 @@ impl Provider {
         &self,
         sign_in: &mut DeviceSignIn,
     ) -> Result<DeviceLogin, SignInError> {
-        if sign_in.ends_at <= OffsetDateTime::now_utc() {
-            return Err(SignInError::TimedOut);
-        }
         let grant = [("grant_type", GRANT), ("device_code", sign_in.device_code.expose())];
-        match self.request_tokens(&grant, None).await {
-            Ok(signed_in) => return Ok(DeviceLogin::Complete(Box::new(signed_in))),
-            Err(SignInError::Refused { code, description }) => match code.as_str() {
-                "authorization_pending" => {}
-                "slow_down" => sign_in.slow_down(),
-                "expired_token" => return Err(SignInError::TimedOut),
-                _ => return Err(SignInError::Refused { code, description }),
-            },
-            // A lost connection does not end the sign-in.
-            Err(SignInError::Provider(ProviderError::Unreachable { .. })) => sign_in.slow_down(),
-            Err(error) => return Err(error),
-        }
-        Ok(DeviceLogin::Pending(Duration::from_secs(sign_in.interval)))
+        let request = self.request_tokens(&grant, None);
+        let polled = poll(request, sign_in.ends_at, &mut sign_in.interval, |error| match error {
+            SignInError::Refused { code, .. } => code.as_str(),
+            SignInError::Provider(ProviderError::Unreachable { .. }) => "slow_down",
+            _ => "",
+        });
+        Ok(match polled.await? {
+            Some(login) => DeviceLogin::Complete(Box::new(login)),
+            None => DeviceLogin::Pending(Duration::from_secs(sign_in.interval)),
+        })
     }
 
     /// Polls at the provider's interval until the person decides or the code expires.
@@ -142,9 +119,49 @@ impl Provider {
 }
 
 impl DeviceSignIn {
-    fn slow_down(&mut self) {
-        self.interval = (self.interval + SLOW_DOWN).min(MAX_INTERVAL);
+    pub(crate) fn read(answer: &HttpResponse, http: &Http) -> Result<Self, ProviderError> {
+        let codes: DeviceCodes = answer.document()?;
+        // The code is printed to a terminal, which interprets control characters.
+        let is_printable = codes.user_code.chars().all(|character| !character.is_control());
+        if codes.user_code.len() > MAX_USER_CODE || !is_printable {
+            return Err(answer.unexpected("an unprintable user code".to_owned()));
+        }
+        let links = [Some(&codes.verification_uri), codes.verification_uri_complete.as_ref()];
+        for link in links.into_iter().flatten() {
+            http.check(link)?;
+        }
+        let lifetime = Duration::from_secs(codes.expires_in.min(MAX_LIFETIME));
+        Ok(Self {
+            verification_uri: codes.verification_uri,
+            verification_uri_complete: codes.verification_uri_complete,
+            user_code: codes.user_code,
+            ends_at: OffsetDateTime::now_utc() + lifetime,
+            device_code: codes.device_code,
+            interval: codes.interval.unwrap_or(INTERVAL).clamp(1, MAX_INTERVAL),
+        })
     }
+}
+
+/// Requests the tokens once, and returns `None` while the sign-in is pending. `code_of` returns an error's OAuth 2.0
+/// code, and `slow_down` for an outage, which must not end the sign-in.
+pub(crate) async fn poll<T, E: From<SignInError>>(
+    request: impl Future<Output = Result<T, E>>,
+    ends_at: OffsetDateTime,
+    interval: &mut u64,
+    code_of: fn(&E) -> &str,
+) -> Result<Option<T>, E> {
+    if ends_at <= OffsetDateTime::now_utc() {
+        return Err(SignInError::TimedOut.into());
+    }
+    let answer = request.await;
+    let slower = match answer.as_ref().err().map(code_of) {
+        Some("authorization_pending") => 0,
+        Some("slow_down") => SLOW_DOWN,
+        Some("expired_token") => return Err(SignInError::TimedOut.into()),
+        _ => return answer.map(Some),
+    };
+    *interval = interval.saturating_add(slower).min(MAX_INTERVAL);
+    Ok(None)
 }
 
 #[cfg(test)]

@@ -1,19 +1,18 @@
-//! Requests to the provider. They go to allowed addresses only, follow no redirects, and have limits for time and size.
+//! Requests to an identity provider or a forge. They go to allowed addresses only, and have limits for time and size.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use reqwest::dns::Resolve;
-use reqwest::header::ACCEPT;
-use reqwest::redirect::Policy;
+use reqwest::header::{ACCEPT, HeaderMap};
 use reqwest::{Client, RequestBuilder, StatusCode};
 use serde::de::DeserializeOwned;
 use url::Url;
 
-use super::error::ProviderError;
-use crate::network::{AddressPolicy, CheckedResolver, RefusedUrl, root_cause};
+use super::error::{ProviderError, SignInError, in_brackets, quoted};
+use crate::http_client::{self, Guard, Route, Trust};
+use crate::network::{AddressPolicy, RefusedUrl, root_cause};
 use crate::token::Secret;
-use crate::trusted;
 
 const CONNECT_DEADLINE: Duration = Duration::from_secs(5);
 /// Deadline of a request, including the whole response body.
@@ -21,70 +20,45 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Key sets with certificates take tens of kilobytes.
 const MAX_RESPONSE_BYTES: usize = 256 << 10;
 
-pub(super) struct Http {
+pub(crate) struct Http {
     client: Client,
     policy: AddressPolicy,
+    pub max_response_bytes: usize,
 }
 
 /// A response with any status below 500.
-pub(super) struct HttpResponse {
-    url: String,
-    status: StatusCode,
+pub(crate) struct HttpResponse {
+    pub url: String,
+    pub status: StatusCode,
+    headers: HeaderMap,
     body: Vec<u8>,
 }
 
-/// Returns a client that refuses names which resolve to addresses outside `policy`, and follows no redirects.
-pub(crate) fn checked_client(
-    policy: AddressPolicy,
-    resolver: Arc<dyn Resolve>,
-) -> Result<Client, String> {
-    let mut builder = Client::builder()
-        .tls_backend_preconfigured(trusted::client_config_of_readable()?)
-        .user_agent("aeterna")
-        .connect_timeout(CONNECT_DEADLINE)
-        .timeout(RESPONSE_TIMEOUT)
-        .redirect(Policy::none())
-        .dns_resolver(CheckedResolver { resolver, policy });
-    if !policy.allows_proxies() {
-        builder = builder.no_proxy();
-    }
-    builder.build().map_err(|error| root_cause(&error).to_string())
-}
-
 impl Http {
-    pub(super) fn new(policy: AddressPolicy, resolver: Arc<dyn Resolve>) -> Result<Self, String> {
-        Ok(Self { client: checked_client(policy, resolver)?, policy })
+    pub(crate) fn new(policy: AddressPolicy, resolver: Arc<dyn Resolve>) -> Result<Self, String> {
+        let route = if policy.allows_proxies() { Route::Environment } else { Route::Direct };
+        let mut guard = Guard::new(policy);
+        guard.resolver = resolver;
+        let builder = http_client::builder(route, Trust::Default, Some(guard))?;
+        let client = builder.connect_timeout(CONNECT_DEADLINE).timeout(RESPONSE_TIMEOUT).build();
+        let client = client.map_err(|error| root_cause(&error).to_string())?;
+        Ok(Self { client, policy, max_response_bytes: MAX_RESPONSE_BYTES })
     }
 
     pub(super) async fn get<T: DeserializeOwned>(&self, url: &Url) -> Result<T, ProviderError> {
-        self.document(url, self.client.get(url.clone())).await
+        self.send(url, self.client.get(url.clone())).await?.document()
     }
 
-    pub(super) async fn get_as<T: DeserializeOwned>(
+    pub(crate) async fn get_as(
         &self,
         url: &Url,
         access_token: &Secret,
-    ) -> Result<T, ProviderError> {
-        self.document(url, self.client.get(url.clone()).bearer_auth(access_token.expose())).await
-    }
-
-    async fn document<T: DeserializeOwned>(
-        &self,
-        url: &Url,
-        request: RequestBuilder,
-    ) -> Result<T, ProviderError> {
-        let answer = self.send(url, request).await?;
-        match answer.status {
-            StatusCode::OK => answer.json(),
-            status if status.is_redirection() => {
-                Err(answer.unexpected(format!("{status}; redirects are not followed")))
-            }
-            status => Err(answer.unexpected(status.to_string())),
-        }
+    ) -> Result<HttpResponse, ProviderError> {
+        self.send(url, self.client.get(url.clone()).bearer_auth(access_token.expose())).await
     }
 
     /// Posts a form, with HTTP basic authentication if there is a `user`.
-    pub(super) async fn post(
+    pub(crate) async fn post(
         &self,
         url: &Url,
         user: Option<(&str, &str)>,
@@ -108,29 +82,57 @@ impl Http {
     ) -> Result<HttpResponse, ProviderError> {
         self.check(url)?;
         let failed = |error| failure(url, &error);
-        let mut response =
-            request.header(ACCEPT, "application/json").send().await.map_err(failed)?;
+        // Without this header, GitHub's OAuth endpoints answer with a form.
+        let response = request.header(ACCEPT, "application/json").send().await.map_err(failed)?;
         let (url, status) = (url.to_string(), response.status());
         if status.is_server_error() {
             return Err(ProviderError::Unreachable { url, reason: status.to_string() });
         }
-        let mut answer = HttpResponse { url, status, body: Vec::new() };
-        while let Some(chunk) = response.chunk().await.map_err(failed)? {
-            if answer.body.len() + chunk.len() > MAX_RESPONSE_BYTES {
-                return Err(answer.unexpected(format!("more than {MAX_RESPONSE_BYTES} bytes")));
-            }
-            answer.body.extend_from_slice(&chunk);
+        let (headers, limit) = (response.headers().clone(), self.max_response_bytes);
+        let answer = HttpResponse { url, status, headers, body: Vec::new() };
+        match http_client::read_body(response, limit).await.map_err(failed)? {
+            Some(body) => Ok(HttpResponse { body, ..answer }),
+            None => Err(answer.unexpected(format!("more than {limit} bytes"))),
         }
-        Ok(answer)
     }
 }
 
 impl HttpResponse {
-    pub(super) fn is_success(&self) -> bool {
-        self.status.is_success()
+    pub(crate) fn header(&self, name: &str) -> Option<&str> {
+        self.headers.get(name)?.to_str().ok()
     }
 
-    pub(super) fn json<T: DeserializeOwned>(&self) -> Result<T, ProviderError> {
+    /// Reads the body of a successful response.
+    pub(crate) fn document<T: DeserializeOwned>(&self) -> Result<T, ProviderError> {
+        Err(self.unexpected(match self.status {
+            status if status.is_success() => return self.json(),
+            status if status.is_redirection() => format!("{status}; redirects are not followed"),
+            status => format!("{status}{}", in_brackets(&self.message())),
+        }))
+    }
+
+    /// Returns an API's reason for a refusal, which may be empty.
+    pub(crate) fn message(&self) -> String {
+        self.field("message")
+    }
+
+    /// Fails if the body has an OAuth 2.0 error. GitHub sends those with status 200.
+    pub(crate) fn unless_refused(self) -> Result<Self, SignInError> {
+        match self.field("error") {
+            code if code.is_empty() => Ok(self),
+            code => {
+                Err(SignInError::Refused { code, description: self.field("error_description") })
+            }
+        }
+    }
+
+    fn field(&self, name: &str) -> String {
+        quoted(
+            self.json::<serde_json::Value>().unwrap_or_default()[name].as_str().unwrap_or_default(),
+        )
+    }
+
+    fn json<T: DeserializeOwned>(&self) -> Result<T, ProviderError> {
         serde_json::from_slice(&self.body).map_err(|error| {
             // The error's own text may quote secrets from the body.
             let (line, column) = (error.line(), error.column());
@@ -139,7 +141,7 @@ impl HttpResponse {
         })
     }
 
-    pub(super) fn unexpected(&self, reason: String) -> ProviderError {
+    pub(crate) fn unexpected(&self, reason: String) -> ProviderError {
         ProviderError::Unexpected { url: self.url.clone(), reason }
     }
 }
@@ -158,7 +160,7 @@ mod tests {
     use std::net::{Ipv4Addr, TcpListener};
 
     use super::super::testing::{DISCOVERY, FakeProvider, FixedResolver};
-    use super::super::{AddressRange, Provider, Settings, SignInError};
+    use super::super::{AddressRange, Provider, Settings};
     use super::*;
 
     #[tokio::test]

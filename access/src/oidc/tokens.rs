@@ -9,7 +9,7 @@ use url::form_urlencoded::byte_serialize;
 
 use super::Provider;
 use super::claims::find;
-use super::error::{SignInError, TokenRefusal, quoted};
+use super::error::{SignInError, TokenRefusal};
 use super::http::HttpResponse;
 use super::settings::{ClientAuthentication, Settings};
 use super::verify::Claims;
@@ -57,13 +57,6 @@ struct TokenResponse {
     expires_in: Option<Value>,
     /// The granted scopes, separated by spaces.
     scope: Option<Value>,
-}
-
-#[derive(Deserialize)]
-struct ErrorResponse {
-    error: String,
-    #[serde(default)]
-    error_description: String,
 }
 
 impl Tokens {
@@ -120,7 +113,7 @@ impl Provider {
     async fn exchange(&self, grant: &[(&str, &str)]) -> Result<TokenResponse, SignInError> {
         let metadata = self.metadata.get().await?;
         let answer = self.post_as_client(&metadata.endpoints.token_endpoint, grant).await?;
-        let tokens: TokenResponse = answer.json()?;
+        let tokens: TokenResponse = answer.document()?;
         if tokens.id_token.is_none() && tokens.access_token.is_none() {
             return Err(answer.unexpected("it has no token".to_owned()).into());
         }
@@ -175,13 +168,7 @@ impl Provider {
             (None, _) => form.push(("client_id", id)),
         }
         let user = user.as_ref().map(|(name, password)| (name.as_str(), password.as_str()));
-        let answer = self.http.post(url, user, &form).await?;
-        if answer.is_success() {
-            return Ok(answer);
-        }
-        let ErrorResponse { error, error_description } = answer.json()?;
-        let (code, description) = (quoted(&error), quoted(&error_description));
-        Err(SignInError::Refused { code, description })
+        self.http.post(url, user, &form).await?.unless_refused()
     }
 }
 

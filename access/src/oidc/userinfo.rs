@@ -24,7 +24,7 @@ impl Provider {
             let (code, description) = ("invalid_grant".to_owned(), description.to_owned());
             return Err(SignInError::Refused { code, description });
         };
-        let claims: Claims = self.http.get_as(endpoint, access_token).await?;
+        let claims: Claims = self.http.get_as(endpoint, access_token).await?.document()?;
         if claims.get("sub").and_then(Value::as_str) != Some(tokens.subject()) {
             return Err(TokenRefusal::Subject.into());
         }

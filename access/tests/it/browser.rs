@@ -1,7 +1,7 @@
 //! A minimal browser for tests: it follows redirects, keeps cookies, fills in forms and accepts everything.
 
+use aeterna_access::http_client::{self, Route, Trust};
 use reqwest::header::{COOKIE, LOCATION, SET_COOKIE};
-use reqwest::redirect::Policy;
 use reqwest::{Client, RequestBuilder, Response};
 use url::Url;
 
@@ -28,7 +28,8 @@ struct Form {
 
 impl Browser {
     pub fn new(callback: &Url) -> Self {
-        let client = Client::builder().redirect(Policy::none()).no_proxy().build().unwrap();
+        let client =
+            http_client::builder(Route::Direct, Trust::Default, None).unwrap().build().unwrap();
         Self { client, cookies: Vec::new(), callback: callback.clone() }
     }
 

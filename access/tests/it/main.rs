@@ -11,6 +11,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
 use aeterna_access::SignInMethod;
+use aeterna_access::http_client::{self, Route, Trust};
 use aeterna_access::oidc::{
     BrowserSignIn, Callback, DeviceLogin, Login, Provider, Settings, SignInError,
 };
@@ -54,7 +55,7 @@ async fn authorize(provider: &Provider, name: &str) -> (BrowserSignIn, Callback)
 }
 
 fn client() -> reqwest::Client {
-    reqwest::Client::builder().no_proxy().build().unwrap()
+    http_client::builder(Route::Direct, Trust::Default, None).unwrap().build().unwrap()
 }
 
 async fn sign_in(provider: &Provider, name: &str) -> Login {

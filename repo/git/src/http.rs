@@ -3,18 +3,17 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use aeterna_access::network::AddressPolicy;
-use aeterna_access::{proxies, tls};
+use aeterna_access::http_client::{self, Guard, Route, Trust};
+use aeterna_access::network::{AddressPolicy, is_loopback};
+use aeterna_access::tls;
 use gix::bstr::{BString, ByteSlice};
 use gix::config::file::{Metadata, includes, init};
 use gix::config::{File, Source};
-use reqwest::blocking::Client;
-use reqwest::redirect::Policy;
+use reqwest::blocking::{Client, ClientBuilder};
 use url::Url;
 
-use super::GitError;
-use super::address_guard::{self, Guard, Refused};
 use super::fetch::FetchContext;
+use super::{GitError, address_guard};
 
 type Variables<'v> = &'v dyn Fn(&str) -> Option<OsString>;
 
@@ -27,13 +26,13 @@ struct Settings {
     proxy: Option<String>,
 }
 
-/// Returns a client for a URL, and a cell that receives the error if the guard refuses an address.
+/// Returns a client for a URL, and the guard that records a refused address.
 pub(super) fn client(
     url: &Url,
     public_only: bool,
     context: &FetchContext<'_>,
-) -> Result<(Client, Refused), GitError> {
-    let refused = Refused::default();
+) -> Result<(Client, Guard), GitError> {
+    let guard = Guard::new(AddressPolicy::public());
     if public_only && let Err(error) = AddressPolicy::public().check_host(url) {
         return Err(address_guard::refused(url.to_string(), &error));
     }
@@ -42,46 +41,31 @@ pub(super) fn client(
     let failed = |detail| GitError::Fetch { location: url.to_string(), detail };
     let (file, folder) = (settings.certificates.as_deref(), settings.certificate_folder.as_deref());
     let tls = tls::client_config(file, folder).map_err(|error| failed(error.to_string()))?;
-    // A proxy cannot reach this machine by its loopback address.
-    let is_loopback = matches!(url.host_str(), Some("localhost" | "127.0.0.1" | "[::1]"));
-    let (urls, proxies) = match settings.proxy.as_deref() {
-        _ if is_loopback => (Vec::new(), Some(Vec::new())),
-        Some("") => (Vec::new(), Some(Vec::new())),
-        Some(proxy) => (vec![proxy.to_owned()], Some(vec![parse_proxy(proxy).map_err(failed)?])),
-        // With an address guard, the client ignores the environment's proxies, so they are passed explicitly.
-        None if public_only => {
-            let (urls, proxies) = proxies::of_environment(&variables);
-            (urls, Some(proxies))
-        }
-        None => (Vec::new(), None),
+    let route = match settings.proxy.as_deref().filter(|_| !is_loopback(url)) {
+        Some(proxy) => parse_proxy(proxy).map_err(failed)?,
+        None => Route::Environment,
     };
-    let mut builder = Client::builder()
+    let builder =
+        http_client::builder(route, Trust::Config(&tls), public_only.then(|| guard.clone()));
+    let builder = ClientBuilder::from(builder.map_err(failed)?)
         .connect_timeout(context.config.connect_timeout)
         // The blocking client's timeout applies to each read, not to the whole response.
         .timeout(context.config.stall_timeout)
-        .tls_backend_preconfigured(tls)
-        .http1_title_case_headers()
-        .redirect(Policy::none());
-    if let Some(proxies) = proxies {
-        builder = builder.no_proxy();
-        if public_only {
-            builder = Guard::new(&urls, &refused).apply(builder);
-        }
-        builder = proxies.into_iter().fold(builder, |builder, proxy| builder.proxy(proxy));
-    }
-    Ok((builder.build().map_err(|error| failed(error.to_string()))?, refused))
+        .http1_title_case_headers();
+    Ok((builder.build().map_err(|error| failed(error.to_string()))?, guard))
 }
 
 /// Parses `http.proxy`. It may contain a password, so errors do not quote it.
-fn parse_proxy(proxy: &str) -> Result<reqwest::Proxy, String> {
-    if proxy.starts_with("socks") {
-        return Err("http.proxy of git's configuration is a SOCKS proxy, which is not supported; \
-                    give an http:// or https:// proxy"
-            .to_owned());
-    }
-    let parsed = reqwest::Proxy::all(proxy)
-        .map_err(|_| "http.proxy of git's configuration is not the URL of a proxy".to_owned())?;
-    Ok(parsed.no_proxy(reqwest::NoProxy::from_env()))
+fn parse_proxy(proxy: &str) -> Result<Route<'_>, String> {
+    let fault = match proxy {
+        "" => return Ok(Route::Direct),
+        _ if proxy.starts_with("socks") => {
+            "a SOCKS proxy, which is not supported; give an http:// or https:// proxy"
+        }
+        _ if reqwest::Proxy::all(proxy).is_err() => "not the URL of a proxy",
+        _ => return Ok(Route::Proxy(proxy)),
+    };
+    Err(format!("http.proxy of git's configuration is {fault}"))
 }
 
 /// Reads git's configuration of the system, the user and the environment. No command in it is run.
@@ -250,7 +234,7 @@ mod tests {
         assert!(parse_proxy("http://user:s3cret@proxy.example:3128").is_ok());
         assert!(parse_proxy("proxy.example:3128").is_ok());
         for proxy in ["socks5://user:s3cret@proxy.example", "http://user:s3cret@:x"] {
-            let error = parse_proxy(proxy).unwrap_err();
+            let error = parse_proxy(proxy).err().unwrap();
             assert!(error.contains("http.proxy") && !error.contains("s3cret"), "{error}");
         }
     }

@@ -14,6 +14,7 @@ use vaultrs::client::{Client, VaultClient, VaultClientSettingsBuilder};
 use vaultrs::error::ClientError;
 
 use super::Failure;
+use crate::http_client::{self, Route, Trust};
 use crate::network::root_cause;
 use crate::token::Secret;
 
@@ -147,8 +148,9 @@ impl Vault {
         let settings = settings.map_err(|error| error.to_string())?;
         let mut client = VaultClient::new(settings).map_err(|error| reason(&error))?;
         let tls = crate::trusted::client_config_with(certificates.as_deref())?;
-        let http =
-            reqwest::Client::builder().timeout(DEADLINE).tls_backend_preconfigured(tls).build();
+        let http = http_client::builder(Route::Environment, Trust::Config(&tls), None)?;
+        // A standby server redirects to the active one.
+        let http = http.timeout(DEADLINE).redirect(reqwest::redirect::Policy::default()).build();
         client.http.http = http.map_err(|error| root_cause(&error).to_string())?;
         Ok(client)
     }

@@ -1,19 +1,15 @@
 //! Posts messages to URLs, and signs them as <https://www.standardwebhooks.com> specifies.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::OnceLock;
 use std::time::Duration;
 
-use aeterna_access::network::{
-    CheckedResolver, RefusedUrl, SystemResolver, retry_after, root_cause,
-};
+use aeterna_access::http_client::{self, Guard, Route, Trust};
+use aeterna_access::network::{RefusedUrl, retry_after, root_cause};
 use aeterna_access::token::Secret;
-use aeterna_access::trusted;
 use aws_lc_rs::hmac;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use hyper_util::client::proxy::matcher::Matcher;
 use reqwest::header::CONTENT_TYPE;
-use reqwest::redirect::Policy;
 use reqwest::{Client, Response, StatusCode};
 use serde_json::json;
 use time::OffsetDateTime;
@@ -40,52 +36,26 @@ const FINAL_REASONS: [&str; 10] = [
 ];
 const MAX_REASON_BYTES: usize = 64;
 
-#[derive(Clone, Copy, PartialEq)]
-enum Route {
-    Public,
-    Private,
-    /// To a public host, through the proxy that the environment names.
-    Proxy,
+/// Checks a host's addresses, which the client does not see if it uses a proxy. Behind a proxy, a node often can
+/// resolve only internal names, so an unknown name passes.
+async fn check_addresses(to: &AllowedUrl) -> Result<(), RefusedUrl> {
+    let (host, policy) = (to.url.host_str().unwrap_or_default(), address_policy(to.is_private));
+    let mut addresses = tokio::net::lookup_host((host, 0)).await.into_iter().flatten();
+    addresses.try_for_each(|address| policy.check_address(host, address.ip()))
 }
 
-impl Route {
-    async fn to(to: &AllowedUrl) -> Result<Self, SendError> {
-        if to.is_private {
-            return Ok(Self::Private);
-        }
-        let origin = to.url.origin().ascii_serialization().parse();
-        if !origin.is_ok_and(|origin| Matcher::from_env().intercept(&origin).is_some()) {
-            return Ok(Self::Public);
-        }
-        // The proxy resolves the name. Behind one, a node often can resolve only internal names, which are refused.
-        let host = to.url.host_str().unwrap_or_default();
-        for address in tokio::net::lookup_host((host, 0)).await.into_iter().flatten() {
-            let checked = address_policy(false).check_address(host, address.ip());
-            checked.map_err(|refused| SendError::Permanent(refusal(&refused)))?;
-        }
-        Ok(Self::Proxy)
-    }
-}
-
-/// An HTTP client for each [`Route`]. Each is built on first use, because building a client reads the system's
-/// certificates.
+/// The clients for public and for private hosts. Each is built on first use, because that reads the system's certificates.
 #[derive(Default)]
-pub(super) struct Clients([OnceLock<Result<Client, String>>; 3]);
+pub(super) struct Clients([OnceLock<Result<Client, String>>; 2]);
 
 impl Clients {
-    fn get(&self, route: Route) -> &Result<Client, String> {
-        self.0[route as usize].get_or_init(|| {
-            let mut builder = Client::builder()
-                .tls_backend_preconfigured(trusted::client_config_of_readable()?)
-                .user_agent("aeterna")
-                .redirect(Policy::none())
-                .pool_max_idle_per_host(1);
-            if route != Route::Proxy {
-                let policy = address_policy(route == Route::Private);
-                let resolver = CheckedResolver { resolver: Arc::new(SystemResolver), policy };
-                builder = builder.no_proxy().dns_resolver(resolver);
-            }
-            builder.build().map_err(|error| root_cause(&error).to_string())
+    fn get(&self, is_private: bool) -> &Result<Client, String> {
+        self.0[usize::from(is_private)].get_or_init(|| {
+            let route = if is_private { Route::Direct } else { Route::Environment };
+            let guard = Guard::new(address_policy(is_private));
+            let builder = http_client::builder(route, Trust::Default, Some(guard))?;
+            let client = builder.pool_max_idle_per_host(1).build();
+            client.map_err(|error| root_cause(&error).to_string())
         })
     }
 
@@ -97,7 +67,8 @@ impl Clients {
         message: &Message,
         body: Vec<u8>,
     ) -> Result<(), SendError> {
-        let client = self.get(Route::to(&to).await?).clone().map_err(SendError::Temporary)?;
+        check_addresses(&to).await.map_err(|refused| SendError::Permanent(refusal(&refused)))?;
+        let client = self.get(to.is_private).clone().map_err(SendError::Temporary)?;
         let id = message.id.to_string();
         let mut request =
             client.post(to.url).header(CONTENT_TYPE, "application/json").header("webhook-id", &id);
@@ -168,14 +139,8 @@ async fn outcome_of(response: Response) -> Result<(), SendError> {
 
 /// Returns the body if it is a code as Slack sends, such as `no_service`. Any other body stays hidden, so that an
 /// alert cannot be used to read from an internal host.
-async fn reason_of(mut response: Response) -> Option<String> {
-    let mut body = Vec::new();
-    while let Some(chunk) = response.chunk().await.ok()? {
-        body.extend_from_slice(&chunk);
-        if body.len() > MAX_REASON_BYTES {
-            return None;
-        }
-    }
+async fn reason_of(response: Response) -> Option<String> {
+    let body = http_client::read_body(response, MAX_REASON_BYTES).await.ok()??;
     let code = str::from_utf8(&body).ok()?.trim();
     let is_code = code.contains('_') && code.bytes().all(|c| c.is_ascii_lowercase() || c == b'_');
     is_code.then(|| code.to_owned())
