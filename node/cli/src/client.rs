@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use aeterna_access::http_client::{self, Route, Trust};
+use aeterna_access::network::is_loopback;
 use aeterna_access::token::Secret;
 use aeterna_node_api::access::{Credential, LoginSession};
 use aeterna_node_api::problem::{PROBLEM_TYPE, ProblemBody};
@@ -113,32 +115,17 @@ impl Client {
         if !matches!(base.scheme(), "http" | "https") || base.host().is_none() {
             return Err(wrong());
         }
-        let loopback = match base.host() {
-            Some(url::Host::Domain(name)) => name.eq_ignore_ascii_case("localhost"),
-            Some(url::Host::Ipv4(ip)) => ip.is_loopback(),
-            Some(url::Host::Ipv6(ip)) => ip.is_loopback(),
-            None => false,
+        let broken = |detail| ClientError::Broken { server: server.to_owned(), detail };
+        let builder = |trust| http_client::builder(Route::Environment, trust, None).map_err(broken);
+        let builder = match is_loopback(&base) && base.scheme() == "http" {
+            // Plain HTTP needs no certificates, and loading them would take longer than most commands.
+            true => builder(Trust::Custom)?.tls_certs_only([]),
+            false => builder(Trust::Default)?,
         };
-        let mut builder = reqwest::Client::builder()
-            .connect_timeout(CONNECT_TIMEOUT)
-            .timeout(ANSWER_TIMEOUT)
-            .redirect(reqwest::redirect::Policy::none());
-        if loopback {
-            // A proxy on another host could not reach this machine's loopback address.
-            builder = builder.no_proxy();
-        }
+        let mut builder = builder.connect_timeout(CONNECT_TIMEOUT).timeout(ANSWER_TIMEOUT);
         if let Some(socket) = &socket {
             builder = builder.unix_socket(socket.path());
         }
-        let broken = |detail| ClientError::Broken { server: server.to_owned(), detail };
-        let builder = if loopback && base.scheme() == "http" {
-            // Plain HTTP needs no certificates, and loading them would take longer than most commands.
-            builder.tls_certs_only([])
-        } else {
-            // reqwest's own TLS configuration fails on a machine without trusted certificates, also for `http://`.
-            let tls = aeterna_access::trusted::client_config_of_readable();
-            builder.tls_backend_preconfigured(tls.map_err(broken)?)
-        };
         let http = builder.build().map_err(|error| broken(error.to_string()))?;
         Ok(Self {
             http,

@@ -4,10 +4,11 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
+use aeterna_access::http_client::{self, Route, Trust};
 use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_cli::{CommandError, Exit};
 use aeterna_node_service::config;
-use reqwest::{Client, Method, Response};
+use reqwest::{Method, Response};
 
 use super::args::ConfigArgs;
 use crate::serve::{SERVER_FILE, ServerFacts};
@@ -31,7 +32,7 @@ pub async fn healthcheck(args: &ConfigArgs) -> Result<Exit, CommandError> {
             let problem = response.json::<ProblemBody>().await;
             Ok(not_ready(&problem.map_or_else(|error| error.to_string(), |body| body.detail)))
         }
-        Err(error) => Ok(not_ready(&error.to_string())),
+        Err(error) => Ok(not_ready(&error)),
     }
 }
 
@@ -45,7 +46,8 @@ pub async fn stop(args: &ConfigArgs) -> Result<Exit, CommandError> {
     let (facts, limit) = running_server(args)?.map_err(CommandError::Other)?;
     let url = format!("{}/internal/shutdown", api(&facts)?);
     let response = send(Method::POST, &url, limit + STOP_GRACE).await;
-    let response = response.and_then(Response::error_for_status);
+    let response =
+        response.and_then(|one| one.error_for_status().map_err(|error| error.to_string()));
     response.map_err(|error| CommandError::Other(format!("cannot stop the server: {error}")))?;
     Ok(Exit::Success)
 }
@@ -88,14 +90,12 @@ fn api(facts: &ServerFacts) -> Result<String, CommandError> {
     Ok(format!("{scheme}://{}", local_address(&facts.address)?))
 }
 
-async fn send(method: Method, url: &str, limit: Duration) -> reqwest::Result<Response> {
-    let client = Client::builder()
-        .no_proxy()
-        .timeout(limit)
-        // The certificate is for the server's name, not for this machine's address. Nothing secret is sent.
-        .danger_accept_invalid_certs(true)
-        .build()?;
-    client.request(method, url).send().await
+async fn send(method: Method, url: &str, limit: Duration) -> Result<Response, String> {
+    let builder = http_client::builder(Route::Direct, Trust::Custom, None)?.timeout(limit);
+    // The certificate is for the server's name, not for this machine's address. Nothing secret is sent.
+    let client = builder.danger_accept_invalid_certs(true).build();
+    let request = client.map_err(|error| error.to_string())?.request(method, url);
+    request.send().await.map_err(|error| error.to_string())
 }
 
 #[cfg(test)]

@@ -143,14 +143,14 @@ fn exchange(
     match remote.url {
         RemoteUrl::Http(address) => {
             let parsed = parse(&location)?;
-            let (client, refused) = super::http::client(address, remote.public_only, context)?;
+            let (client, guard) = super::http::client(address, remote.public_only, context)?;
             let sign_in = remote.login.and_then(|login| SignIn::new(address, login));
             let client = SmartHttp::new(client, address, sign_in);
             let transport = http::Transport::new_http(client, parsed, Protocol::V2, false);
             let url = location.clone();
             let fetch = Fetch { url, location, mirror, request, context };
             let fetched = fetch.run(transport, None);
-            fetched.map_err(|failure| match refused.get() {
+            fetched.map_err(|failure| match guard.refused.get() {
                 Some(refused) => address_guard::refused(failure.location, refused),
                 None => failure.classify("", remote),
             })

@@ -4,12 +4,12 @@
 //! option, and shows a password in a URL to everyone who can list processes.
 
 use std::ffi::OsString;
-use std::net::IpAddr;
 use std::os::unix::ffi::OsStringExt;
 use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
-use url::{Host, Url};
+use aeterna_access::network::is_loopback;
+use url::Url;
 
 use super::percent::decode;
 use super::ssh_url::{SshUrl, split_scp};
@@ -281,15 +281,6 @@ fn work_folder(path: &Path) -> &Path {
     match path.file_name() {
         Some(name) if name == ".git" => path.parent().unwrap_or(path),
         _ => path,
-    }
-}
-
-fn is_loopback(url: &Url) -> bool {
-    match url.host() {
-        Some(Host::Domain(name)) => name == "localhost",
-        Some(Host::Ipv4(address)) => IpAddr::V4(address).is_loopback(),
-        Some(Host::Ipv6(address)) => IpAddr::V6(address).is_loopback(),
-        None => false,
     }
 }
 
