@@ -52,18 +52,24 @@ pub struct ClusterRecoverArgs {
 }
 
 #[derive(Debug, Args)]
-#[command(after_help = "Prints one JSON line per node, then the cluster status until Ctrl-C.
+#[command(
+    after_help = "Prints the nodes, and then each change of the cluster until Ctrl-C. A terminal gets a table of the nodes, \
+and a pipe gets one JSON line for each.
 
 Examples:
-  aeterna cluster dev --nodes 5 --dir /tmp/cluster
-  kill -9 PID                                       kill a node: the others take over its shards")]
+  aeterna cluster dev --demo                         see a cluster survive the loss of a node
+  aeterna cluster dev --nodes 5 --dir /tmp/cluster   run a cluster for your own repositories"
+)]
 pub struct ClusterDevArgs {
-    /// Number of nodes.
-    #[arg(long, value_name = "NODES", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=64))]
+    /// Run a temporary cluster with replicas and sample code, and print commands to try.
+    #[arg(long, conflicts_with_all = ["dir", "shards"])]
+    pub demo: bool,
+    /// Number of nodes; with --demo, the default is 5.
+    #[arg(long, value_name = "NODES", default_value_t = 3, default_value_if("demo", "true", "5"), value_parser = clap::value_parser!(u32).range(1..=64))]
     pub nodes: u32,
     /// Data folder of the cluster; start it again with the same folder to continue.
-    #[arg(long, value_name = "DIR")]
-    pub dir: PathBuf,
+    #[arg(long, value_name = "DIR", required_unless_present = "demo")]
+    pub dir: Option<PathBuf>,
     /// Number of shards of a new cluster.
     #[arg(long, value_name = "SHARDS", default_value_t = 32, value_parser = clap::value_parser!(u32).range(1..=i64::from(aeterna_cluster::shard_map::MAX_SHARDS)))]
     pub shards: u32,
