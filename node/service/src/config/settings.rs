@@ -305,7 +305,7 @@ settings! {
     max_file_response_bytes: u64 = MANAGER.git.max_file_bytes, "http.max_file_response_bytes", "AETERNA_HTTP_MAX_FILE_RESPONSE_BYTES", Some((KIB, GIB));
 
     /// Listen address for probes and metrics, such as `0.0.0.0:8083`; port 0 picks a free port. Serves `/livez`,
-    /// `/readyz` and `/metrics` over plain HTTP without sign-in, and names no repositories or tenants. Default:
+    /// `/readyz` and `/metrics` over plain HTTP without sign-in, and names no repositories or people. Default:
     /// off.
     operations_listen: Option<ListenAddress> = None, "operations.listen", "AETERNA_OPERATIONS_LISTEN", None;
 
@@ -417,6 +417,9 @@ settings! {
     /// Seconds for which a node that was stopped keeps its place as a holder of its shards; 0 means six heartbeat timeouts.
     /// Use the same value on every node: the leader applies its own.
     restart_grace_seconds: u64 = 0, "cluster.restart_grace_seconds", "AETERNA_CLUSTER_RESTART_GRACE_SECONDS", Some((0, 900));
+
+    /// Name the tenants in the metrics of `operations.listen`. Otherwise, all tenants but `default` are added up.
+    operations_tenant_names: bool = false, "operations.tenant_names", "AETERNA_OPERATIONS_TENANT_NAMES", None;
 
     /// Let anyone search and read without a sign-in, except private repositories.
     visitors: bool = false, "access.visitors", "AETERNA_VISITORS", None;
