@@ -10,12 +10,11 @@ use super::cluster_args::{BackupArgs, ClusterArgs, StorageArgs};
 use super::docs::page_names;
 
 const EXAMPLES: &str = "Examples:
-  aeterna grep -n 'fn main'                    search this folder, as ripgrep does
-  aeterna search --local 'sym:main'            search it with the query language
   aeterna serve --index .                      index this repository and serve
   aeterna search 'fn main lang:rust'           search
   aeterna repo add https://example.com/a/b     index another repository
-  aeterna repo list                            list repositories and their state
+  aeterna cluster dev --demo                   see a cluster survive the loss of a node
+  aeterna grep -n 'fn main'                    search this folder without a server, as ripgrep does
 
 `aeterna docs` prints the documentation; each server has it at /help.";
 
@@ -27,18 +26,19 @@ const PREFIX: &str = "code-search";
 const PREFIXED_COMMANDS: [&str; 8] =
     ["search", "repo", "request", "usage", "shard", "node", "cluster", "storage"];
 
-/// The commands by task, as the help lists them.
-const GROUPS: [(&str, &[&str]); 7] = [
-    (
-        "Searching",
-        &["grep", "search", "trend", "open", "definitions", "references", "implementations", "mcp"],
-    ),
-    ("Keeping searches", &["saved", "set", "alert"]),
-    ("Repositories", &["repo", "folders", "connect", "request", "credential", "scip", "usage"]),
+/// The commands that the help describes.
+const MAIN_COMMANDS: [&str; 7] = ["serve", "cluster", "search", "repo", "connect", "grep", "docs"];
+
+/// The other commands by task. The help only names them.
+const GROUPS: [(&str, &[&str]); 8] = [
+    ("Searching", &["trend", "saved", "set", "alert", "mcp"]),
+    ("Navigation", &["definitions", "references", "implementations", "scip"]),
+    ("Repositories", &["request", "credential", "usage"]),
     ("Access", &["login", "logout", "token", "account", "policy", "audit"]),
-    ("Running a server", &["serve", "stop", "healthcheck", "config"]),
-    ("Running a cluster", &["cluster", "node", "shard", "storage", "backup"]),
-    ("Reference", &["docs", "man", "completions", PREFIX]),
+    ("Server", &["stop", "healthcheck", "config"]),
+    ("Cluster", &["node", "shard", "storage", "backup"]),
+    ("Local folders", &["open", "folders"]),
+    ("Reference", &["man", "completions", PREFIX]),
 ];
 
 /// clap has only one heading for commands.
@@ -46,12 +46,14 @@ fn help_template(program: &clap::Command) -> String {
     let styles = program.get_styles();
     let (header, literal) = (styles.get_header(), styles.get_literal());
     let mut text = "{about-with-newline}\n{usage-heading} {usage}\n".to_owned();
+    text.push_str(&format!("\n{header}Main commands:{header:#}\n"));
+    for command in MAIN_COMMANDS.iter().filter_map(|name| program.find_subcommand(name)) {
+        let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+        text.push_str(&format!("  {literal}{:<9}{literal:#}{about}\n", command.get_name()));
+    }
+    text.push_str(&format!("\n{header}More commands{header:#} (see `aeterna help COMMAND`):\n"));
     for (heading, names) in GROUPS {
-        text.push_str(&format!("\n{header}{heading}:{header:#}\n"));
-        for command in names.iter().filter_map(|name| program.find_subcommand(name)) {
-            let about = command.get_about().map(ToString::to_string).unwrap_or_default();
-            text.push_str(&format!("  {literal}{:<17}{literal:#}{about}\n", command.get_name()));
-        }
+        text.push_str(&format!("  {heading:<15}{literal}{}{literal:#}\n", names.join(", ")));
     }
     format!("{text}\n{header}Options:{header:#}\n{{options}}{{after-help}}")
 }
@@ -82,7 +84,7 @@ impl CommandFactory for Cli {
         let program = program.subcommand(prefix);
         let template = help_template(&program);
         program
-            .about("Exact code search over folders and git repositories")
+            .about("Code search for all your git repositories, on one server or a cluster that heals itself")
             .version(env!("CARGO_PKG_VERSION"))
             .propagate_version(true)
             .help_template(template)
@@ -272,9 +274,12 @@ mod tests {
         let long_forms = program.find_subcommand(PREFIX).unwrap().get_subcommands();
         assert_eq!(long_forms.map(clap::Command::get_name).collect::<Vec<_>>(), PREFIXED_COMMANDS);
         assert!(Cli::try_parse_from(["aeterna", PREFIX, "serve"]).is_err());
-        for command in program.get_subcommands().map(clap::Command::get_name) {
-            assert!(GROUPS.iter().any(|(_, names)| names.contains(&command)), "{command}");
-        }
+        let mut commands = Vec::from_iter(program.get_subcommands().map(clap::Command::get_name));
+        let mut listed = Vec::from(MAIN_COMMANDS);
+        listed.extend(GROUPS.iter().flat_map(|(_, names)| names.iter().copied()));
+        commands.sort_unstable();
+        listed.sort_unstable();
+        assert_eq!(listed, commands);
     }
 
     #[test]
