@@ -65,7 +65,7 @@ pub fn builder(
             builder.dns_resolver(guard.clone()).proxy(Proxy::custom(move |url| guard.divert(url)));
     }
     let direct = format!("{LOOPBACK},{}", variable("no_proxy").unwrap_or_default().display());
-    let direct = NoProxy::from_string(direct.trim_end_matches(','));
+    let direct = NoProxy::from_string(&direct);
     Ok(proxies
         .into_iter()
         .fold(builder, |builder, one| builder.proxy(one.no_proxy(direct.clone()))))

@@ -207,7 +207,7 @@ fn team_group(organization: &str, slug: &str) -> String {
 
 fn read<T: DeserializeOwned>(answer: &HttpResponse, what: &str) -> Result<T, GitHubError> {
     if answer.status != StatusCode::FORBIDDEN {
-        return Ok(answer.document().map_err(super::OAuthError::from)?);
+        return Ok(answer.document().map_err(OAuthError::from)?);
     }
     let what = what.to_owned();
     Err(match answer.header(SSO_HEADER) {
