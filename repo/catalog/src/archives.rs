@@ -10,6 +10,7 @@ use sqlx::AssertSqlSafe;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
+use super::compat::ARCHIVE_COLUMNS;
 use super::memory::Memory;
 use super::rows::unreadable;
 use super::stages::{record_transition, staged};
@@ -30,14 +31,6 @@ pub struct Archive {
     /// Whether the data that the archive replaces is deleted.
     #[doc(hidden)]
     pub is_cleared: bool,
-}
-
-impl Archive {
-    /// Returns whether the repository is searched, while its git data is only in this archive.
-    #[doc(hidden)]
-    pub fn keeps_text(&self) -> bool {
-        self.phase == ArchivePhase::Restored && self.is_cleared
-    }
 }
 
 /// A repository's archive and pin, which are stored apart from its record.
@@ -75,8 +68,6 @@ pub(super) fn parse_phase(word: &str) -> Result<ArchivePhase, CatalogError> {
 }
 
 type ArchiveRow = (String, String, i64, i64, bool);
-const ARCHIVE_COLUMNS: &str = "phase, bundle, bytes, changed_at, CASE WHEN phase = 'restored' \
-     THEN COALESCE(history_archived_at = changed_at, FALSE) ELSE cleared END";
 
 fn archive((phase, bundle, bytes, since, is_cleared): ArchiveRow) -> Result<Archive, CatalogError> {
     Ok(Archive {
@@ -87,6 +78,22 @@ fn archive((phase, bundle, bytes, since, is_cleared): ArchiveRow) -> Result<Arch
         is_cleared,
     })
 }
+
+/// Runs a statement whose parameters are a repository, its bundle's key and size, and the time. Returns the number of rows.
+macro_rules! record_bundle {
+    ($tx:ident, $sql:expr, $id:expr, $bundle:expr, $bytes:expr) => {
+        sqlx::query($sql)
+            .bind($id.0)
+            .bind($bundle)
+            .bind(i64::try_from($bytes).unwrap_or(i64::MAX))
+            .bind(now())
+            .execute(&mut *$tx)
+            .await
+            .map_err(CatalogError::database("recording an archive"))?
+            .rows_affected()
+    };
+}
+pub(crate) use record_bundle;
 
 #[boxed]
 impl Catalog {
@@ -267,17 +274,9 @@ impl Catalog {
             if before.is_none_or(|before| before.stage() != Stage::Archiving) {
                 return Ok(false);
             }
-            sqlx::query(
-                "UPDATE codesearch_archives SET phase = 'archived', bundle = $2, bytes = $3, \
-                 changed_at = $4, cleared = FALSE WHERE repository_id = $1",
-            )
-            .bind(id.0)
-            .bind(bundle)
-            .bind(i64::try_from(bytes).unwrap_or(i64::MAX))
-            .bind(now())
-            .execute(&mut *tx)
-            .await
-            .map_err(failed())?;
+            let sql = "UPDATE codesearch_archives SET phase = 'archived', bundle = $2, bytes = $3, \
+                       changed_at = $4, cleared = FALSE WHERE repository_id = $1";
+            record_bundle!(tx, sql, id, bundle, bytes);
             sqlx::query(
                 "UPDATE codesearch_repositories SET state = 'archived', indexed_at = NULL, \
                  parts = 1, updated_at = $2 WHERE id = $1",

@@ -9,12 +9,13 @@ use aeterna_access::audit::Digest;
 use aeterna_access::session::{Session, StoredSession};
 use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
+use aeterna_repo_model::stage::ArchivePhase;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
 use crate::{
-    ArchiveStatus, Catalog, CatalogError, Connection, ForgeRepository, Job, PendingRepository,
-    QuietRepository, Record, SoleServer,
+    Archive, ArchiveStatus, Catalog, CatalogError, Connection, ForgeRepository, Job,
+    PendingRepository, QuietRepository, Record, SoleServer,
 };
 
 pub use crate::{
@@ -43,6 +44,28 @@ pub(crate) use is_held;
 /// Returns the reason that `is_held!` recognises.
 pub(crate) fn held_by(administrator: &str) -> String {
     format!("{administrator} paused the alert")
+}
+
+/// An archived history is stored in the phase `restored`. An owner of an earlier release then takes the missing mirror
+/// from the archive and deletes the archive, which is a correct restore.
+pub(crate) const SET_HISTORY_ARCHIVED: &str = "INSERT INTO codesearch_archives \
+     (repository_id, phase, bundle, bytes, changed_at, history_archived_at) \
+     VALUES ($1, 'restored', $2, $3, $4, $4) ON CONFLICT (repository_id) DO UPDATE SET \
+     bundle = excluded.bundle, bytes = excluded.bytes, changed_at = excluded.changed_at, \
+     history_archived_at = excluded.changed_at WHERE codesearch_archives.phase = 'restored'";
+pub(crate) const SET_HISTORY_RESTORED: &str = "INSERT INTO codesearch_archives (repository_id, phase, bundle, changed_at) \
+     VALUES ($1, 'restored', $2, $3) \
+     ON CONFLICT (repository_id) DO UPDATE SET history_archived_at = NULL";
+/// The released [`Archive`] cannot get a field, so an archived history is read as restored and cleared.
+pub(crate) const ARCHIVE_COLUMNS: &str = "phase, bundle, bytes, changed_at, CASE WHEN phase = 'restored' \
+     THEN COALESCE(history_archived_at = changed_at, FALSE) ELSE cleared END";
+
+impl Archive {
+    /// Returns whether the repository is searched, while its git data is only in this archive.
+    #[doc(hidden)]
+    pub fn keeps_text(&self) -> bool {
+        self.phase == ArchivePhase::Restored && self.is_cleared
+    }
 }
 
 impl SoleServer {

@@ -1,11 +1,10 @@
 //! Records of repositories that stay searchable while their git data is archived.
-//!
-//! Such a repository is `ready`, and its archive is in the phase `restored`. An owner of an earlier release then takes the
-//! missing mirror from the archive and deletes the archive, which is a correct restore.
 
 use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
 
+use super::archives::record_bundle;
+use super::compat::{SET_HISTORY_ARCHIVED, SET_HISTORY_RESTORED};
 use super::{Catalog, CatalogError, Job, count_change, in_transaction, now, on};
 
 #[boxed]
@@ -58,21 +57,7 @@ impl Catalog {
     ) -> Result<bool, CatalogError> {
         let changed = in_transaction!(self, "recording an archive", tx => {
             count_change!(self, tx, id.0);
-            sqlx::query(
-                "INSERT INTO codesearch_archives \
-                 (repository_id, phase, bundle, bytes, changed_at, history_archived_at) \
-                 VALUES ($1, 'restored', $2, $3, $4, $4) ON CONFLICT (repository_id) DO UPDATE SET \
-                 bundle = excluded.bundle, bytes = excluded.bytes, changed_at = excluded.changed_at, \
-                 history_archived_at = excluded.changed_at WHERE codesearch_archives.phase = 'restored'",
-            )
-            .bind(id.0)
-            .bind(bundle)
-            .bind(i64::try_from(bytes).unwrap_or(i64::MAX))
-            .bind(now())
-            .execute(&mut *tx)
-            .await
-            .map_err(CatalogError::database("recording an archive"))?
-            .rows_affected()
+            record_bundle!(tx, SET_HISTORY_ARCHIVED, id, bundle, bytes)
         });
         Ok(changed > 0)
     }
@@ -87,11 +72,7 @@ impl Catalog {
     ) -> Result<(), CatalogError> {
         in_transaction!(self, "recording a restore", tx => {
             count_change!(self, tx, id.0);
-            sqlx::query(
-                "INSERT INTO codesearch_archives (repository_id, phase, bundle, changed_at) \
-                 VALUES ($1, 'restored', $2, $3) \
-                 ON CONFLICT (repository_id) DO UPDATE SET history_archived_at = NULL",
-            )
+            sqlx::query(SET_HISTORY_RESTORED)
             .bind(id.0)
             .bind(bundle)
             .bind(now())
