@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_node_api::cluster::{
-    ClusterReport, NodeList, Rebalance, RecoverPlan, RecoverRequest, Shard, ShardList,
+    ClusterReport, Health, NodeList, Rebalance, RecoverPlan, RecoverRequest, Shard, ShardList,
 };
 use aeterna_node_api::cluster_events::ClusterEventList;
 use aeterna_node_request::extract::{JsonBody, Parameters};
@@ -72,11 +72,27 @@ pub async fn status(
     State(state): State<Arc<ServerState>>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<Json<ClusterReport>, Problem> {
-    let last_upkeep = state.manager.last_upkeep().await.ok().flatten();
+    let upkeep = state.manager.without_upkeep_since().await;
     let mut report = cluster_of(&state)?.report();
-    report.last_upkeep = last_upkeep.map(aeterna_node_api::time_of);
+    // An unavailable database is a reason of its own.
+    if let Ok((since, has_ended)) = upkeep {
+        report.last_upkeep = has_ended.then(|| aeterna_node_api::time_of(since));
+        if let Some(warning) =
+            upkeep_warning((time::OffsetDateTime::now_utc() - since).whole_hours())
+        {
+            report.status.status = report.status.status.max(Health::Yellow);
+            report.status.reasons.push(warning);
+        }
+    }
     report.status.policy_version = state.access.policy_version();
     Ok(Json(report))
+}
+
+fn upkeep_warning(hours: i64) -> Option<String> {
+    /// The limit of the alert `AeternaUpkeepLate`.
+    const LATE_HOURS: i64 = 36;
+    (hours >= LATE_HOURS).then(|| format!("a shard has had no upkeep for {hours} hours, so removed text is not erased; search the nodes' logs for \
+             `cannot finish the upkeep`"))
 }
 
 /// Lists the nodes.

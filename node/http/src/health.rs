@@ -195,8 +195,8 @@ pub(super) async fn measure(state: &ServerState) -> Result<String, Problem> {
         false => (Vec::new(), None),
     };
     // Without the catalog, the metric keeps its value.
-    if let Ok(ended) = state.manager.last_upkeep().await {
-        state.metrics.set_last_upkeep(ended.map_or(0, |at| at.unix_timestamp()));
+    if let Ok((since, _)) = state.manager.without_upkeep_since().await {
+        state.metrics.set_last_upkeep(since.unix_timestamp());
     }
     let mut gauges = RepositoryGauges {
         by_state,

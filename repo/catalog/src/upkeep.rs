@@ -70,6 +70,17 @@ impl Catalog {
         set.map_err(CatalogError::database("recording the upkeep of a shard"))
     }
 
+    /// Returns the time from which a shard without an upkeep has waited: that of the migration that introduced it.
+    #[doc(hidden)]
+    pub async fn upkeep_introduced_at(&self) -> Result<OffsetDateTime, CatalogError> {
+        let at = on!(self, pool => sqlx::query_scalar::<_, OffsetDateTime>(
+            "SELECT installed_on FROM codesearch_migrations WHERE version = 20270101000070",
+        )
+        .fetch_one(pool)
+        .await);
+        at.map_err(CatalogError::database("reading the start of the upkeep"))
+    }
+
     /// Returns the earliest of the shards' last upkeeps, or `None` if one of them has had none.
     #[doc(hidden)]
     pub async fn last_upkeep(

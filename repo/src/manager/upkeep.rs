@@ -31,10 +31,17 @@ const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 
 #[boxed]
 impl RepoManager {
-    /// Returns the end of the last upkeep of the shard that has waited longest, on any node. `None` if a shard has had none.
+    /// Returns the time since which the shard that has waited longest, on any node, has had no upkeep. The flag says
+    /// whether an upkeep ended then; otherwise the shard has never had one.
     #[doc(hidden)]
-    pub async fn last_upkeep(&self) -> Result<Option<OffsetDateTime>, ManagerError> {
-        let read = without_waiting(self.inner.catalog.last_upkeep(0..self.inner.index.count()));
+    pub async fn without_upkeep_since(&self) -> Result<(OffsetDateTime, bool), ManagerError> {
+        let (catalog, shards) = (&self.inner.catalog, self.inner.index.count());
+        let read = without_waiting(async {
+            match catalog.last_upkeep(0..shards).await? {
+                Some(ended) => Ok((ended, true)),
+                None => catalog.upkeep_introduced_at().await.map(|at| (at, false)),
+            }
+        });
         let read = tokio::time::timeout(STATUS_TIMEOUT, read).await;
         Ok(read.map_err(|_| ManagerError::CatalogAway)??)
     }

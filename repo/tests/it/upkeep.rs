@@ -168,7 +168,7 @@ async fn a_removed_repository_leaves_a_merged_segment_the_replica_and_cold_stora
     a.remove(id).await.unwrap();
     until("erased", async || !places.iter().any(|place| has_text(place, PASSWORD))).await;
     assert_eq!(search(&a, "needle").len(), 1);
-    until("reported", async || matches!(b.last_upkeep().await, Ok(Some(_)))).await;
+    until("reported", async || matches!(b.without_upkeep_since().await, Ok((_, true)))).await;
 
     // An upload of a former owner arrives late. Another repository is only missing from the catalog.
     let [unknown, late] = [uuid::Uuid::nil(), id.0].map(|id| {
@@ -237,4 +237,5 @@ async fn records_upkeeps_and_removals(database: &DatabaseUrl) {
     catalog.record_upkeep(0).await.unwrap();
     let first = catalog.last_upkeep(1..2).await.unwrap().unwrap();
     assert_eq!(catalog.last_upkeep(0..2).await.unwrap(), Some(first));
+    assert!((first - catalog.upkeep_introduced_at().await.unwrap()).abs() < HOUR);
 }

@@ -310,7 +310,7 @@ impl Metrics {
         );
         to.register_with_unit(
             "code_search_last_upkeep_timestamp",
-            "End of the last upkeep of the shard that has waited longest; 0 if a shard has had none",
+            "End of the last upkeep of the shard that has waited longest; before its first, the time of the installation or upgrade",
             Unit::Seconds,
             self.last_upkeep.clone(),
         );
