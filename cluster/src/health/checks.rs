@@ -120,6 +120,13 @@ impl Checks {
         shown.map(|(name, calls)| (name.clone(), calls.reason.clone())).collect()
     }
 
+    /// Returns whether a node is dead, or its checks have failed for some time.
+    #[doc(hidden)]
+    pub fn cannot_call(&self, name: &NodeName) -> bool {
+        self.membership.peers().get(name).is_some_and(|peer| !peer.alive())
+            || self.results.lock().failing.get(name).is_some_and(|calls| calls.has_lasted)
+    }
+
     pub fn has_failed_calls(&self) -> bool {
         !self.results.lock().failing.is_empty()
     }

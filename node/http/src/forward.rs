@@ -49,6 +49,9 @@ pub const FORWARD_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a request waits for a new owner to open its shard.
 pub const SHARD_OPEN_TIMEOUT: Duration = Duration::from_secs(3);
 pub const OPENING_PAUSE: Duration = Duration::from_millis(50);
+/// A forwarded request waits at least this long, as a failed check of its node may be out of date.
+const MIN_PATIENCE: Duration = Duration::from_secs(3);
+const HEALTH_INTERVAL: Duration = Duration::from_millis(200);
 /// Headers that belong to one connection (RFC 9110, 7.6.1), or that each node sets itself.
 const HOP_HEADERS: [HeaderName; 6] = [
     header::CONNECTION,
@@ -195,7 +198,8 @@ pub async fn forward(
     let (mut place, mut tries) = (place, 0);
     while let Location::There { node, address, shard } = place {
         let message = proto::ForwardRequest { shard: Some(shard), ..message.clone() };
-        match call(state, cluster, (&node, &address), message, started).await {
+        let called = call(state, cluster, (&node, &address), message, started);
+        match unless_lost(called, MIN_PATIENCE, || cluster.cannot_call(&node)).await {
             Ok(answer) => return Ok(Forwarding::Answered(answer)),
             // Retrying is safe, because the node rejected the request: its shard map has another version, or it has not
             // opened the shard yet.
@@ -222,6 +226,24 @@ pub async fn forward(
     match place {
         Location::Here => Ok(Forwarding::Here(Request::from_parts(parts, message.body.into()))),
         place => Err(not_served(place)),
+    }
+}
+
+/// Gives up a call once its node is lost. The connection itself takes up to 15 seconds to notice dropped packets.
+async fn unless_lost<T>(
+    call: impl Future<Output = Result<T, Status>>,
+    patience: Duration,
+    is_lost: impl Fn() -> bool,
+) -> Result<T, Status> {
+    let (mut call, mut wait) = (Box::pin(call), patience);
+    loop {
+        match tokio::time::timeout(wait, &mut call).await {
+            Ok(answer) => return answer,
+            Err(_) if is_lost() => {
+                return Err(Status::unavailable("it may have received the request"));
+            }
+            Err(_) => wait = HEALTH_INTERVAL,
+        }
     }
 }
 
@@ -465,5 +487,26 @@ fn head_of(parts: &Parts) -> proto::ForwardResponse {
         status: u32::from(parts.status.as_u16()),
         headers: headers_of(&parts.headers),
         body: Bytes::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_slow_call_is_given_up_only_if_its_node_is_lost() {
+        let checked = tokio::sync::Notify::new();
+        let slow = async {
+            checked.notified().await;
+            Ok(())
+        };
+        let is_lost = || {
+            checked.notify_one();
+            false
+        };
+        unless_lost(slow, Duration::ZERO, is_lost).await.unwrap();
+        let lost = unless_lost::<()>(std::future::pending(), Duration::ZERO, || true).await;
+        assert_eq!(lost.unwrap_err().code(), Code::Unavailable);
     }
 }

@@ -68,6 +68,11 @@ impl Cluster {
         self.checks.unreachable()
     }
 
+    #[doc(hidden)]
+    pub fn cannot_call(&self, node: &NodeName) -> bool {
+        self.checks.cannot_call(node)
+    }
+
     pub(super) fn impaired(&self) -> Vec<ImpairedNode> {
         let (impaired, peers) = (self.supervisor.impaired(), self.peers());
         let causes = peers.iter().filter(|(_, peer)| peer.alive()).filter_map(|(name, _)| {
