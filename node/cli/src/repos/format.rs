@@ -1,0 +1,148 @@
+//! Repositories as text.
+
+use std::io::{self, IsTerminal};
+
+use aeterna_node_api::repos::{Repository, RepositoryReport};
+use serde_json::Value;
+
+use crate::terminal::{print_table, printable};
+
+/// Returns the final line of a successful `--wait`.
+pub fn ready_line(repository: &Repository) -> String {
+    let revisions = repository.revisions.len();
+    let plural = if revisions == 1 { "" } else { "s" };
+    format!(
+        "{}: ready, {} documents of {revisions} revision{plural}",
+        printable(repository.name.as_bytes()),
+        repository.document_count
+    )
+}
+
+/// Formats the state with the job's progress.
+pub(super) fn state_of(repository: &RepositoryReport) -> String {
+    let percent = repository
+        .progress
+        .and_then(|progress| progress.percent)
+        .map(|percent| format!(" {percent:.0}%"))
+        .unwrap_or_default();
+    // Scripts read the state. To people, `approved` means nothing on a server without requests.
+    if repository.state == "approved" && io::stdout().is_terminal() {
+        let before = repository.queue_position.map(|position| format!(", {position} before it"));
+        return format!("queued{}", before.unwrap_or_default());
+    }
+    if repository.history_archive.is_some() && io::stdout().is_terminal() {
+        return format!("{} (history archived)", repository.state);
+    }
+    match repository.queue_position {
+        Some(position) => format!("{} (queued, {position} before it)", repository.state),
+        None => format!("{}{percent}", repository.state),
+    }
+}
+
+pub(super) fn table(repositories: &[RepositoryReport]) -> io::Result<()> {
+    let rows: Vec<[String; 5]> = repositories
+        .iter()
+        .map(|repository| {
+            let unindexed = if repository.archive.is_some() { "-" } else { "never" };
+            [
+                printable(repository.name.as_bytes()),
+                state_of(repository),
+                repository.document_count.to_string(),
+                repository.indexed_at.clone().unwrap_or_else(|| unindexed.to_owned()),
+                printable(repository.url.as_bytes()),
+            ]
+        })
+        .collect();
+    print_table(["NAME", "STATE", "FILES", "INDEXED", "URL"], rows)
+}
+
+pub(super) fn details(repository: &RepositoryReport) -> String {
+    let Ok(Value::Object(facts)) = serde_json::to_value(repository) else { return String::new() };
+    let order = [
+        "name",
+        "id",
+        "url",
+        "state",
+        "queuePosition",
+        "lastError",
+        "attempts",
+        "nextAttemptAt",
+        "symbols",
+        "lastChanges",
+        "documentCount",
+        "sizeBytes",
+        "defaultBranch",
+        "branches",
+        "excludePaths",
+        "description",
+        "topics",
+        "license",
+        "createdAt",
+        "updatedAt",
+        "indexedAt",
+    ];
+    let mut text = String::new();
+    for key in order {
+        // An archived repository has no index, which these fields describe.
+        if repository.state == "archived" && ["symbols", "lastChanges"].contains(&key) {
+            continue;
+        }
+        let value = match facts.get(key) {
+            None | Some(Value::Null) => continue,
+            Some(Value::String(value)) => value.clone(),
+            Some(Value::Array(list)) if list.is_empty() => continue,
+            Some(Value::Array(list)) => {
+                list.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(", ")
+            }
+            Some(value) => value.to_string(),
+        };
+        text.push_str(&format!("{:<15} {}\n", heading(key), printable(value.as_bytes())));
+    }
+    if let Some(progress) = &repository.progress {
+        let total = progress.total.map(|total| format!(" of {total}")).unwrap_or_default();
+        let line = format!("{} {}{total}", progress.phase.as_str(), progress.done);
+        text.push_str(&format!("{:<15} {line}\n", "progress"));
+    }
+    if repository.history_archive.is_some() {
+        text.push_str(&format!("{:<15} archived; the text is still searched\n", "history"));
+    }
+    if let Some(archive) = repository.any_archive() {
+        let key = archive.key.as_deref().unwrap_or("no commits");
+        text.push_str(&format!("{:<15} {}\n", "archived at", archive.archived_at));
+        text.push_str(&format!("{:<15} {}\n", "archive", printable(key.as_bytes())));
+    }
+    if repository.pinned {
+        text.push_str(&format!("{:<15} yes\n", "pinned"));
+    }
+    for (number, part) in (1..).zip(&repository.parts) {
+        let of = repository.parts.len();
+        let line = format!("{number} of {of} in shard {}: {}", part.shard, part.state);
+        text.push_str(&format!("{:<15} {line}\n", "part"));
+    }
+    for revision in &repository.revisions {
+        let name = printable(revision.name.as_bytes());
+        text.push_str(&format!("{:<15} {name} {}\n", "revision", revision.commit));
+    }
+    text
+}
+
+/// Turns `queuePosition` into `queue position`.
+fn heading(key: &str) -> String {
+    key.chars().fold(String::new(), |mut words, letter| {
+        if letter.is_ascii_uppercase() {
+            words.push(' ');
+        }
+        words.push(letter.to_ascii_lowercase());
+        words
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn field_names_become_words() {
+        assert_eq!(heading("nextAttemptAt"), "next attempt at");
+    }
+}

@@ -1,0 +1,150 @@
+//! Starts the jobs of repositories, and waits for them.
+
+use std::io::{self, Write};
+use std::time::{Duration, Instant};
+
+use aeterna_node_api::repos::{EventList, RepositoryReport};
+use aeterna_node_api::visitors::OPEN_TO_VISITORS;
+use reqwest::Method;
+
+use super::format::{ready_line, state_of};
+use super::{RepoCommands, print_json};
+use crate::client::ClientError;
+use crate::progress::{Outcome, ProgressDisplay, outcome};
+use crate::terminal::printable;
+use crate::{CommandError, Exit};
+
+/// Polling interval of `--wait`.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// How long `--wait` repeats a poll that is refused with 503, as during a failover.
+const UNAVAILABLE_TIMEOUT: Duration = Duration::from_secs(30);
+
+impl RepoCommands {
+    pub(super) async fn start_job(
+        &self,
+        repository: &str,
+        what: &str,
+        wait: bool,
+    ) -> Result<Exit, CommandError> {
+        let before = self.get(repository).await?;
+        let request = self.client.request(Method::POST, &["api", "v1", "repos", &before.id, what]);
+        let repository = self.client.json(request).await?;
+        // No job starts if the repository is not archived.
+        let before =
+            (what != "restore" || before.history_archive.is_some()).then_some(&*before.updated_at);
+        self.started(repository, before, wait).await
+    }
+
+    pub(super) async fn archive(&self, repository: &str, wait: bool) -> Result<Exit, CommandError> {
+        let path = ["api", "v1", "repos", repository, "archive"];
+        let mut repository: RepositoryReport =
+            self.client.json(self.client.request(Method::POST, &path)).await?;
+        let mut follower = ProgressDisplay::new();
+        // The state also changes when archiving fails or a restore is requested.
+        while wait && repository.state == "archiving" {
+            follower.update(&repository);
+            tokio::time::sleep(POLL_INTERVAL).await;
+            repository = self.get(&repository.id.clone()).await?;
+        }
+        let is_archived = repository.state == "archived";
+        if wait {
+            let name = printable(repository.name.as_bytes());
+            follower.finish(&match is_archived {
+                true => format!("{name}: archived"),
+                false => {
+                    format!("{name}: not archived; `aeterna repo transitions {name}` says why")
+                }
+            });
+        }
+        self.print_result(&repository, wait)?;
+        Ok(if wait && !is_archived { Exit::Error } else { Exit::Success })
+    }
+
+    pub(super) async fn started(
+        &self,
+        repository: RepositoryReport,
+        before: Option<&str>,
+        wait: bool,
+    ) -> Result<Exit, CommandError> {
+        if wait {
+            return self.wait(repository, before).await;
+        }
+        self.print_result(&repository, false)?;
+        Ok(Exit::Success)
+    }
+
+    /// Prints the repository, unless `--wait` has already printed the outcome.
+    fn print_result(
+        &self,
+        repository: &RepositoryReport,
+        has_waited: bool,
+    ) -> Result<(), CommandError> {
+        if self.json {
+            print_json(repository)?;
+        } else if !has_waited {
+            let name = printable(repository.name.as_bytes());
+            writeln!(io::stdout(), "{name}  {}  {}", state_of(repository), repository.id)?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn wait(
+        &self,
+        mut repository: RepositoryReport,
+        before: Option<&str>,
+    ) -> Result<Exit, CommandError> {
+        let mut follower = ProgressDisplay::new();
+        let first_job = repository.indexed_at.is_none().then_some(&repository.created_at);
+        let since = before.unwrap_or(first_job.unwrap_or(&repository.updated_at)).to_owned();
+        loop {
+            match outcome(&repository, before) {
+                Outcome::Working => follower.update(&repository),
+                Outcome::Ready => {
+                    self.notices(&repository.id, &since)
+                        .await
+                        .iter()
+                        .filter(|one| *one != OPEN_TO_VISITORS)
+                        .for_each(|one| follower.note(one));
+                    follower.finish(&ready_line(&repository));
+                    if self.json {
+                        print_json(&repository)?;
+                    }
+                    return Ok(Exit::Success);
+                }
+                Outcome::Failed(reason) => {
+                    let name = printable(repository.name.as_bytes());
+                    follower.finish(&format!("{name}: failed: {}", printable(reason.as_bytes())));
+                    if self.json {
+                        print_json(&repository)?;
+                    }
+                    return Ok(Exit::Error);
+                }
+            }
+            repository = self.poll(&repository.id).await?;
+        }
+    }
+
+    async fn poll(&self, id: &str) -> Result<RepositoryReport, ClientError> {
+        let until = Instant::now() + UNAVAILABLE_TIMEOUT;
+        loop {
+            tokio::time::sleep(POLL_INTERVAL).await;
+            let request = self.client.request(Method::GET, &["api", "v1", "repos", id]);
+            match self.client.json(request).await {
+                Err(ClientError::Problem(problem))
+                    if problem.status == 503 && Instant::now() < until => {}
+                answer => return answer,
+            }
+        }
+    }
+
+    /// Returns the warnings since a time, oldest first. The job has succeeded, even if the caller may not read them.
+    pub(super) async fn notices(&self, id: &str, since: &str) -> Vec<String> {
+        let request = self.client.request(Method::GET, &["api", "v1", "repos", id, "events"]);
+        let list: Result<EventList, _> = self.client.json(request).await;
+        let events = list.into_iter().flat_map(|list| list.events).rev();
+        events
+            .filter(|one| one.kind == "notice" && one.at.as_str() >= since)
+            .map(|one| one.message)
+            .collect()
+    }
+}
