@@ -42,7 +42,9 @@ fn until(holds: impl Fn() -> bool) {
 }
 
 fn is_archived(shown: &Value) -> bool {
-    shown["archive"].is_object() && shown["nextAttemptAt"].is_null()
+    shown["historyArchive"].is_object()
+        && shown["archive"].is_null()
+        && shown["nextAttemptAt"].is_null()
 }
 
 fn shop() -> Git {
@@ -82,7 +84,7 @@ fn the_text_is_found_and_opens_and_a_search_of_the_history_restores() {
 
     until(|| server.cli(&["search", "--require-complete", "repo:shop rev:v1 former"]).code == 0);
     until(|| server.cli(&["search", "type:commit sharpen"]).code == 0);
-    assert!(server.get(SHOP).json()["archive"].is_null());
+    assert!(server.get(SHOP).json()["historyArchive"].is_null());
 }
 
 #[test]
@@ -93,7 +95,7 @@ fn a_push_restores_and_reaches_alerts() {
     shop.write("b.txt", b"forbidden\n");
     shop.commit("push");
     until(|| server.cli(&["alert", "events", "watch"]).stdout.contains("b.txt"));
-    assert!(server.get(SHOP).json()["archive"].is_null());
+    assert!(server.get(SHOP).json()["historyArchive"].is_null());
 }
 
 #[test]

@@ -16,6 +16,24 @@ fn with_branches() -> Git {
 }
 
 #[test]
+fn a_failed_addition_is_corrected_by_adding_again() {
+    let (git, server) = (with_branches(), Server::start());
+    let url = git.url();
+    let add = |options: &[&str]| server.cli(&[&["repo", "add", &url, "--wait"], options].concat());
+    let corrections: [(&[&str], usize); 3] = [
+        (&["--branch", "next"], 2),
+        (&[], 1),
+        (&["--branch", "next", "--exclude-path", "a.txt", "--name", "acme/shop"], 1),
+    ];
+    for (options, files) in corrections {
+        assert_eq!(add(&["--branch", "trunk"]).code, 2);
+        succeeded(&add(options));
+        assert_eq!(server.paths("needle").len(), files, "{options:?}");
+        succeeded(&server.cli(&["repo", "rm", &url]));
+    }
+}
+
+#[test]
 fn branches_and_name_of_an_indexed_repository_can_be_changed() {
     let (git, server) = (with_branches(), Server::start());
     server.add_whole(&git.url());

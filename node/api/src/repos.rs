@@ -41,6 +41,23 @@ pub struct ChangeRequest {
     pub exclude_paths: Option<Vec<String>>,
 }
 
+impl AddRequest {
+    /// Returns the change that applies this request to an earlier addition that failed. Excluded paths stay unless the
+    /// request names others.
+    #[doc(hidden)]
+    pub fn correction_of(&self, earlier: &Repository) -> Option<ChangeRequest> {
+        let has_failed = earlier.state == "error"
+            && earlier.indexed_at.is_none()
+            && earlier.revisions.is_empty();
+        let name = self.name.clone().filter(|name| *name != earlier.name);
+        let branches = Some(self.branches.clone()).filter(|globs| *globs != earlier.branches);
+        let exclude_paths = Some(self.exclude_paths.clone())
+            .filter(|paths| !paths.is_empty() && *paths != earlier.exclude_paths);
+        let differs = name.is_some() || branches.is_some() || exclude_paths.is_some();
+        (has_failed && differs).then_some(ChangeRequest { name, branches, exclude_paths })
+    }
+}
+
 /// A repository and the state of its index.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
@@ -107,7 +124,7 @@ pub struct Repository {
     pub size_bytes: u64,
     /// Number of documents in all indexed revisions.
     pub document_count: u64,
-    /// The git bundle in cold storage; only while the repository or its history is archived.
+    /// The git bundle in cold storage; only while the repository is archived.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub archive: Option<Archive>,
     /// Whether the repository is exempt from automatic archiving when unused.
@@ -133,17 +150,63 @@ impl Repository {
         let Some((keeping, stage)) = keeping.zip(stage) else { return shown };
         shown.state = stage.as_str().to_owned();
         shown.pinned = keeping.is_pinned;
-        let archive = keeping
-            .archive
-            .as_ref()
-            .filter(|archive| stage == repo::Stage::Archived || archive.keeps_text());
-        shown.archive = archive.map(|archive| Archive {
+        let archive = keeping.archive.as_ref().filter(|_| stage == repo::Stage::Archived);
+        shown.archive = archive.map(Archive::of);
+        shown
+    }
+}
+
+impl Archive {
+    fn of(archive: &repo::catalog::Archive) -> Self {
+        Self {
             key: archive.bundle.clone(),
             size_bytes: archive.bytes,
             archived_at: time_of(archive.since),
-        });
-        shown
+        }
     }
+}
+
+/// A repository, the state of its index, and its archived history.
+#[doc(hidden)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct RepositoryReport {
+    #[serde(flatten)]
+    pub repository: Repository,
+    /// The git bundle in cold storage; only while the history is archived and the text is still searched.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub history_archive: Option<Archive>,
+}
+
+impl RepositoryReport {
+    pub fn new(repository: Repository, archive: Option<&repo::catalog::Archive>) -> Self {
+        let history_archive = archive.filter(|archive| archive.keeps_text()).map(Archive::of);
+        Self { repository, history_archive }
+    }
+
+    /// Returns the archive of the whole repository or of its history.
+    pub fn any_archive(&self) -> Option<&Archive> {
+        self.archive.as_ref().or(self.history_archive.as_ref())
+    }
+}
+
+impl std::ops::Deref for RepositoryReport {
+    type Target = Repository;
+
+    fn deref(&self) -> &Repository {
+        &self.repository
+    }
+}
+
+/// A page of repositories, by name.
+#[doc(hidden)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RepositoryReports {
+    pub repositories: Vec<RepositoryReport>,
+    /// Cursor of the next page; null on the last one.
+    pub next_cursor: Option<String>,
 }
 
 /// A part of a repository, in a shard of its own.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aeterna_access::Actor;
-use aeterna_node_api::repos::{Repository, Transition, TransitionList};
+use aeterna_node_api::repos::{Repository, RepositoryReport, Transition, TransitionList};
 use aeterna_node_api::usage::{DayUsage, RepositoryUsage, Usage};
 use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::Parameters;
@@ -28,7 +28,7 @@ pub async fn shown(
     state: &ServerState,
     caller: &Actor,
     repositories: Vec<aeterna_repo::Repository>,
-) -> Result<Vec<Repository>, Problem> {
+) -> Result<Vec<RepositoryReport>, Problem> {
     let keepings = state.manager.for_caller(caller).archive_statuses(&repositories).await?;
     let ids = Vec::from_iter(repositories.iter().map(|repository| repository.id.0));
     let exclusions = state.manager.catalog().exclusions_of_all(&ids).await;
@@ -36,7 +36,8 @@ pub async fn shown(
     let shown = repositories.into_iter().map(|repository| {
         let keeping = keepings.get(&repository.id);
         let exclude_paths = exclusions.remove(&repository.id.0).unwrap_or_default();
-        Repository { exclude_paths, ..Repository::kept(repository, keeping) }
+        let shown = Repository { exclude_paths, ..Repository::kept(repository, keeping) };
+        RepositoryReport::new(shown, keeping.and_then(|status| status.archive.as_ref()))
     });
     Ok(shown.collect())
 }
@@ -45,7 +46,7 @@ pub async fn shown_one(
     state: &ServerState,
     caller: &Actor,
     repository: aeterna_repo::Repository,
-) -> Result<Json<Repository>, Problem> {
+) -> Result<Json<RepositoryReport>, Problem> {
     let shown = shown(state, caller, vec![repository]).await?.pop();
     shown.map(Json).ok_or_else(Problem::internal)
 }
@@ -53,7 +54,7 @@ pub async fn shown_one(
 /// Archives a repository: it moves to cold storage, and searches leave it out until it is restored.
 #[utoipa::path(post, path = "/api/v1/repos/{id}/archive", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
-    (status = 202, description = "The repository is being archived, and stays searchable until that ends", body = Repository),
+    (status = 202, description = "The repository is being archived, and stays searchable until that ends", body = RepositoryReport),
     (status = 404),
     (status = 409, description = "The repository was never indexed"),
     ForwardingErrors,
@@ -63,7 +64,7 @@ pub async fn archive(
     by: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<(StatusCode, Json<Repository>), Problem> {
+) -> Result<(StatusCode, Json<RepositoryReport>), Problem> {
     state.metrics.usage(&by.caller.tenant, "repoArchive");
     let repository = by.repository(&state, &id).await?;
     repository.archive().await?;
@@ -73,7 +74,7 @@ pub async fn archive(
 /// Restores an archived repository, or cancels its pending archival.
 #[utoipa::path(post, path = "/api/v1/repos/{id}/restore", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
-    (status = 202, description = "The repository is being restored", body = Repository),
+    (status = 202, description = "The repository is being restored", body = RepositoryReport),
     (status = 404),
     ForwardingErrors,
 ))]
@@ -82,7 +83,7 @@ pub async fn restore(
     by: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<(StatusCode, Json<Repository>), Problem> {
+) -> Result<(StatusCode, Json<RepositoryReport>), Problem> {
     state.metrics.usage(&by.caller.tenant, "repoRestore");
     let repository = by.repository(&state, &id).await?;
     repository.restore().await?;
@@ -92,7 +93,7 @@ pub async fn restore(
 /// Exempts a repository from being archived when it is unused.
 #[utoipa::path(put, path = "/api/v1/repos/{id}/pin", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
-    (status = 200, body = Repository),
+    (status = 200, body = RepositoryReport),
     (status = 404),
 ))]
 pub async fn pin(
@@ -100,14 +101,14 @@ pub async fn pin(
     by: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<Repository>, Problem> {
+) -> Result<Json<RepositoryReport>, Problem> {
     set_pinned(&state, &by, &id, true).await
 }
 
 /// Allows a pinned repository to be archived when it is unused.
 #[utoipa::path(delete, path = "/api/v1/repos/{id}/pin", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
-    (status = 200, body = Repository),
+    (status = 200, body = RepositoryReport),
     (status = 404),
 ))]
 pub async fn unpin(
@@ -115,7 +116,7 @@ pub async fn unpin(
     by: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<Repository>, Problem> {
+) -> Result<Json<RepositoryReport>, Problem> {
     set_pinned(&state, &by, &id, false).await
 }
 
@@ -124,7 +125,7 @@ async fn set_pinned(
     by: &Authorized,
     id: &str,
     is_pinned: bool,
-) -> Result<Json<Repository>, Problem> {
+) -> Result<Json<RepositoryReport>, Problem> {
     let repository = by.repository(state, id).await?;
     repository.pin(is_pinned).await?;
     shown_one(state, &by.caller, repository.into_inner()).await

@@ -8,7 +8,8 @@ use aeterna_access::{Action, Actor};
 use aeterna_index::RepositoryId;
 use aeterna_node_api::encode_cursor;
 use aeterna_node_api::repos::{
-    AddRequest, ChangeRequest, Event, EventList, NotIndexedList, Repository, RepositoryList,
+    AddRequest, ChangeRequest, Event, EventList, NotIndexedList, RepositoryReport,
+    RepositoryReports,
 };
 use aeterna_node_api::visitors::OPEN_TO_VISITORS;
 use aeterna_node_follow::Forges;
@@ -96,20 +97,20 @@ fn decode_cursor(cursor: &str) -> Result<Vec<u8>, Problem> {
 
 /// Lists repositories by name.
 #[utoipa::path(get, path = "/api/v1/repos", tag = "repositories", params(ListParameters), responses(
-    (status = 200, body = RepositoryList),
+    (status = 200, body = RepositoryReports),
     (status = 400),
 ))]
 pub async fn list(
     State(state): State<Arc<ServerState>>,
     Authorized { caller, .. }: Authorized,
     Parameters(parameters): Parameters<ListParameters>,
-) -> Result<Json<RepositoryList>, Problem> {
+) -> Result<Json<RepositoryReports>, Problem> {
     let limit = limit_of(parameters.limit)?;
     let stage = parameters.state.map(|word| word.parse::<Stage>()).transpose();
     let stage = stage.map_err(|error| Problem::parameter("state", error.to_string()))?;
     if stage == Some(Stage::Removing) {
         // The list omits repositories that are being removed.
-        return Ok(Json(RepositoryList { repositories: Vec::new(), next_cursor: None }));
+        return Ok(Json(RepositoryReports { repositories: Vec::new(), next_cursor: None }));
     }
     let after = parameters.cursor.as_deref().map(decode_cursor).transpose()?;
     let after = after.map(String::from_utf8).transpose().map_err(|_| {
@@ -128,7 +129,7 @@ pub async fn list(
     let next_cursor = found.last().filter(|_| more).map(|last| encode_cursor(last.name.as_bytes()));
     recount_queue_positions(&state, &caller, &mut found).await?;
     let repositories = shown(&state, &caller, found).await?;
-    Ok(Json(RepositoryList { repositories, next_cursor }))
+    Ok(Json(RepositoryReports { repositories, next_cursor }))
 }
 
 /// Recomputes queue positions, counting only the repositories that the caller may find.
@@ -150,7 +151,7 @@ async fn shown_to(
     state: &ServerState,
     caller: &Actor,
     mut repository: aeterna_repo::Repository,
-) -> Result<Json<Repository>, Problem> {
+) -> Result<Json<RepositoryReport>, Problem> {
     recount_queue_positions(state, caller, std::slice::from_mut(&mut repository)).await?;
     shown_one(state, caller, repository).await
 }
@@ -172,7 +173,7 @@ pub async fn load_readers_of_new(
 /// Adds a repository and starts to index it. For a known URL, returns the existing repository if
 /// the caller may find it.
 #[utoipa::path(post, path = "/api/v1/repos", tag = "repositories", request_body = AddRequest, responses(
-    (status = 202, description = "The repository is being indexed", body = Repository),
+    (status = 202, description = "The repository is being indexed", body = RepositoryReport),
     (status = 400),
     (status = 409, description = "The name is taken, the URL belongs to a repository that the caller may not find, or the repository exists with another name or other branches"),
     (status = 422, description = "The URL has no readable git repository"),
@@ -185,7 +186,7 @@ pub async fn add(
     Parameters(NoParameters {}): Parameters<NoParameters>,
     new: Option<Extension<NewId>>,
     JsonBody(request): JsonBody<AddRequest>,
-) -> Result<(StatusCode, Json<Repository>), Problem> {
+) -> Result<(StatusCode, Json<RepositoryReport>), Problem> {
     state.metrics.usage(&caller.tenant, "repoAdd");
     let name = request.name.clone();
     let listed_name = forges.admit(&caller, &request.url).await?;
@@ -226,7 +227,7 @@ async fn warn_of_visitors(
 /// Shows a repository.
 #[utoipa::path(get, path = "/api/v1/repos/{id}", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
-    (status = 200, body = Repository),
+    (status = 200, body = RepositoryReport),
     (status = 404),
     ForwardingErrors,
 ))]
@@ -235,7 +236,7 @@ pub async fn show(
     by: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<Repository>, Problem> {
+) -> Result<Json<RepositoryReport>, Problem> {
     let repository = by.repository(&state, &id).await?;
     shown_to(&state, &by.caller, repository.into_inner()).await
 }
@@ -244,7 +245,7 @@ pub async fn show(
 /// until another repository takes it.
 #[utoipa::path(patch, path = "/api/v1/repos/{id}", tag = "repositories", request_body = ChangeRequest,
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
-    (status = 202, description = "The repository was changed, and new branches are being indexed", body = Repository),
+    (status = 202, description = "The repository was changed, and new branches are being indexed", body = RepositoryReport),
     (status = 400),
     (status = 404),
     (status = 409, description = "Another repository has the name, or a connected forge determines the name"),
@@ -256,7 +257,7 @@ pub async fn change(
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
     JsonBody(request): JsonBody<ChangeRequest>,
-) -> Result<(StatusCode, Json<Repository>), Problem> {
+) -> Result<(StatusCode, Json<RepositoryReport>), Problem> {
     state.metrics.usage(&by.caller.tenant, "repoSet");
     let repository = by.repository(&state, &id).await?;
     // A change has the same result as removing and adding the repository, so it needs both
@@ -327,7 +328,7 @@ pub async fn remove(
 /// Fetches a repository and indexes what changed.
 #[utoipa::path(post, path = "/api/v1/repos/{id}/sync", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
-    (status = 202, body = Repository),
+    (status = 202, body = RepositoryReport),
     (status = 404),
     ForwardingErrors,
 ))]
@@ -336,7 +337,7 @@ pub async fn sync(
     by: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<(StatusCode, Json<Repository>), Problem> {
+) -> Result<(StatusCode, Json<RepositoryReport>), Problem> {
     state.metrics.usage(&by.caller.tenant, "repoSync");
     let repository = by.repository(&state, &id).await?;
     repository.sync().await?;
@@ -346,7 +347,7 @@ pub async fn sync(
 /// Indexes a repository from scratch.
 #[utoipa::path(post, path = "/api/v1/repos/{id}/reindex", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
-    (status = 202, body = Repository),
+    (status = 202, body = RepositoryReport),
     (status = 404),
     ForwardingErrors,
 ))]
@@ -355,7 +356,7 @@ pub async fn reindex(
     by: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<(StatusCode, Json<Repository>), Problem> {
+) -> Result<(StatusCode, Json<RepositoryReport>), Problem> {
     state.metrics.usage(&by.caller.tenant, "repoReindex");
     let repository = by.repository(&state, &id).await?;
     repository.reindex().await?;
@@ -367,7 +368,7 @@ pub async fn queued(
     state: &ServerState,
     caller: &Actor,
     repository: &CheckedRepository,
-) -> Result<(StatusCode, Json<Repository>), Problem> {
+) -> Result<(StatusCode, Json<RepositoryReport>), Problem> {
     let repository = repository.get().await?;
     Ok((StatusCode::ACCEPTED, shown_to(state, caller, repository).await?))
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use aeterna_index::languages::{Language, detect};
 use aeterna_index::search::new_query;
-use aeterna_node_api::repos::{File, Repository, Tree};
+use aeterna_node_api::repos::{File, Repository, RepositoryReport, Tree};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_query::Qualifier;
@@ -26,9 +26,9 @@ use super::links::{self, Target};
 use super::matches::{self, Matches};
 use super::outline::{self, Entry};
 use super::preview::{self, Location, Preview, Readme, View};
-use super::repositories::{events, not_indexed, nothing, overview};
+use super::repositories::{events, not_indexed, nothing, overview, removal};
 use super::scope::Scope;
-use super::upstream::{self, Upstream};
+use super::upstream::{Site, Upstream};
 use super::visitor::Visitor;
 use super::{filters, names, submodules, text, tree};
 
@@ -45,7 +45,7 @@ const PAGE_ENTRIES: usize = 500;
 pub struct FileParameters {
     #[serde(default)]
     pub rev: String,
-    cursor: Option<String>,
+    pub cursor: Option<String>,
     /// Depending on the page: the query whose matches are marked, the file finder's input, or the name to look up.
     #[serde(default)]
     pub q: String,
@@ -70,6 +70,7 @@ pub async fn get(
     match part.as_str() {
         "" => overview(&visitor, &name).await,
         "events" => events(&visitor, &name).await,
+        "remove" => removal(&visitor, &name).await,
         "not-indexed" => not_indexed(&visitor, &name, wanted.cursor.as_deref()).await,
         "find" => finder::get(&visitor, &name, &wanted).await,
         "branches" => branches::get(&visitor, &name, &path, &wanted).await,
@@ -134,7 +135,14 @@ async fn listed_from(
     let first = cursor.map_or(Ok(0), str::parse::<usize>).map_err(|_| {
         Problem::parameter("cursor", "`cursor` must be the number of entries to skip")
     })?;
-    let all = entries(visitor, name, path, revision).await?;
+    let mut all = entries(visitor, name, path, revision).await?;
+    if let [only] = all.as_mut_slice()
+        && only.kind == "folder"
+    {
+        let end = tree::chain_end(visitor, name, &only.path, revision).await?;
+        only.name.push_str(&end.joined);
+        only.link = end.link;
+    }
     let next = Some(first.saturating_add(PAGE_ENTRIES)).filter(|next| *next < all.len());
     let next = next.map(|next| next.to_string());
     let mut entries: Vec<_> = all.into_iter().skip(first).take(PAGE_ENTRIES).collect();
@@ -323,7 +331,7 @@ async fn file(
 ) -> Result<Response, Problem> {
     let about = links::api(name, "");
     let asked = links::api(name, &format!("/file{}", links::api_path(path, revision)));
-    let answers: Result<(Repository, File), Problem> =
+    let answers: Result<(RepositoryReport, File), Problem> =
         tokio::try_join!(visitor.get(&about), visitor.get(&asked));
     let location = Location::new(name, path, revision);
     let (repository, file) = match answers {
@@ -365,17 +373,17 @@ async fn file(
     let owners = file.owners.iter().map(files_of).collect();
     let scope = Scope::new(&repository, revision);
     let beside = async {
-        if repository.archive.is_some() {
+        if repository.any_archive().is_some() {
             // The file does not wait for the restore.
             let note = "The other files are listed once the archived history is restored.";
             return Html(format!("<p class=\"dim\">{note}</p>"));
         }
         tree::beside(visitor, name, path, revision, false).await
     };
-    let (tree, matches, upstream) = tokio::join!(
+    let (tree, matches, site) = tokio::join!(
         beside,
         matches::find(visitor, &scope, path, &file, query),
-        upstream::of(visitor, &repository, &file.commit, path),
+        Site::of(visitor, &repository),
     );
     let marks = matches.as_ref().map(|matches| matches.marks.clone()).unwrap_or_default();
     let origins = match preview.shows_source() {
@@ -397,7 +405,7 @@ async fn file(
         history: links::path("history", name, path, revision),
         last_change: links::path("last-change", name, path, revision),
         permalink: links::path(kind, name, path, &file.commit),
-        upstream,
+        upstream: site.and_then(|site| site.file(&file.commit, path)),
         tree,
         finder: Finder::new(name, revision),
         matches,
@@ -420,7 +428,7 @@ async fn render_file(
     language: Option<Language>,
     text: Vec<u8>,
     marks: Vec<Mark>,
-    origins: Vec<Html>,
+    origins: Vec<(usize, Html)>,
 ) -> Result<(Option<Html>, (Vec<Entry>, bool)), Problem> {
     let text = Arc::new(text);
     let shared = Arc::clone(&text);

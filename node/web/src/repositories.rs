@@ -2,9 +2,10 @@
 
 use aeterna_access::{Action, without_secrets};
 use aeterna_node_api::repos::{
-    AddRequest, ChangeRequest, Event, EventList, NotIndexedFile, NotIndexedList, Repository,
-    RepositoryList,
+    AddRequest, ChangeRequest, Event, EventList, NotIndexedFile, NotIndexedList, RepositoryReport,
+    RepositoryReports,
 };
+use aeterna_node_request::access::forbidden;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_query::Qualifier;
@@ -21,7 +22,7 @@ use super::frame::{Form, Pages, page_with_status};
 use super::links::{self, Target};
 use super::preview::{Location, Readme, readme};
 use super::visitor::Visitor;
-use super::{filters, text};
+use super::{cluster, filters, text};
 
 /// Repositories, events or files per page.
 const LISTED: u32 = 100;
@@ -38,7 +39,7 @@ pub struct ListParameters {
 /// A repository, formatted for lists and for its own pages.
 pub struct RepositoryView {
     pub link: String,
-    pub about: Repository,
+    pub about: RepositoryReport,
     /// Branch names with their commits.
     pub branches: String,
     /// Time and size of the last indexing.
@@ -54,7 +55,7 @@ pub struct RepositoryView {
 }
 
 impl RepositoryView {
-    pub fn new(about: Repository) -> Self {
+    pub fn new(about: RepositoryReport) -> Self {
         let progress = about.progress.map(|progress| {
             let done = match progress.percent {
                 Some(percent) => format!("{percent:.0} %"),
@@ -137,7 +138,7 @@ async fn list_page(
     }
     let asked = format!("/api/v1/repos{filter}&limit={LISTED}");
     let asked = links::page_of(&asked, wanted.cursor.as_deref());
-    let found: RepositoryList = visitor.get(&asked).await?;
+    let found: RepositoryReports = visitor.get(&asked).await?;
     let list = format!("/repositories{filter}");
     let pages = Pages::new(&list, wanted.cursor.as_deref(), found.next_cursor.as_deref());
     let repositories: Vec<RepositoryView> =
@@ -169,6 +170,21 @@ fn globs_of(field: &str) -> Vec<String> {
     globs.map(str::to_owned).collect()
 }
 
+async fn add_or_correct(
+    visitor: &Visitor,
+    request: &AddRequest,
+) -> Result<RepositoryReport, Problem> {
+    let added = visitor.post("/api/v1/repos", request).await;
+    let earlier = links::api(&without_secrets(&request.url), "");
+    if let Ok(earlier) = visitor.get::<RepositoryReport>(&earlier).await
+        && let Some(change) = request.correction_of(&earlier)
+        && visitor.may_with(Action::RemoveRepository, &earlier)
+    {
+        return visitor.patch(&links::api(&earlier.name, ""), &change).await;
+    }
+    added
+}
+
 pub async fn add(visitor: Visitor, Form(form): Form<AddForm>) -> Result<Response, Problem> {
     let request = AddRequest {
         url: form.url.trim().to_owned(),
@@ -176,7 +192,7 @@ pub async fn add(visitor: Visitor, Form(form): Form<AddForm>) -> Result<Response
         branches: globs_of(&form.branches),
         exclude_paths: Vec::new(),
     };
-    match visitor.post::<Repository>("/api/v1/repos", &request).await {
+    match add_or_correct(&visitor, &request).await {
         Ok(added) => Ok(Redirect::to(&links::repository(&added.name)).into_response()),
         Err(problem) => {
             let url = without_secrets(&request.url);
@@ -195,7 +211,7 @@ struct SetForm {
     excluded: Option<String>,
 }
 
-/// Syncs, reindexes, archives, restores or pins a repository, or changes its name and branches.
+/// Syncs, reindexes, archives, restores, pins or removes a repository, or changes its name and branches.
 pub async fn change(visitor: Visitor, uri: Uri, request: Request) -> Result<Response, Problem> {
     let target = Target::read(uri.path());
     let Target { name, part, .. } = target.ok_or_else(nothing)?;
@@ -212,7 +228,7 @@ pub async fn change(visitor: Visitor, uri: Uri, request: Request) -> Result<Resp
                     .collect()
             }),
         };
-        return match visitor.patch::<Repository>(&links::api(&name, ""), &change).await {
+        return match visitor.patch::<RepositoryReport>(&links::api(&name, ""), &change).await {
             Ok(changed) => Ok(Redirect::to(&links::repository(&changed.name)).into_response()),
             Err(problem) => {
                 let values = [
@@ -223,6 +239,10 @@ pub async fn change(visitor: Visitor, uri: Uri, request: Request) -> Result<Resp
                 overview_with(&visitor, &name, Draft::refused(problem, &values)?).await
             }
         };
+    }
+    if part == "remove" {
+        visitor.act(Method::DELETE, &links::api(&name, "")).await?;
+        return Ok(Redirect::to("/repositories").into_response());
     }
     let (method, part) = match &*part {
         "sync" | "reindex" | "archive" | "restore" => (Method::POST, &*part),
@@ -242,7 +262,7 @@ pub fn nothing() -> Problem {
 #[template(path = "repository.html")]
 struct Overview {
     shown: RepositoryView,
-    /// The overview, `events` or `not-indexed`.
+    /// The overview, `events`, `not-indexed` or `remove`.
     tab: &'static str,
     revisions: Vec<(String, String, String)>,
     folder: Option<super::files::Folder>,
@@ -253,6 +273,9 @@ struct Overview {
     /// When the repository is archived if nobody uses it.
     idle_time: String,
     may_set: bool,
+    may_remove: bool,
+    /// Names and roles of the nodes that hold the repository.
+    holders: Vec<(String, String)>,
     /// Branch globs, formatted for the form.
     globs: String,
     excluded: String,
@@ -270,8 +293,8 @@ pub async fn overview(visitor: &Visitor, name: &str) -> Result<Response, Problem
 }
 
 async fn overview_with(visitor: &Visitor, name: &str, draft: Draft) -> Result<Response, Problem> {
-    let repository: Repository = visitor.get(&links::api(name, "")).await?;
-    let folder = match repository.revisions.is_empty() || repository.archive.is_some() {
+    let repository: RepositoryReport = visitor.get(&links::api(name, "")).await?;
+    let folder = match repository.revisions.is_empty() || repository.any_archive().is_some() {
         true => None,
         // While the shard moves to another node, the page omits the folder.
         false => listed(visitor, name, b"", "").await.ok(),
@@ -281,15 +304,24 @@ async fn overview_with(visitor: &Visitor, name: &str, draft: Draft) -> Result<Re
         None => None,
     };
     let overview = Overview { folder, readme, draft, ..Overview::new(visitor, repository, "") };
-    overview.page(visitor)
+    overview.page(visitor).await
+}
+
+/// Asks whether to remove a repository.
+pub async fn removal(visitor: &Visitor, name: &str) -> Result<Response, Problem> {
+    let overview = Overview::new(visitor, visitor.get(&links::api(name, "")).await?, "remove");
+    if !overview.may_remove {
+        return Err(forbidden(Action::RemoveRepository));
+    }
+    overview.page(visitor).await
 }
 
 pub async fn events(visitor: &Visitor, name: &str) -> Result<Response, Problem> {
-    let repository: Repository = visitor.get(&links::api(name, "")).await?;
+    let repository: RepositoryReport = visitor.get(&links::api(name, "")).await?;
     let events = links::api(name, &format!("/events?limit={LISTED}"));
     let EventList { events } = visitor.get(&events).await?;
     let events = events.into_iter().map(|event| (text::time(&event.at), event)).collect();
-    Overview { events, ..Overview::new(visitor, repository, "events") }.page(visitor)
+    Overview { events, ..Overview::new(visitor, repository, "events") }.page(visitor).await
 }
 
 pub async fn not_indexed(
@@ -297,7 +329,7 @@ pub async fn not_indexed(
     name: &str,
     cursor: Option<&str>,
 ) -> Result<Response, Problem> {
-    let repository: Repository = visitor.get(&links::api(name, "")).await?;
+    let repository: RepositoryReport = visitor.get(&links::api(name, "")).await?;
     let files = links::api(name, &format!("/not-indexed?limit={LISTED}"));
     let files = links::page_of(&files, cursor);
     let NotIndexedList { files, next_cursor } = visitor.get(&files).await?;
@@ -309,15 +341,18 @@ pub async fn not_indexed(
         (file, link)
     };
     let files = files.into_iter().map(linked).collect();
-    Overview { files, pages, ..Overview::new(visitor, repository, "not-indexed") }.page(visitor)
+    Overview { files, pages, ..Overview::new(visitor, repository, "not-indexed") }
+        .page(visitor)
+        .await
 }
 
 impl Overview {
-    fn new(visitor: &Visitor, repository: Repository, tab: &'static str) -> Self {
+    fn new(visitor: &Visitor, repository: RepositoryReport, tab: &'static str) -> Self {
         let revisions = repository.revisions.iter().take(MAX_BRANCHES).map(|revision| {
             let link = links::path("tree", &repository.name, b"", &revision.name);
             (link, revision.name.clone(), text::commit(&revision.commit).to_owned())
         });
+        let may_remove = visitor.may_with(Action::RemoveRepository, &repository);
         Self {
             revisions: revisions.collect(),
             may_see_events: !visitor.caller.is_visitor(),
@@ -328,8 +363,9 @@ impl Overview {
                 1 => "after a day without use".to_owned(),
                 days => format!("after {days} days without use"),
             },
-            may_set: visitor.may_with(Action::RemoveRepository, &repository)
-                && visitor.may(Action::AddRepository),
+            may_set: may_remove && visitor.may(Action::AddRepository),
+            may_remove,
+            holders: Vec::new(),
             globs: repository.branches.join(" "),
             excluded: repository.exclude_paths.join("\n"),
             shown: RepositoryView::new(repository),
@@ -343,10 +379,11 @@ impl Overview {
         }
     }
 
-    fn page(&self, visitor: &Visitor) -> Result<Response, Problem> {
-        let is_live = self.shown.is_busy() && !self.draft.is_refused();
+    async fn page(mut self, visitor: &Visitor) -> Result<Response, Problem> {
+        self.holders = cluster::holders(visitor, &self.shown.about).await;
+        let is_live = self.shown.is_busy() && !self.draft.is_refused() && self.tab != "remove";
         let frame = visitor.frame(&self.shown.about.name).live(is_live);
         let query = format!("{} ", Qualifier::Repository.with(&self.shown.about.name));
-        page_with_status(self.draft.status(), &super::frame::Frame { query, ..frame }, self)
+        page_with_status(self.draft.status(), &super::frame::Frame { query, ..frame }, &self)
     }
 }

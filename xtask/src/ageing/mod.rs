@@ -209,7 +209,10 @@ impl Run {
             }
         }
         let all = self.world.repositories()?;
-        let archived = all.values().filter(|one| !one["archive"].is_null()).count();
+        let archived = all
+            .values()
+            .filter(|one| one["archive"].is_object() || one["historyArchive"].is_object())
+            .count();
         println!("{} repositories are found, {archived} of them archived", self.sources.len());
         println!(
             "{} passwords are erased; {} objects were lost",
