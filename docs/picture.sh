@@ -36,15 +36,16 @@ until "$program" repo events aeterna/aeterna --server "$url" | grep -q symbols-r
 picture web 560 "$url/search?q=hand_over"
 stop
 
-"$program" cluster dev --nodes 5 --dir "$folder/cluster" --set cluster.replicas=2 --set cluster.shards=24 \
-    --set cluster.heartbeat_timeout_seconds=4 >"$folder/out" 2>"$folder/log" &
+"$program" cluster dev --demo >"$folder/out" 2>"$folder/log" &
 server=$!
-until url=$(grep -o -m 1 '^http://[0-9.:]*' "$folder/out") && "$program" cluster status --server "$url" >/dev/null; do
+until url=$(grep -o -m 1 '^http://[0-9.:]*' "$folder/out"); do
     kill -0 "$server"
     sleep 1
 done
-"$program" repo add "$sources" --wait --server "$url"
-kill -9 "$(sed -n '3s/.*"pid":\([0-9]*\).*/\1/p' "$folder/out")"
-until "$program" cluster status --server "$url" | grep -q dead; do sleep 1; done
-"$program" search hand_over --require-complete --server "$url" >/dev/null
+kill -9 "$(sed -n 's/^  kill -9 //p' "$folder/out")"
+until "$program" cluster status --server "$url" | grep -q 'is dead and holds no shards'; do
+    "$program" search fn --require-complete --server "$url" >/dev/null
+    sleep 1
+done
+until "$program" cluster status --server "$url" >/dev/null; do sleep 1; done
 picture cluster 800 "$url/cluster"

@@ -1,10 +1,15 @@
 //! `aeterna cluster dev`: runs several node processes on loopback, which share a SQLite file and a folder of cold
 //! storage.
 
-use std::fs::{self, OpenOptions};
-use std::io::{self, Write};
+mod demo;
+mod guide;
+mod samples;
+
+use std::fs::{self, DirBuilder, OpenOptions};
+use std::io::{self, IsTerminal, Write};
 use std::net::{Ipv4Addr, TcpListener, UdpSocket};
 use std::ops::Range;
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
@@ -27,6 +32,8 @@ use crate::serve::{FolderLocks, SERVER_FILE, ServerFacts, is_other_server_file};
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const SHOW_EVERY: Duration = Duration::from_secs(1);
+/// Maximum time for which a terminal shows no events while the cluster forms.
+const QUIET_START: Duration = Duration::from_secs(30);
 /// Time limit for a graceful shutdown, after which nodes are killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 /// This range is below the ephemeral ports (from 32,768 on Linux, from 49,152 by RFC 6335), so that no other socket
@@ -44,6 +51,11 @@ struct NodeAddresses {
     gossip: String,
 }
 
+struct RunningNode {
+    addresses: NodeAddresses,
+    client: Client,
+}
+
 struct Process {
     name: String,
     data: PathBuf,
@@ -52,7 +64,43 @@ struct Process {
 }
 
 pub async fn run(args: &ClusterDevArgs) -> Result<Exit, CommandError> {
-    let folder = std::path::absolute(&args.dir)?;
+    match &args.dir {
+        Some(folder) if !args.demo => run_in(args, folder, None).await,
+        _ => run_demo(args).await,
+    }
+}
+
+/// Runs the demonstration in a temporary folder, which is kept only after a failure.
+async fn run_demo(args: &ClusterDevArgs) -> Result<Exit, CommandError> {
+    if !demo::NODES.contains(&args.nodes) {
+        let (least, most) = demo::NODES.into_inner();
+        return Err(CommandError::Other(format!(
+            "--demo needs {least} to {most} nodes; for another number, use --dir instead"
+        )));
+    }
+    let name = format!("aeterna-demo-{}", Uuid::new_v4().simple());
+    let folder = std::path::absolute(std::env::temp_dir().join(name))?;
+    let shown = folder.display();
+    DirBuilder::new().mode(0o700).create(&folder).map_err(|error| {
+        CommandError::Other(format!("cannot create {shown}: {error}; set TMPDIR to another folder"))
+    })?;
+    eprintln!("Starting {} nodes in {shown}...", args.nodes);
+    // Nodes refuse to index anything inside the cluster's own folder.
+    let exit = run_in(args, &folder.join("cluster"), Some(&folder)).await.map_err(|error| {
+        CommandError::Other(format!("{error}\nThe nodes' logs remain in {shown}."))
+    })?;
+    fs::remove_dir_all(&folder)
+        .map_err(|error| CommandError::Other(format!("cannot delete {shown}: {error}")))?;
+    Ok(exit)
+}
+
+/// `samples` is the folder for the repositories of a demonstration.
+async fn run_in(
+    args: &ClusterDevArgs,
+    folder: &Path,
+    samples: Option<&Path>,
+) -> Result<Exit, CommandError> {
+    let folder = std::path::absolute(folder)?;
     fs::create_dir_all(&folder).map_err(|error| in_folder(&folder, &error))?;
     let _lock = FolderLocks::take_dir(&folder)
         .await
@@ -81,11 +129,15 @@ pub async fn run(args: &ClusterDevArgs) -> Result<Exit, CommandError> {
             ("node_name", format!("node-{number}")),
         ];
         let given = args.set.iter().map(|(key, value)| (key.as_str(), value.clone()));
-        let settings: Vec<_> = settings.into_iter().chain(given).collect();
+        let mut settings = Vec::from(settings);
+        if args.demo {
+            settings.extend(demo::SETTINGS.map(|(key, value)| (key, value.to_owned())));
+        }
+        settings.extend(given);
         processes.push(Process::start(&folder, number, &settings)?);
     }
     let outcome = tokio::select! {
-        outcome = show(&mut processes) => outcome,
+        outcome = show(&mut processes, samples) => outcome,
         _ = terminate.recv() => Ok(()),
         _ = interrupt.recv() => Ok(()),
     };
@@ -206,20 +258,42 @@ impl Process {
     }
 }
 
-/// Prints each node's addresses, and then the cluster's changes for as long as any node runs.
-async fn show(processes: &mut [Process]) -> Result<(), CommandError> {
-    let (mut clients, mut first) = (Vec::new(), String::new());
+/// Prints the nodes, as JSON for scripts and as a table for people, and then the cluster's changes.
+async fn show(processes: &mut [Process], samples: Option<&Path>) -> Result<(), CommandError> {
+    let is_terminal = io::stdout().is_terminal();
+    let mut nodes = Vec::new();
     for process in processes.iter_mut() {
-        let started = process.started().await?;
-        let line = serde_json::to_string(&started)
-            .map_err(|error| CommandError::Other(error.to_string()))?;
-        writeln!(io::stdout(), "{line}")?;
-        clients.push(Client::new(&started.http)?);
-        if first.is_empty() {
-            first = started.http;
+        let addresses = process.started().await?;
+        if !is_terminal {
+            let line = serde_json::to_string(&addresses).map_err(CommandError::other)?;
+            writeln!(io::stdout(), "{line}")?;
         }
+        nodes.push(RunningNode { client: Client::new(&addresses.http)?, addresses });
     }
-    writeln!(io::stdout(), "{first}/cluster shows the cluster; Ctrl-C stops it")?;
+    let guide = match samples {
+        Some(folder) => Some(guide::demo(&nodes, &demo::prepare(&nodes, folder).await?)),
+        None => is_terminal.then(|| guide::plain(&nodes)),
+    };
+    if let Some(guide) = &guide {
+        write!(io::stdout(), "\n{guide}")?;
+    }
+    if let Some(first) = nodes.first() {
+        writeln!(
+            io::stdout(),
+            "{}/cluster shows the cluster; Ctrl-C stops it",
+            first.addresses.http
+        )?;
+    }
+    show_changes(processes, &nodes, guide.is_some()).await
+}
+
+/// Prints changes for as long as any node runs. `is_quiet` leaves out those of the start, to keep the table in view.
+async fn show_changes(
+    processes: &mut [Process],
+    nodes: &[RunningNode],
+    mut is_quiet: bool,
+) -> Result<(), CommandError> {
+    let start = tokio::time::Instant::now();
     let mut shown = ClusterFacts::default();
     loop {
         for process in processes.iter_mut() {
@@ -233,14 +307,19 @@ async fn show(processes: &mut [Process]) -> Result<(), CommandError> {
         if processes.iter().all(|process| process.ended) {
             return Err(CommandError::Other("all nodes have exited; see their logs".to_owned()));
         }
-        let running = processes.iter().zip(&clients).filter(|(process, _)| !process.ended);
-        for (_, client) in running {
+        let running = processes.iter().zip(nodes).filter(|(process, _)| !process.ended);
+        for (_, RunningNode { client, .. }) in running {
             if let Ok(Ok(facts)) = tokio::time::timeout(SHOW_EVERY, fetch_facts(client)).await {
+                let changes = match is_quiet {
+                    true if facts.is_green() => vec!["the cluster is green".to_owned()],
+                    true if start.elapsed() < QUIET_START => break,
+                    _ => facts.changes_since(&shown),
+                };
                 let now = time_of(OffsetDateTime::now_utc());
-                for change in facts.changes_since(&shown) {
+                for change in changes {
                     writeln!(io::stdout(), "{}  {change}", now.get(11..19).unwrap_or_default())?;
                 }
-                shown = facts;
+                (shown, is_quiet) = (facts, false);
                 break;
             }
         }

@@ -7,7 +7,7 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 
 use serde_json::Value;
 
-use crate::harness::{Request, aeterna, run, send_signal};
+use crate::harness::{Request, aeterna, binary, run, send_signal};
 use crate::requests::wait_until;
 
 struct Dev {
@@ -21,7 +21,10 @@ impl Dev {
     fn start(folder: &Path, nodes: usize) -> Self {
         let mut command =
             aeterna(&["cluster", "dev", "--shards", "2", "--nodes", &nodes.to_string()]);
-        command.arg("--dir").arg(folder);
+        Self::spawn(command.arg("--dir").arg(folder), nodes)
+    }
+
+    fn spawn(command: &mut Command, nodes: usize) -> Self {
         let mut child = command.stdout(Stdio::piped()).spawn().unwrap();
         let lines = BufReader::new(child.stdout.take().unwrap()).lines();
         let mut dev = Self { child, lines, nodes: Vec::new() };
@@ -79,4 +82,61 @@ fn the_command_reports_the_end_of_a_node_and_fails_without_any() {
     send_signal(dev.nodes[0]["pid"].as_u64().unwrap(), "-KILL");
     assert!(dev.line_with(" ended: ").starts_with("node-1 ended: signal: 9"));
     assert_eq!(dev.child.wait().unwrap().code(), Some(2));
+}
+
+/// Runs the README's demonstration, and the commands that it prints.
+#[test]
+fn the_demonstration_has_code_on_five_nodes_and_survives_the_kill() {
+    let readme = include_str!("../../../README.md");
+    assert!(readme.contains("\naeterna cluster dev --demo\n"));
+    let folder = tempfile::tempdir().unwrap();
+    let mut command = aeterna(&["cluster", "dev", "--demo"]);
+    let mut dev = Dev::spawn(command.env("TMPDIR", folder.path()), 5);
+    for number in 1..=5 {
+        let row = dev.line_with(&format!("node-{number}  "));
+        assert!(row.contains(" demo/"), "{row}");
+    }
+    let printed = ["  export ", " --count-by ", "  kill ", " --count-by ", " --watch"]
+        .map(|text| dev.line_with(text));
+    let program = binary().display().to_string();
+    let without_numbers = |text: &str| text.replace(|one: char| one.is_ascii_digit(), "");
+    let script =
+        printed.join("\n").replace(&format!("'{program}'"), "aeterna").replace(&program, "aeterna");
+    assert!(
+        without_numbers(readme).contains(&without_numbers(&script)),
+        "README.md lacks\n{script}"
+    );
+
+    let [export, search, kill, ..] = &printed;
+    let shell = |line: &str| {
+        let mut shell = Command::new("/bin/sh");
+        run(shell
+            .env_clear()
+            .env("HOME", folder.path())
+            .args(["-ec", &format!("{export}\n{line}")]))
+    };
+    // On a busy machine, a node may miss the deadline of a single search.
+    let finds_all = || {
+        let ran = shell(search);
+        assert!(ran.code != 0 || ran.stdout.matches("demo/").count() == 12, "{ran:?}");
+        ran.code == 0
+    };
+    wait_until("a complete answer", finds_all);
+    assert_eq!(shell(kill).code, 0);
+    wait_until("a complete answer after the kill", finds_all);
+    wait_until("green again", || {
+        let status = Request::new("GET", "/api/v1/cluster").send(dev.address(0)).json();
+        let mut nodes = status["nodes"].as_array().into_iter().flatten();
+        nodes.any(|node| node["state"] == "dead") && status["status"] == "green"
+    });
+
+    send_signal(dev.child.id(), "-INT");
+    assert_eq!(dev.child.wait().unwrap().code(), Some(0));
+    assert_eq!(folder.path().read_dir().unwrap().count(), 0);
+}
+
+#[test]
+fn the_demonstration_refuses_a_cluster_that_would_not_survive() {
+    let ran = run(&mut aeterna(&["cluster", "dev", "--demo", "--nodes", "2"]));
+    assert!(ran.code == 2 && ran.stderr.contains("needs 3 to 8 nodes"), "{ran:?}");
 }
