@@ -39,14 +39,20 @@ enum ShardFact {
 }
 
 impl ShardFact {
-    fn all(shard: &Shard) -> Vec<Self> {
-        let own = match (shard.state.as_str(), shard.owner.clone()) {
+    /// The shard map names a lost node for a while, in case it returns. Meanwhile it does nothing for the shard.
+    fn all(shard: &Shard, nodes: &BTreeMap<String, String>) -> Vec<Self> {
+        let is_running = |name: &String| {
+            nodes.get(name).is_some_and(|state| !matches!(state.as_str(), "dead" | "left"))
+        };
+        let own = match (shard.state.as_str(), shard.owner.clone().filter(is_running)) {
             ("restoring", Some(owner)) => Self::Restoring(owner),
             ("serving" | "suspected" | "read-only", Some(owner)) => Self::Served(owner),
             _ => Self::NotServed,
         };
-        let copies = shard.replicas.iter().cloned().map(Self::Copied);
-        [own].into_iter().chain(shard.moving_to.clone().map(Self::Moving)).chain(copies).collect()
+        let moving = shard.moving_to.clone().filter(is_running).map(Self::Moving);
+        let copies =
+            shard.replicas.iter().filter(|name| is_running(name)).cloned().map(Self::Copied);
+        [own].into_iter().chain(moving).chain(copies).collect()
     }
 
     fn sentence(&self, numbers: &[u32]) -> String {
@@ -64,16 +70,29 @@ impl ShardFact {
 
 impl ClusterFacts {
     pub fn new(status: &ClusterStatus, shards: &[Shard]) -> Self {
+        let nodes = BTreeMap::from_iter(
+            status.nodes.iter().map(|node| (node.name.clone(), node.state.clone())),
+        );
         Self {
             health: Some(status.status),
             leader: status.raft.leader.clone(),
-            nodes: status
-                .nodes
+            shards: shards
                 .iter()
-                .map(|node| (node.name.clone(), node.state.clone()))
+                .map(|shard| (shard.shard, ShardFact::all(shard, &nodes)))
                 .collect(),
-            shards: shards.iter().map(|shard| (shard.shard, ShardFact::all(shard))).collect(),
+            nodes,
         }
+    }
+
+    #[doc(hidden)]
+    pub fn is_green(&self) -> bool {
+        self.health == Some(Health::Green)
+    }
+
+    /// The leader may declare a node dead, and make it a replica, while this node only suspects it.
+    fn is_doubtful(&self, fact: &ShardFact) -> bool {
+        let ShardFact::Copied(node) = fact else { return false };
+        self.nodes.get(node).is_some_and(|state| state == "suspected")
     }
 
     /// Describes the changes, causes before their effects.
@@ -93,7 +112,8 @@ impl ClusterFacts {
         let mut new: BTreeMap<&ShardFact, Vec<u32>> = BTreeMap::new();
         for (number, facts) in &self.shards {
             let known = before.shards.get(number).map_or(&[][..], Vec::as_slice);
-            for fact in facts.iter().filter(|fact| !known.contains(fact)) {
+            for fact in facts.iter().filter(|fact| !known.contains(fact) && !self.is_doubtful(fact))
+            {
                 new.entry(fact).or_default().push(*number);
             }
         }
@@ -101,5 +121,40 @@ impl ClusterFacts {
         let health = self.health.filter(|_| self.health != before.health);
         changes.extend(health.map(|health| format!("the cluster is {}", health.as_str())));
         changes
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn facts(state_of_a: &str, owner: &str, replica: &str) -> ClusterFacts {
+        let states = [("a", state_of_a), ("b", "alive")];
+        let nodes = BTreeMap::from(states.map(|(name, state)| (name.to_owned(), state.to_owned())));
+        let shard = Shard {
+            shard: 7,
+            epoch: 1,
+            owner: Some(owner.to_owned()),
+            replicas: vec![replica.to_owned()],
+            pin: None,
+            moving_to: None,
+            state: "serving".to_owned(),
+            waits_for: None,
+            bytes: 0,
+        };
+        let shards = BTreeMap::from([(7, ShardFact::all(&shard, &nodes))]);
+        ClusterFacts { nodes, shards, ..ClusterFacts::default() }
+    }
+
+    #[test]
+    fn a_lost_node_keeps_no_copy_until_it_returns() {
+        for (state, event) in
+            [("dead", "a is dead"), ("left", "a has left"), ("suspected", "a does not answer")]
+        {
+            let changes = facts(state, "b", "a").changes_since(&facts("alive", "a", "b"));
+            assert_eq!(changes, [event, "b serves shard 7"]);
+        }
+        let changes = facts("alive", "b", "a").changes_since(&facts("dead", "b", "a"));
+        assert_eq!(changes, ["a is alive", "a keeps a copy of shard 7"]);
     }
 }

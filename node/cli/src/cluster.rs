@@ -20,6 +20,9 @@ use super::{CommandError, Exit};
 const WATCH_EVERY: Duration = Duration::from_secs(1);
 /// Maximum number of shards that the status lists individually.
 const LISTED_SHARDS: usize = 6;
+/// Columns and rows of a terminal that does not report its size.
+const DEFAULT_SCREEN: (usize, usize) = (80, 24);
+const MORE_LINES: &str = "… (a larger window shows more)";
 
 pub async fn status(args: &ClusterStatusArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
@@ -39,7 +42,11 @@ pub async fn status(args: &ClusterStatusArgs) -> Result<Exit, CommandError> {
             Err(error) => return Err(error.into()),
         };
         if text != shown {
-            redraw(&shown, &text)?;
+            if args.json {
+                io::stdout().write_all(text.as_bytes())?;
+            } else {
+                redraw(&shown, &text)?;
+            }
             shown = text;
         }
         tokio::time::sleep(WATCH_EVERY).await;
@@ -77,12 +84,44 @@ fn json_line(report: &ClusterReport) -> Result<String, CommandError> {
 /// Replaces the previous output on a terminal, and appends to it elsewhere.
 pub fn redraw(before: &str, now: &str) -> io::Result<()> {
     let mut out = io::stdout().lock();
-    if out.is_terminal() && !before.is_empty() {
-        // Move the cursor up to the previous output, and clear the screen from there.
-        write!(out, "\x1b[{}A\x1b[J", before.lines().count())?;
+    if out.is_terminal() {
+        let size = rustix::termios::tcgetwinsize(&out).ok();
+        let size = size.filter(|size| size.ws_col > 0 && size.ws_row > 0);
+        let size = size.map_or(DEFAULT_SCREEN, |size| (size.ws_col.into(), size.ws_row.into()));
+        out.write_all(replacement(before, now, size).as_bytes())?;
+    } else {
+        out.write_all(now.as_bytes())?;
     }
-    out.write_all(now.as_bytes())?;
     out.flush()
+}
+
+fn replacement(before: &str, now: &str, screen: (usize, usize)) -> String {
+    let (text, _) = fit(now, screen);
+    match fit(before, screen) {
+        (_, 0) => text,
+        // Move the cursor up to the previous output, and clear the screen from there.
+        (_, rows) => format!("\r\x1b[{rows}A\x1b[J{text}"),
+    }
+}
+
+/// Returns the lines that fit on the screen, and the number of rows that they take when they wrap. Rows that scroll off
+/// the screen could not be erased.
+fn fit(text: &str, (width, height): (usize, usize)) -> (String, usize) {
+    let rows_of = |line: &str| line.chars().count().div_ceil(width).max(1);
+    let mut lines = Vec::from_iter(text.lines());
+    let mut rows: usize = lines.iter().copied().map(rows_of).sum();
+    // The cursor takes the last row.
+    if rows < height {
+        return (text.to_owned(), rows);
+    }
+    rows += rows_of(MORE_LINES);
+    while rows >= height
+        && let Some(line) = lines.pop()
+    {
+        rows -= rows_of(line);
+    }
+    lines.push(MORE_LINES);
+    (lines.join("\n") + "\n", rows)
 }
 
 pub fn table(status: &ClusterStatus) -> String {
@@ -229,4 +268,24 @@ const FRESH_MS: u64 = 2_000;
 
 fn heartbeat(age_ms: u64) -> String {
     if age_ms < FRESH_MS { "ok".to_owned() } else { format!("{} s ago", age_ms / 1000) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn redrawing_erases_every_row_of_wrapped_lines() {
+        assert_eq!(replacement("", "new\n", (4, 24)), "new\n");
+        for (before, rows) in [("1234\n", 1), ("12345\n", 2), ("123456789\n\n…234\n", 5)] {
+            assert_eq!(replacement(before, "new\n", (4, 24)), format!("\r\x1b[{rows}A\x1b[Jnew\n"));
+        }
+    }
+
+    #[test]
+    fn a_long_status_does_not_scroll() {
+        let text = "a\nb\nc\nd\n";
+        assert_eq!(fit(text, (80, 5)), (text.to_owned(), 4));
+        assert_eq!(fit(text, (80, 4)), (format!("a\nb\n{MORE_LINES}\n"), 3));
+    }
 }
