@@ -20,7 +20,7 @@ fn deploy(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy").join(path)
 }
 
-/// A Prometheus server that scrapes the nodes of a cluster every second.
+/// A Prometheus server that scrapes the operations port of each node, as the chart does, every second.
 struct Prometheus {
     child: Child,
     address: std::net::SocketAddr,
@@ -30,8 +30,10 @@ struct Prometheus {
 impl Prometheus {
     fn start(cluster: &Cluster) -> Self {
         let (folder, address) = (tempfile::tempdir().unwrap(), free_address());
-        let targets: Vec<String> =
-            cluster.nodes.iter().map(|node| format!("\"{}\"", node.http)).collect();
+        let targets = Vec::from_iter((0..cluster.nodes.len()).map(|node| {
+            let facts = fs::read(cluster.data(node).join("server.json")).unwrap();
+            serde_json::from_slice::<Value>(&facts).unwrap()["operations"].to_string()
+        }));
         let settings = format!(
             "global: {{scrape_interval: 1s}}\nscrape_configs:\n  - job_name: aeterna\n    \
              static_configs: [{{targets: [{}]}}]\n",
@@ -101,7 +103,7 @@ fn panel_queries() -> Vec<(String, String)> {
 
 #[test]
 fn every_panel_shows_something() {
-    let cluster = Cluster::start(2, &[]);
+    let cluster = Cluster::start(2, &["operations.listen=127.0.0.1:0"]);
     cluster.settled(0, 2);
     let prometheus = Prometheus::start(&cluster);
     let gits: Vec<Git> = (0..4)

@@ -250,7 +250,8 @@ fn the_probe_listener_serves_only_probes_and_anonymous_metrics() {
     assert!(metrics.header("content-type").unwrap().starts_with("application/openmetrics-text"));
     let metrics = metrics.text();
     assert!(metrics.contains("code_search_searches_total{outcome=\"complete\"} 1"), "{metrics}");
-    assert!(!metrics.contains("tenant="), "{metrics}");
+    let usage = Vec::from_iter(metrics.lines().filter(|line| line.contains("tenant=")));
+    assert_eq!(usage, [r#"code_search_usage_metrics_total{tenant="default",kind="search"} 1"#]);
 
     for path in ["/", "/openapi.json", "/api/v1/repos", "/api/v1/search?q=any", "/livez/"] {
         get(operations, path).assert_problem(404, "not-found");

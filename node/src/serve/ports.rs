@@ -29,6 +29,7 @@ pub struct Ports {
     /// Address for probes and metrics, if they have a separate listener.
     operations_address: Option<SocketAddr>,
     operations: watch::Sender<Router>,
+    names_tenants: bool,
 }
 
 pub struct Listening {
@@ -62,6 +63,7 @@ impl Ports {
             api,
             operations_address: probed.as_ref().map(|(_, address)| *address),
             operations,
+            names_tenants: config.operations_tenant_names,
         };
         if let Some(address) = ports.operations_address {
             tracing::info!(%address, "serving probes and metrics");
@@ -94,7 +96,8 @@ impl Ports {
         let (api, served) = watch::channel(http::starting::router(Arc::clone(starting), guarded));
         let url = format!("a socket beside {}", claim.data().display());
         let operations = watch::Sender::new(Router::new());
-        let ports = Self { address, url, api, operations_address: None, operations };
+        let ports =
+            Self { address, url, api, operations_address: None, operations, names_tenants: false };
         let stop = starting.stop.clone();
         let api = tokio::spawn(listener::serve_socket(listener, served, limits_of(config), stop));
         Ok((ports, Listening { api, operations: None, last: Stop::default() }))
@@ -114,7 +117,7 @@ impl Ports {
     /// Replaces the startup routes with the routes of the opened node.
     pub fn serve(&self, router: Router, state: &Arc<ServerState>) {
         self.api.send_modify(|served| *served = router);
-        let probes = operations::router(Arc::clone(state));
+        let probes = operations::router_with(Arc::clone(state), self.names_tenants);
         self.operations.send_modify(|served| *served = probes);
     }
 
