@@ -203,6 +203,7 @@ impl std::ops::Deref for RepositoryReport {
 #[doc(hidden)]
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
+#[schema(as = RepositoryList)]
 pub struct RepositoryReports {
     pub repositories: Vec<RepositoryReport>,
     /// Cursor of the next page; null on the last one.

@@ -7,15 +7,18 @@ use std::time::{Duration, Instant, SystemTime};
 
 use aeterna_index::{Maintenance, RepositoryId};
 use aeterna_repo::catalog::Catalog;
-use aeterna_repo::cold_storage::{Depth, ManifestScope};
+use aeterna_repo::cold_storage::{ColdStorage, ColdStorageConfig, Depth, ManifestScope};
 use aeterna_repo::git::Mirror;
 use aeterna_repo::{AddRepository, DatabaseUrl, RepoManager, State};
+use futures_util::TryStreamExt;
+use object_store::aws::AmazonS3Builder;
+use object_store::{ObjectStore, ObjectStoreExt};
 use tempfile::TempDir;
 
 use crate::catalog::Databases;
 use crate::remote::served;
 use crate::shared::{SharedStorage, quiet, search, settled};
-use crate::support::{Origin, TIMEOUT, add, adding, sync, wait};
+use crate::support::{Origin, TIMEOUT, add, adding, s3, sync, wait};
 
 const PASSWORD: &str = "Zq8vK2mXw7RtY4pLn9";
 const HOUR: Duration = Duration::from_secs(3600);
@@ -181,6 +184,52 @@ async fn a_removed_repository_leaves_a_merged_segment_the_replica_and_cold_stora
     assert!(unknown.exists());
     a.shutdown().await;
     b.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_s3_bucket_is_repaired_and_loses_removed_text() {
+    let (mut shared, config) = (SharedStorage::new(), s3());
+    shared.cold = Arc::new(ColdStorage::open(config.clone()).unwrap());
+    let ColdStorageConfig::S3 { bucket, prefix, endpoint, access, .. } = config else {
+        panic!("not S3")
+    };
+    let ((key, secret), prefix) = (access.unwrap(), object_store::path::Path::from(prefix));
+    let bucket = AmazonS3Builder::new()
+        .with_bucket_name(bucket)
+        .with_endpoint(endpoint.unwrap().trim_end_matches('/'))
+        .with_allow_http(true)
+        .with_access_key_id(key)
+        .with_secret_access_key(secret)
+        .build()
+        .unwrap();
+    let with_password = async || {
+        let mut found = Vec::new();
+        for object in bucket.list(Some(&prefix)).try_collect::<Vec<_>>().await.unwrap() {
+            // The upkeep may have deleted it since.
+            if let Ok(content) = bucket.get(&object.location).await
+                && let Ok(bytes) = content.bytes().await
+                && String::from_utf8_lossy(&bytes).contains(PASSWORD)
+            {
+                found.push(object.location);
+            }
+        }
+        found
+    };
+    let a = owner(&shared, "a", 1, OFTEN * 5).await;
+    let origins = [PASSWORD, "needle"].map(|text| Origin::with_file("a", text));
+    let id = add(&a, &origins[0].url(), &[]).await.id;
+    let kept = add(&a, &origins[1].url(), &[]).await.id;
+    let is_whole = async || is_stored(&shared, id).await && !with_password().await.is_empty();
+    until("uploaded", &is_whole).await;
+    for lost in with_password().await {
+        bucket.delete(&lost).await.unwrap();
+    }
+    until("repaired", &is_whole).await;
+    a.remove(id).await.unwrap();
+    until("erased", async || with_password().await.is_empty() && is_stored(&shared, kept).await)
+        .await;
+    until("reported", async || matches!(a.without_upkeep_since().await, Ok((_, true)))).await;
+    a.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

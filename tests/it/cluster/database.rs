@@ -16,6 +16,26 @@ pub fn database() -> (Database, TcpProxy, String) {
 }
 
 #[test]
+fn a_late_upkeep_turns_the_status_yellow() {
+    let (database, _proxy, setting) = database();
+    let cluster = Cluster::start(1, &["cluster.shards=1", &setting]);
+    cluster.settled(0, 1);
+    let metric = "code_search_last_upkeep_timestamp_seconds";
+    cluster.wait_until("a time", || cluster.metric(0, metric) > Some(0.0));
+    for (statement, is_late) in [
+        ("UPDATE codesearch_migrations SET installed_on = '2020-01-01'", true),
+        ("INSERT INTO codesearch_upkeep VALUES (0, 1000 * EXTRACT(EPOCH FROM now()))", false),
+        ("UPDATE codesearch_upkeep SET ended_at = ended_at - 37 * 3600 * 1000", true),
+    ] {
+        database.session().execute(statement.to_owned());
+        cluster.wait_for(0, statement, |status| {
+            status["status"] == if is_late { "yellow" } else { "green" }
+                && status["reasons"].to_string().contains("no upkeep for") == is_late
+        });
+    }
+}
+
+#[test]
 fn nodes_answer_and_restore_while_the_database_is_away() {
     let (_database, proxy, setting) = database();
     let mut cluster = Cluster::start(3, &[SOON, &setting]);
