@@ -11,6 +11,7 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedKey, IsCa, KeyPair};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::access::Guarded;
 use crate::harness::{
     Reply, Request, Server, ServerOptions, TcpProxy, aeterna, free_address, request_without_end,
     run, send_signal,
@@ -231,10 +232,27 @@ fn get(address: SocketAddr, path: &str) -> Reply {
 /// Starts a server with a listener for probes and metrics, and returns its address, too.
 fn server_with_probe_listener() -> (Server, SocketAddr) {
     let server = Server::start_with(&ServerOptions::set(&["operations.listen=127.0.0.1:0"]));
+    let address = probe_address(&server);
+    (server, address)
+}
+
+fn probe_address(server: &Server) -> SocketAddr {
     let facts = fs::read(server.data().join("server.json")).unwrap();
     let facts: Value = serde_json::from_slice(&facts).unwrap();
-    let address = facts["operations"].as_str().unwrap().parse().unwrap();
-    (server, address)
+    facts["operations"].as_str().unwrap().parse().unwrap()
+}
+
+#[test]
+fn the_probe_listener_names_tenants_only_on_request() {
+    let settings = ["operations.listen=127.0.0.1:0", "operations.tenant_names=true"];
+    for (settings, label) in [(&settings[..1], "(others)"), (&settings[..], "acme")] {
+        let guarded = Guarded::start_with(settings);
+        let ran = guarded.cli(&guarded.token("acme", "ann", "developer"), &["search", "any"]);
+        let metrics = get(probe_address(&guarded.server), "/metrics").text();
+        let sample = format!("_total{{tenant=\"{label}\",kind=\"search\"}}");
+        assert!(metrics.contains(&sample), "{ran:?}\n{metrics}");
+        assert_eq!(metrics.contains("acme"), label == "acme");
+    }
 }
 
 #[test]
