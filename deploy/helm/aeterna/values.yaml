@@ -1,10 +1,18 @@
 # Number of nodes. With three or more, the cluster survives the loss of one.
 replicas: 3
 
+# Name of the objects, or its part after the release's name. Choose it at the installation: another name makes new nodes.
+fullnameOverride: ""
+nameOverride: ""
+# Labels of all objects and pods.
+commonLabels: {}
+
 image:
   repository: aeterna
   # Default: the chart's appVersion.
   tag: ""
+  # Digest such as sha256:…, which is used instead of the tag.
+  digest: ""
   pullPolicy: IfNotPresent
   # Names of Secrets for the registry.
   pullSecrets: []
@@ -55,6 +63,9 @@ backup:
   existingSecret: ""
   # Disk for a copy of the bucket without the index.
   size: 100Gi
+  # Resources of the backup and the drill. Default: they request 100m and 256Mi, and are limited to 2Gi.
+  resources: {}
+  podAnnotations: {}
   # Weekly restore of the newest backups into a temporary server, which is compared with the cluster. The image also needs
   # aeterna, jq, pgBackRest and PostgreSQL, and the Secret needs pgBackRest's configuration or DRILL_DATABASE_URL.
   drill:
@@ -145,8 +156,32 @@ autoscaling:
 serviceMonitor:
   enabled: false
   labels: {}
+  # Default: those of Prometheus.
+  interval: ""
+  scrapeTimeout: ""
+  relabelings: []
+  metricRelabelings: []
+
+# NetworkPolicy that lets only nodes reach the ports between nodes.
+networkPolicy:
+  enabled: true
+  # Peers that may read the metrics, such as the namespace of Prometheus. Default: all.
+  metricsFrom: []
+  # Further ingress rules, such as for the port of a sidecar.
+  extraIngress: []
+
+# Limit on the number of pods that are evicted at once.
+podDisruptionBudget:
+  enabled: true
+  maxUnavailable: 1
 
 serviceAccount:
+  # With false, the account must exist.
+  create: true
+  # Default: the name of the other objects, or "default" if the chart does not create the account.
+  name: ""
+  # Mount the account's token in the pods. The server needs it only to sign in to Vault with it.
+  automount: false
   # Annotations that grant access to the bucket, such as eks.amazonaws.com/role-arn.
   annotations: {}
 
@@ -155,13 +190,48 @@ serviceAccount:
 podSecurityContext: {}
 securityContext: {}
 
-podAnnotations: {}
+# Fields of all pods, including those of backups. They are written as in Kubernetes.
 podLabels: {}
 nodeSelector: {}
 tolerations: []
 affinity: {}
-# Environment variables of the server, such as https_proxy.
+priorityClassName: ""
+runtimeClassName: ""
+schedulerName: ""
+hostAliases: []
+dnsPolicy: ""
+dnsConfig: {}
+# Entries such as {name: registry}, in addition to image.pullSecrets.
+imagePullSecrets: []
+
+# Fields of the StatefulSet. Default: those of Kubernetes.
+statefulSetAnnotations: {}
+updateStrategy: {}
+minReadySeconds: 0
+revisionHistoryLimit: 10
+persistentVolumeClaimRetentionPolicy: {}
+
+# The remaining values apply only to the pods of nodes.
+podAnnotations: {}
+# Default: pods spread over zones and machines where possible. An entry without a labelSelector selects the nodes.
+topologySpreadConstraints: []
+# With 0, it is 15 seconds more than shutdownSeconds. It must not be less than that.
+terminationGracePeriodSeconds: 0
+# Timing and thresholds of the probes, such as failureThreshold: 300.
+startupProbe: {}
+livenessProbe: {}
+readinessProbe: {}
+# Hooks of the server's container. A preStop hook replaces the chart's pause of five seconds.
+lifecycle: {}
+# Containers that run before the server, and beside it. A proxy that the server needs until it has stopped belongs in
+# initContainers, with restartPolicy: Always.
+initContainers: []
+extraContainers: []
+# Further arguments of `aeterna serve`, such as --config.
+extraArgs: []
+# Environment variables of the server, such as https_proxy, and ConfigMaps or Secrets with more of them.
 extraEnv: []
+extraEnvFrom: []
 # Volumes of the pods and their mounts, such as known_hosts for ssh.
 extraVolumes: []
 extraVolumeMounts: []

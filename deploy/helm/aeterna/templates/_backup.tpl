@@ -29,26 +29,14 @@ spec:
     spec:
       backoffLimit: {{ $.retries }}
       template:
-        {{- with .Values.podLabels }}
         metadata:
-          labels: {{- toYaml . | nindent 12 }}
-        {{- end }}
+          labels: {{- include "aeterna.podLabels" . | nindent 12 }}
+          {{- with .Values.backup.podAnnotations }}
+          annotations: {{- toYaml . | nindent 12 }}
+          {{- end }}
         spec:
           restartPolicy: Never
-          serviceAccountName: {{ $name }}
-          automountServiceAccountToken: false
-          securityContext: {{- include "aeterna.podSecurityContext" . | nindent 12 }}
-          {{- with .Values.image.pullSecrets }}
-          imagePullSecrets:
-            {{- range . }}
-            - name: {{ . }}
-            {{- end }}
-          {{- end }}
-          {{- range $key := list "nodeSelector" "tolerations" "affinity" }}
-          {{- with get $.root.Values $key }}
-          {{ $key }}: {{- toYaml . | nindent 12 }}
-          {{- end }}
-          {{- end }}
+          {{- include "aeterna.podFields" . | nindent 10 }}
           containers:
             - name: backup
               image: {{ required "backup.image is required: an image with rclone and restic" .Values.backup.image | quote }}
@@ -121,11 +109,15 @@ spec:
                 - secretRef:
                     name: {{ required "backup.existingSecret is required: the Secret with restic's repository and password" .Values.backup.existingSecret }}
               resources:
+                {{- with .Values.backup.resources }}
+                {{- toYaml . | nindent 16 }}
+                {{- else }}
                 requests:
                   cpu: 100m
                   memory: 256Mi
                 limits:
                   memory: 2Gi
+                {{- end }}
               securityContext: {{- include "aeterna.securityContext" . | nindent 16 }}
               volumeMounts:
                 - name: backup

@@ -1,5 +1,7 @@
 {{- define "aeterna.name" -}}
-{{- if contains .Chart.Name .Release.Name }}{{ .Release.Name | trunc 40 | trimSuffix "-" }}{{ else }}{{ printf "%s-%s" .Release.Name .Chart.Name | trunc 40 | trimSuffix "-" }}{{ end }}
+{{- $chart := .Values.nameOverride | default .Chart.Name }}
+{{- $name := ternary .Release.Name (printf "%s-%s" .Release.Name $chart) (contains $chart .Release.Name) }}
+{{- .Values.fullnameOverride | default $name | trunc 40 | trimSuffix "-" }}
 {{- end }}
 
 {{- define "aeterna.selector" -}}
@@ -8,6 +10,10 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
 {{- define "aeterna.labels" -}}
+{{- merge (include "aeterna.chartLabels" . | fromYaml) (.Values.commonLabels | default dict) | toYaml }}
+{{- end }}
+
+{{- define "aeterna.chartLabels" -}}
 {{ include "aeterna.selector" . }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
@@ -17,21 +23,6 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | quote }}
 {{/* Helm reads numbers as floats, and prints large ones with an exponent. */}}
 {{- define "aeterna.text" -}}
 {{- if and (kindIs "float64" .) (eq (floor .) (float64 .)) }}{{ int64 . }}{{ else if kindIs "slice" . }}{{ toJson . }}{{ else }}{{ . }}{{ end }}
-{{- end }}
-
-{{/* OpenShift assigns each namespace a range of user ids, and refuses pods with other ids. */}}
-{{- define "aeterna.podSecurityContext" -}}
-{{- $user := dict "runAsUser" 65532 "runAsGroup" 65532 "fsGroup" 65532 "fsGroupChangePolicy" "OnRootMismatch" }}
-{{- if .Capabilities.APIVersions.Has "security.openshift.io/v1" }}
-{{- $user = dict }}
-{{- end }}
-{{- $all := dict "runAsNonRoot" true "seccompProfile" (dict "type" "RuntimeDefault") }}
-{{- mergeOverwrite $all $user (.Values.podSecurityContext | default dict | deepCopy) | toYaml }}
-{{- end }}
-
-{{- define "aeterna.securityContext" -}}
-{{- $all := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) }}
-{{- mergeOverwrite $all (.Values.securityContext | default dict | deepCopy) | toYaml }}
 {{- end }}
 
 {{/* Bytes of a size such as 100Gi. Kubernetes may have written the same size in another unit. */}}

@@ -1,3 +1,4 @@
+{{- if dig "networkPolicy" "enabled" true .Values.AsMap }}
 # Only nodes may reach the gRPC and gossip ports.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -11,7 +12,11 @@ spec:
   ingress:
     - ports:
         - port: api
+    - ports:
         - port: operations
+      {{- with (.Values.networkPolicy).metricsFrom }}
+      from: {{- toYaml . | nindent 8 }}
+      {{- end }}
     - from:
         - podSelector:
             matchLabels: {{- include "aeterna.selector" . | nindent 14 }}
@@ -19,3 +24,7 @@ spec:
         - port: grpc
         - port: gossip
           protocol: UDP
+    {{- with (.Values.networkPolicy).extraIngress }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+{{- end }}

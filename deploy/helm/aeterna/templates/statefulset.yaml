@@ -5,6 +5,9 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{- include "aeterna.labels" . | nindent 4 }}
+  {{- with .Values.statefulSetAnnotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   {{- with ternary (include "aeterna.autoscaled" .) (toString .Values.replicas) .Values.autoscaling.enabled }}
   replicas: {{ . }}
@@ -12,48 +15,32 @@ spec:
   serviceName: {{ $name }}-nodes
   # Pods start in parallel, because a node needs its peers to become ready. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
+  revisionHistoryLimit: {{ dig "revisionHistoryLimit" 10 .Values.AsMap }}
+  {{- range $key := list "updateStrategy" "minReadySeconds" "persistentVolumeClaimRetentionPolicy" }}
+  {{- with get $.Values $key }}
+  {{- dict $key . | toYaml | nindent 2 }}
+  {{- end }}
+  {{- end }}
   selector:
     matchLabels: {{- include "aeterna.selector" . | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "aeterna.selector" . | nindent 8 }}
-        {{- with .Values.podLabels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+      labels: {{- merge (include "aeterna.selector" . | fromYaml) (include "aeterna.podLabels" . | fromYaml) | toYaml | nindent 8 }}
       {{- with .Values.podAnnotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
-      serviceAccountName: {{ $name }}
-      automountServiceAccountToken: false
+      {{- include "aeterna.podFields" . | nindent 6 }}
       # Service links would set variables such as AETERNA_PORT, which the server would read as settings.
       enableServiceLinks: false
-      # Covers the preStop hook, the graceful shutdown, and a margin for exiting.
-      terminationGracePeriodSeconds: {{ add .Values.shutdownSeconds 15 }}
-      securityContext: {{- include "aeterna.podSecurityContext" . | nindent 8 }}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ . }}
-        {{- end }}
+      terminationGracePeriodSeconds: {{ include "aeterna.gracePeriod" . }}
+      topologySpreadConstraints: {{- include "aeterna.topologySpread" . | nindent 8 }}
+      {{- with .Values.initContainers }}
+      initContainers: {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- range $key := list "nodeSelector" "tolerations" "affinity" }}
-      {{- with get $.Values $key }}
-      {{ $key }}: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- end }}
-      topologySpreadConstraints:
-        {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
-        - topologyKey: {{ . }}
-          maxSkew: 1
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels: {{- include "aeterna.selector" $ | nindent 14 }}
-        {{- end }}
       containers:
         - name: aeterna
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          image: "{{ .Values.image.repository }}{{ with .Values.image.digest }}@{{ . }}{{ else }}:{{ .Values.image.tag | default .Chart.AppVersion }}{{ end }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args:
             - serve
@@ -61,11 +48,16 @@ spec:
             - --set
             - {{ printf "%s=%s" $key (include "aeterna.text" $value) | quote }}
             {{- end }}
+            {{- range .Values.extraArgs }}
+            - {{ include "aeterna.text" . | quote }}
+            {{- end }}
           env: {{- include "aeterna.environment" . | nindent 12 }}
+          {{- $sources := .Values.extraEnvFrom | default list }}
           {{- with .Values.coldStorage.existingSecret }}
-          envFrom:
-            - secretRef:
-                name: {{ . }}
+          {{- $sources = prepend $sources (dict "secretRef" (dict "name" .)) }}
+          {{- end }}
+          {{- with $sources }}
+          envFrom: {{- toYaml . | nindent 12 }}
           {{- end }}
           ports:
             - name: api
@@ -77,32 +69,19 @@ spec:
               protocol: UDP
             - name: operations
               containerPort: 8083
-          startupProbe:
-            httpGet:
-              path: /livez
-              port: operations
-            periodSeconds: 2
-            failureThreshold: 150
-          livenessProbe:
-            httpGet:
-              path: /livez
-              port: operations
-            periodSeconds: 10
-            timeoutSeconds: 5
-            failureThreshold: 6
-          # A rolling update continues when the new pod is ready. The wait applies only until a pod is first ready.
-          # `helm upgrade --reuse-values` from an earlier chart lacks the value.
-          readinessProbe:
-            httpGet:
-              path: /readyz?waitForGreen={{ dig "waitForGreenSeconds" 1800 .Values.AsMap | int }}
-              port: operations
-            periodSeconds: 3
-            timeoutSeconds: 5
+          {{- range $key, $probe := include "aeterna.probes" . | fromYaml }}
+          {{ $key }}: {{- mergeOverwrite $probe (get $.Values $key | default dict) | toYaml | nindent 12 }}
+          {{- end }}
           lifecycle:
+            {{- with .Values.lifecycle }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+            {{- if not (.Values.lifecycle).preStop }}
             # The node serves until every proxy has removed the pod. SIGTERM then starts the graceful shutdown.
             preStop:
               sleep:
                 seconds: 5
+            {{- end }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           securityContext: {{- include "aeterna.securityContext" . | nindent 12 }}
           volumeMounts:
@@ -116,6 +95,9 @@ spec:
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
+        {{- with .Values.extraContainers }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       volumes:
         - name: tmp
           emptyDir: {}

@@ -65,12 +65,63 @@ const CASES: &[Case] = &[
         has: &["value: https://example.com\n", "path: /\n", "proxy-body-size: 1g"],
         lacks: &["64m"],
     },
+    // The indentation tells the pods of nodes from those of backups.
+    Case {
+        values: "{priorityClassName: high, runtimeClassName: kata, schedulerName: own, dnsPolicy: None, \
+                 dnsConfig: {searches: [lan]}, hostAliases: [{ip: 192.0.2.1}], commonLabels: {team: a}, \
+                 imagePullSecrets: [{name: new}], image: {pullSecrets: [old], digest: 'sha256:1'}, \
+                 backup: {enabled: true, image: a, existingSecret: b, resources: {limits: {cpu: 7}}}}",
+        arguments: &[],
+        has: &[
+            "\n      priorityClassName: high\n      runtimeClassName: kata\n      schedulerName: own\n",
+            "\n          priorityClassName: high\n",
+            "- ip: 192.0.2.1\n      dnsPolicy: None\n      dnsConfig:\n",
+            "\n    team: a\n",
+            "\n        team: a\n",
+            "- name: old\n        - name: new\n",
+            "aeterna@sha256:1",
+            "cpu: 7",
+        ],
+        lacks: &["256Mi"],
+    },
+    Case {
+        values: "{topologySpreadConstraints: [{topologyKey: rack}], startupProbe: {failureThreshold: 300}, \
+                 initContainers: [{name: first}], extraContainers: [{name: beside}], extraArgs: [--config=a], \
+                 extraEnvFrom: [{configMapRef: {name: more}}], lifecycle: {preStop: {exec: {command: [a]}}}, \
+                 terminationGracePeriodSeconds: 600, updateStrategy: {type: OnDelete}}",
+        arguments: &[],
+        has: &[
+            "app.kubernetes.io/name: aeterna\n          topologyKey: rack",
+            "failureThreshold: 300\n            httpGet:",
+            "initContainers:\n        - name: first",
+            "\n        - name: beside\n      volumes:",
+            "- \"--config=a\"",
+            "name: search-bucket\n            - configMapRef:",
+            "terminationGracePeriodSeconds: 600",
+            "type: OnDelete",
+        ],
+        lacks: &["ScheduleAnyway", "sleep:"],
+    },
+    Case {
+        values: "{fullnameOverride: code, serviceAccount: {create: false, name: own, automount: true}, \
+                 networkPolicy: {enabled: false}, podDisruptionBudget: {enabled: false}}",
+        arguments: &[],
+        has: &["code-nodes:8082", "serviceAccountName: own", "automountServiceAccountToken: true"],
+        lacks: &["search-aeterna", "kind: ServiceAccount", "NetworkPolicy", "PodDisruptionBudget"],
+    },
     // `--reuse-values` leaves values null if the chart that installed the release did not have them.
     Case {
         values: "podSecurityContext: null\nsecurityContext: null\n\
                  ingress: {enabled: true, host: example.com, path: null, annotations: null}",
         arguments: &[],
         has: &["runAsUser: 65532", "value: https://example.com\n", "path: /\n"],
+        lacks: &[],
+    },
+    Case {
+        values: "{networkPolicy: null, podDisruptionBudget: null, commonLabels: null, lifecycle: null, \
+                 startupProbe: null, imagePullSecrets: null, serviceAccount: {create: null}}",
+        arguments: &[],
+        has: &["kind: NetworkPolicy", "maxUnavailable: 1", "kind: ServiceAccount", "sleep:"],
         lacks: &[],
     },
 ];
