@@ -26,14 +26,14 @@ async function assertNoBarriers(page) {
 
 async function journey(page) {
   // Each step back shows the line as it was before, also under the file's former name.
-  const before = (summary) => page.locator(`a[title="Before this change"]:has(+ a[title$="${summary}"])`).first();
+  const before = (summary) => page.locator(`.code a[title="Before this change"]:has(+ a[title$="${summary}"])`).first();
   await page.goto(`${repository}/-/blame/src/basket.rs`);
   await before('Allow high prices').click();
   await page.waitForURL(/blame\/src\/basket\.rs\?rev=[0-9a-f]{40}#L4$/);
   assert.match(await page.innerText('main'), /cart_3\(price: u32\)/);
   await before('Add prices').click();
   await page.waitForURL(/blame\/cart\.rs\?rev=[0-9a-f]{40}#L4$/);
-  await page.click('a[title$="Open the shop"]');
+  await page.click('.code a[title$="Open the shop"]');
   await page.waitForSelector('h1:text-is("Open the shop")');
 
   await page.goto(`${repository}/-/history/src/basket.rs`);
@@ -44,7 +44,15 @@ async function journey(page) {
   assert.deepEqual(await page.locator('#f0 del').allTextContents(), ['fn cart_3() {}', 'fn cart_10() {}', 'fn cart_30() {}']);
   assert.deepEqual(await page.locator('#f0 ins mark').allTextContents(), ['price: u32', 'tax: u32']);
   assert.equal(await page.locator('#f0 ins .k').first().textContent(), 'fn');
+  const cells = async (text) => {
+    const row = await page.waitForSelector(`#f0 tr:not(.hunk):has-text("${text}")`);
+    return row.$$eval('td', (all) => all.map((cell) => cell.textContent));
+  };
+  await page.click('#f0 button:has-text("13 lines")');
+  assert.deepEqual(await cells('cart_14()'), ['15', '14', 'fn cart_14() {}']);
   await page.click('#split');
+  await page.click('#f0 button:has-text("6 lines")');
+  assert.deepEqual(await cells('cart_39()'), ['40', 'fn cart_39() {}', '39', 'fn cart_39() {}']);
   await page.waitForSelector('#f0 tr:has(del:has-text("fn cart_3() {}")):has(ins:has-text("price: u32"))');
   await assertNoBarriers(page);
 

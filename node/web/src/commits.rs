@@ -10,9 +10,11 @@ use axum::response::Response;
 use serde::Deserialize;
 
 use super::code::message;
+use super::commit_message::linked;
 use super::diff::{self, DiffPage};
 use super::frame::{Frame, Html, Pages, page, page_with_status};
-use super::history::{Row, person, shortened};
+use super::history::{Row, person};
+use super::upstream::Site;
 use super::visitor::Visitor;
 use super::{filters, links, text};
 
@@ -47,7 +49,7 @@ pub async fn get(
         .map_err(|error| Problem::parameter("direct", format!("the URL's parameters: {error}")))?;
     let repository: Repository = visitor.get(&links::api(name, "")).await?;
     match part {
-        "commit" => commit(visitor, &repository.name, &String::from_utf8_lossy(path), wanted).await,
+        "commit" => commit(visitor, &repository, &String::from_utf8_lossy(path), wanted).await,
         "commits" => commits(visitor, &repository, wanted).await,
         _ => compare(visitor, &repository, wanted).await,
     }
@@ -99,6 +101,8 @@ struct CommitPage<'a> {
     committed: Option<(Html, String)>,
     parents: Vec<Parent>,
     more_parents: usize,
+    /// Titles and URLs of pages on the forge.
+    upstream: Vec<(String, String)>,
     files: String,
     history: String,
     compare: String,
@@ -108,10 +112,11 @@ struct CommitPage<'a> {
 
 async fn commit(
     visitor: &Visitor,
-    name: &str,
+    repository: &Repository,
     revision: &str,
     wanted: Wanted,
 ) -> Result<Response, Problem> {
+    let name = repository.name.as_str();
     let commit = details(visitor, name, revision).await?;
     let id = commit.id.as_str();
     let (list, cursor) = (links::commit(name, id), wanted.cursor.as_deref());
@@ -129,15 +134,18 @@ async fn commit(
     });
     let (authored, committed) = (text::time(&commit.authored_at), text::time(&commit.committed_at));
     let differs = commit.committer != commit.author || committed != authored;
+    let site = Site::of(visitor, repository).await;
+    let site = site.as_ref();
     let shown = CommitPage {
         name,
         id,
-        summary: shortened(summary, MAX_SUMMARY_BYTES),
+        summary: linked(summary, site, MAX_SUMMARY_BYTES),
         body: (!body.is_empty())
-            .then(|| shortened(body.trim_start_matches(['\r', '\n']), MAX_MESSAGE_BYTES)),
+            .then(|| linked(body.trim_start_matches(['\r', '\n']), site, MAX_MESSAGE_BYTES)),
         author: person(&commit.author),
         authored,
         committed: differs.then(|| (person(&commit.committer), committed)),
+        upstream: site.map(|site| site.commit(id, whole)).unwrap_or_default(),
         parents: parents.collect(),
         more_parents: commit.parents.len().saturating_sub(MAX_PARENTS),
         files: links::path("tree", name, b"", id),

@@ -141,11 +141,14 @@ pub fn rows(
     let old = file.old.as_ref().filter(|_| has_removed);
     let old = Version::new(file.old_content.as_deref(), old, stop);
     let (mut html, mut index) = (Html::default(), 0);
+    // The first line after the previous hunk, in the old and the new version.
+    let mut after = (1, 1);
     for hunk in hunks {
         for (at, row) in rows_of(hunk).into_iter().enumerate() {
             let length = html.0.len();
             if index >= first {
                 if at == 0 {
+                    write_fold(after, hunk.new_start.saturating_sub(after.1), &mut html);
                     write_header(hunk, link, &mut html);
                 }
                 write_row(row, (&old, &new), &mut html);
@@ -156,16 +159,30 @@ pub fn rows(
             }
             index += 1;
         }
+        after = (hunk.old_start + hunk.old_lines, hunk.new_start + hunk.new_lines);
+    }
+    let rest = new.text.lines().skip((after.1 as usize).saturating_sub(1)).count();
+    if rest > 0 && !html.0.is_empty() {
+        write_fold(after, rest as u32, &mut html);
+        html.0.push_str("The rest is unchanged.");
     }
     Rows { html, next: None }
 }
 
 // Writing to a string cannot fail. The optional end tags of rows and cells are omitted to save space.
 
+/// Begins a row that stands for `count` unchanged lines from the given numbers on. The browser can load them.
+fn write_fold((old, new): (u32, u32), count: u32, into: &mut Html) {
+    into.0.push_str("<tr class=\"hunk\"");
+    if count > 0 {
+        let _ = write!(into.0, " data-fold=\"{old} {new} {count}\"");
+    }
+    into.0.push_str("><td><td><td>");
+}
+
 fn write_header(hunk: &Hunk, link: Option<&str>, into: &mut Html) {
     let Hunk { old_start, old_lines, new_start, new_lines, heading, .. } = hunk;
     let lines = format!("@@ -{old_start},{old_lines} +{new_start},{new_lines} @@");
-    into.0.push_str("<tr class=\"hunk\"><td><td><td>");
     // Links are percent-encoded, so they need no escaping.
     let _ = match link {
         Some(link) => write!(into.0, "<a href=\"{link}#L{new_start}\">{lines}</a> "),
