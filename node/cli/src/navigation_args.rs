@@ -9,12 +9,17 @@ use super::server_args::ServerArgs;
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
+  aeterna references Cart.total --repo owner/name
   aeterna definitions owner/name:src/cart.rs:4:15
   aeterna references owner/name:src/cart.rs:4:total --rev release")]
 pub struct PositionArgs {
-    /// `owner/name:path:line:column`; the column may be replaced by a name that occurs in that line.
-    #[arg(value_parser = position)]
+    /// A name such as `total` or `Cart.total`, or the position `owner/name:path:line:column`. The column may be replaced
+    /// by a name that occurs in that line.
+    #[arg(value_parser = position, value_name = "NAME|POSITION")]
     pub position: PositionParameters,
+    /// The repository that defines the name. Default: any.
+    #[arg(long, value_name = "REPOSITORY")]
+    pub repo: Option<String>,
     /// Branch, tag or commit. Default: the default branch.
     #[arg(long, value_name = "REVISION")]
     pub rev: Option<String>,
@@ -28,14 +33,20 @@ pub struct PositionArgs {
     pub json: bool,
 }
 
+/// For a name without a position, only `name` is set.
 fn position(typed: &str) -> Result<PositionParameters, &'static str> {
+    if !typed.is_empty() && !typed.replace("::", "").contains([':', '/', ' ']) {
+        let name = Some(typed.trim_end_matches("()").to_owned());
+        return Ok(PositionParameters { name, ..PositionParameters::default() });
+    }
     let parse = || {
         let (line, last) = typed.rsplit_once(':')?;
         let column = last.parse().ok();
         let name = column.is_none().then(|| last.to_owned());
         Some(PositionParameters { column, name, ..PositionParameters::of_line(line)? })
     };
-    parse().ok_or("write it like owner/name:src/main.rs:12:5")
+    parse()
+        .ok_or("give a name such as Cart.total, or a position such as owner/name:src/main.rs:12:5")
 }
 
 #[derive(Debug, Args)]
