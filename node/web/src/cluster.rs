@@ -1,7 +1,11 @@
 //! The cluster page: each node with its shards, and recent events.
 
+use std::time::Duration;
+
+use aeterna_access::Action;
 use aeterna_node_api::cluster::{ClusterReport, ClusterStatus, Node, Restore, Shard, ShardList};
 use aeterna_node_api::cluster_events::{ClusterEvent, ClusterEventList};
+use aeterna_node_api::repos::Repository;
 use aeterna_node_request::problem::Problem;
 use askama::Template;
 use axum::response::Response;
@@ -9,6 +13,9 @@ use axum::response::Response;
 use super::frame::page;
 use super::text;
 use super::visitor::Visitor;
+
+/// Time for which a repository's page waits for the status of the cluster.
+const HOLDERS_DEADLINE: Duration = Duration::from_secs(5);
 
 /// A shard on a node.
 struct Tile {
@@ -75,6 +82,41 @@ fn tile(report: &ClusterReport, shard: &Shard, about: &Node) -> Option<Tile> {
         title: format!("Shard {}: {role}", shard.shard),
         progress: restore.map(|restore| (restore.bytes_done, restore.bytes_total.max(1))),
     })
+}
+
+/// Returns the nodes that hold a repository with their roles, the owner of each shard first. The list is empty without a
+/// cluster, and for a visitor who may not view it.
+pub async fn holders(visitor: &Visitor, repository: &Repository) -> Vec<(String, String)> {
+    if visitor.state.cluster.is_none() || !visitor.may(Action::ViewCluster) {
+        return Vec::new();
+    }
+    let asked = async {
+        tokio::try_join!(
+            visitor.get::<ClusterReport>("/api/v1/cluster"),
+            visitor.get::<ShardList>("/api/v1/cluster/shards"),
+        )
+    };
+    let unknown = |reason: &str| vec![("unknown".to_owned(), reason.to_owned())];
+    let (report, list) = match tokio::time::timeout(HOLDERS_DEADLINE, asked).await {
+        Ok(Ok(answers)) => answers,
+        Ok(Err(problem)) => return unknown(problem.detail()),
+        Err(_) => return unknown("the cluster did not answer in time"),
+    };
+    let is_used = |number: u32| {
+        number == repository.shard || repository.parts.iter().any(|part| part.shard == number)
+    };
+    let mut holders = Vec::new();
+    for shard in list.shards.iter().filter(|shard| is_used(shard.shard)) {
+        if shard.owner.is_none() {
+            holders.push(("no owner".to_owned(), format!("Shard {}", shard.shard)));
+        }
+        let mut nodes = Vec::from_iter(&report.status.nodes);
+        nodes.sort_by_key(|node| shard.owner.as_ref() != Some(&node.name));
+        for node in nodes {
+            holders.extend(tile(&report, shard, node).map(|tile| (node.name.clone(), tile.title)));
+        }
+    }
+    holders
 }
 
 fn progress(restore: &Restore) -> String {

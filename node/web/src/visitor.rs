@@ -136,9 +136,10 @@ pub async fn admit(
     response
 }
 
+/// A path without a route is open, because it only redirects to the pages of a repository.
 fn is_open(request: &Request) -> bool {
     let page = request.extensions().get::<MatchedPath>();
-    request.method().is_safe() && page.is_some_and(|page| OPEN_PAGES.contains(&page.as_str()))
+    request.method().is_safe() && page.is_none_or(|page| OPEN_PAGES.contains(&page.as_str()))
 }
 
 fn sign_in_link(request: &Request) -> String {

@@ -68,6 +68,19 @@ fn a_hidden_repository_has_no_pages() {
     guarded.output(ADMINISTRATOR, &["repo", "add", &git.url(), "--wait"]);
     let operator = guarded.sign_in(&guarded.token("default", "olga", "operator"));
     let developer = guarded.sign_in(&guarded.token("default", "ann", "developer"));
+    let comparable = |reply: &Reply| {
+        let id = reply.header("x-request-id").unwrap();
+        (reply.status, reply.text().replace(id, "").replace("shop", "none"))
+    };
+    assert_eq!(guarded.send("GET", "/owner/shop", &developer, "").status, 307);
+    for target in ["/owner/shop", "/owner/shop/blob/main/README", "/r/owner/shop/-/remove"] {
+        for (cookie, status) in [(operator.as_str(), 404), ("", 303)] {
+            let hidden = guarded.send("GET", target, cookie, "");
+            let missing = guarded.send("GET", &target.replace("shop", "none"), cookie, "");
+            assert_eq!((hidden.status, comparable(&hidden)), (status, comparable(&missing)));
+        }
+    }
+    guarded.server.get("/owner/shop").assert_problem(404, "not-found");
     for part in [
         "",
         "/-/events",
@@ -89,10 +102,6 @@ fn a_hidden_repository_has_no_pages() {
         assert_eq!(guarded.send("GET", &target("shop"), &developer, "").status, 200, "{part}");
         let hidden = guarded.send("GET", &target("shop"), &operator, "");
         let missing = guarded.send("GET", &target("none"), &operator, "");
-        let comparable = |reply: &Reply| {
-            let id = reply.header("x-request-id").unwrap();
-            (reply.status, reply.text().replace(id, "").replace("shop", "none"))
-        };
         assert_eq!(hidden.status, 404);
         assert_eq!(comparable(&hidden), comparable(&missing), "{part}");
     }
@@ -103,6 +112,21 @@ fn a_hidden_repository_has_no_pages() {
     assert!(menu.contains("\"/tokens\"") && !menu.contains("\"/audit\""), "{menu}");
     assert_eq!(guarded.send("GET", "/audit", &developer, "").status, 403);
     assert_eq!(guarded.send("POST", "/r/owner/shop/-/sync", &developer, "").status, 403);
+    only_those_who_may_remove_it(&guarded, &developer);
+}
+
+fn only_those_who_may_remove_it(guarded: &Guarded, developer: &str) {
+    let (removal, administrator) = ("/r/owner/shop/-/remove", guarded.sign_in(ADMINISTRATOR));
+    let overview = |cookie: &str| guarded.send("GET", "/r/owner/shop", cookie, "");
+    assert!(!overview(developer).text().contains(removal));
+    for method in ["GET", "POST"] {
+        assert_eq!(guarded.send(method, removal, developer, "").status, 403);
+    }
+    assert_has(&guarded.send("GET", removal, &administrator, ""), &["Remove owner/shop?"]);
+    assert_has(&overview(&administrator), &[removal]);
+    let removed = guarded.send("POST", removal, &administrator, "");
+    assert_eq!(removed.header("location"), Some("/repositories"));
+    assert_eq!(overview(&administrator).status, 404);
 }
 
 #[test]
