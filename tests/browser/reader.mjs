@@ -52,6 +52,8 @@ async function withKeys(page) {
   await press(page, 'b');
   await page.waitForURL(/\/blame\/src\/long\.rs.*#L210-L212$/);
   await waitInView(page, '#L210');
+  await press(page, 'l', '9', '9', 'Enter');
+  await waitInView(page, '#pinned b');
 
   await press(page, 'w');
   await page.keyboard.type('one\n');
@@ -84,7 +86,7 @@ async function withPointer(page) {
   await page.goto(`${shop}/file/src/cart.rs`);
   const total = page.locator('.text span:text-is("total")').last();
   await total.click();
-  await page.click('#panel .uses a[href="#L4"]');
+  await page.click('#panel .uses a[href$="#L4"]');
   await page.waitForSelector('#L4.on');
   await page.click('#L6', { modifiers: ['Shift'] });
   await page.waitForURL(/#L4-L6$/);
@@ -93,7 +95,7 @@ async function withPointer(page) {
   await page.click('.text span:text-is("helper")');
   await page.waitForSelector('#panel .definition a:text-is("src/cart.rs:8")');
   await page.click('#panel summary:has-text("Same name 1 line in 1 file")');
-  await page.waitForSelector('#panel .uses summary:text-is("src/price.rs")');
+  await page.waitForSelector('#panel .uses summary[title="src/price.rs"]');
 
   await page.evaluate(() => {
     HTMLAnchorElement.prototype.click = function click() { document.body.dataset.opened = this.href; };
@@ -120,6 +122,42 @@ async function withPointer(page) {
   assert.equal(await page.textContent('#tree [aria-current]'), '300.txt');
 }
 
+async function throughImplementations(page) {
+  await page.goto(`${shop}/file/src/cart.rs`);
+  await page.click('#tree a:text-is("java")');
+  await page.waitForSelector('#tree a:text-is("java/org/shop")');
+  await page.click('#tree a:text-is("Job.java")');
+  await page.waitForURL(/Job\.java$/);
+  await page.click('.text span:text-is("run")');
+  const section = page.locator('.certainty:has(h2:has-text("Implementations"))');
+  const classes = () => section.locator('a:visible b').allTextContents();
+  await section.getByText('12 lines in 12 files').click();
+  assert.equal((await classes()).length, 10);
+  await section.getByText('Show all 12 files').click();
+  assert.equal((await classes()).length, 12);
+  await page.click('#panel button:text-is("No tests")');
+  await section.getByText('9 lines in 9 files, 3 hidden').waitFor();
+  await page.fill('.use-filters input', 'SHOP/job -0 -2 -3 -4 -5 -6 -7');
+  assert.deepEqual(await classes(), ['Job1', 'Job8']);
+
+  const width = async (side) => Math.round((await page.locator(side).boundingBox()).width);
+  const [tree, panel] = [await width('#tree'), await width('#panel')];
+  await page.locator('#panel-handle').press('ArrowLeft');
+  await page.mouse.move(tree + 2, 400);
+  await page.mouse.down();
+  await page.mouse.move(tree + 52, 400);
+  await page.mouse.up();
+
+  // The next file keeps the panel, its filters and the widths.
+  await section.locator('a:has-text("Job8")').click();
+  await page.waitForURL(/Job8\.java#L3$/);
+  await page.waitForSelector('#panel [aria-current]:has-text("Job8")');
+  assert.deepEqual(await classes(), ['Job1', 'Job8']);
+  assert.deepEqual([await width('#tree'), await width('#panel')], [tree + 50, panel + 24]);
+  await page.locator('#tree-handle').press('Enter');
+  assert.equal(await width('#tree'), tree);
+}
+
 async function onPhone(page) {
   await page.setViewportSize(PHONE);
   await page.emulateMedia({ colorScheme: 'dark' });
@@ -132,6 +170,10 @@ async function onPhone(page) {
   await assertNoBarriers(page, 'tree on a phone');
   await page.click('#tree a:text-is("long.rs")');
   await page.waitForURL(`${shop}/file/src/long.rs`);
+  await page.goto(`${url}/owner/shop/blame/main/src/long.rs#L150`);
+  await waitInView(page, '#L150');
+  await waitInView(page, '#pinned b');
+  assert.ok((await page.locator('.text').first().boundingBox()).x < PHONE.width / 6, 'blame leaves the width to the code');
   await page.goto(`${shop}/tree/other`);
   await assertNoBarriers(page, 'folder on a phone');
 }
@@ -165,7 +207,7 @@ const browser = await chromium.launch({
   args: ['--no-sandbox', '--disable-gpu', '--disable-quic', '--disable-background-networking'],
 });
 try {
-  for (const journey of [withKeys, withPointer, onPhone, withoutScript]) {
+  for (const journey of [withKeys, withPointer, throughImplementations, onPhone, withoutScript]) {
     const page = await browser.newPage({ viewport: DESKTOP, javaScriptEnabled: journey !== withoutScript });
     page.setDefaultTimeout(TIMEOUT);
     const errors = [];

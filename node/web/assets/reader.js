@@ -51,16 +51,14 @@ function latest() {
   };
 }
 
-/** Moves the focus with the arrow keys among the visible links and fields of a list. */
-function arrows(list) {
-  list.addEventListener('keydown', (event) => {
-    const by = { ArrowDown: 1, ArrowUp: -1 }[event.key];
-    if (!by || isModified(event)) return;
-    const stops = $$('a:not(.skip), input', list).filter((stop) => stop.checkVisibility());
-    stops[stops.indexOf(event.target) + by]?.focus();
-    event.preventDefault();
-  });
-}
+// The arrow keys move the focus within the tree, the outline and the panel.
+reader?.addEventListener('keydown', (event) => {
+  const [by, side] = [{ ArrowDown: 1, ArrowUp: -1 }[event.key], around(event, '.side')];
+  if (!by || !side || isModified(event)) return;
+  const stops = $$('a:not(.skip), input, summary, .name button', side).filter((stop) => stop.checkVisibility());
+  stops[stops.indexOf(event.target) + by]?.focus();
+  event.preventDefault();
+});
 
 // Pickers of files and branches. The focus stays in the field, and the arrow keys move the selection.
 
@@ -141,10 +139,9 @@ for (const button of $$('.toggle')) {
     if (!isColumn()) return;
     event.preventDefault();
     const isCovered = side !== tree && $('#panel');
-    isCovered?.remove();
+    if (isCovered) closePanel();
     show(setting(side.id, isCovered || reader.matches(`.without-${side.id}`) ? 'shown' : 'hidden'));
   });
-  arrows(side);
 }
 
 function prepareFolders() {
@@ -162,6 +159,7 @@ async function toggleFolder(link) {
     const body = await fragment(address(link.href, { part: 'tree' }));
     link.ariaBusy = null;
     list?.remove();
+    link.append($('ul', body)?.dataset.joined ?? '');
     link.after(...body.children);
   }
   prepareFolders();
@@ -339,6 +337,28 @@ if (code) {
   });
 }
 
+// In blame, a copy of the topmost line's commit stays below the bar. The code scrolls sideways, so nothing inside it can
+// stick to the window.
+
+if (code?.matches('.blamed')) {
+  const [pinned, runs] = [element('div', { id: 'pinned', ariaHidden: true }), [...code.children]];
+  let shown;
+  const pin = () => {
+    const { top } = pinned.getBoundingClientRect();
+    const run = runs.find((one) => one.getBoundingClientRect().bottom > top);
+    const box = run?.getBoundingClientRect();
+    pinned.style.setProperty('--room', `${box?.top < top ? box.bottom - top : 0}px`);
+    pinned.style.setProperty('--scrolled', `${code.scrollLeft}px`);
+    if (run === shown) return;
+    shown = run;
+    pinned.replaceChildren(run?.querySelector('.beside')?.cloneNode(true) ?? '');
+    for (const link of $$('a', pinned)) link.tabIndex = -1;
+  };
+  code.before(pinned);
+  addEventListener('scroll', pin, { capture: true, passive: true });
+  new ResizeObserver(pin).observe(code);
+}
+
 // The matches of the query.
 
 const marks = code ? $$('mark', code) : [];
@@ -467,7 +487,6 @@ function positionOf({ text, start }) {
 const lookup = (word, part) => address($('#lookup').href, { rev: code.dataset.revision, q: word.name, ...positionOf(word), part });
 const card = element('div', { id: 'card' });
 const cards = new Map();
-const loadPanel = latest();
 /** The name under the pointer or the keyboard's cursor. */
 let pointed;
 let cardTimer;
@@ -512,64 +531,17 @@ function point(word, isAtOnce) {
 }
 
 function closePanel() {
-  if ($('#panel')?.contains(document.activeElement)) code.focus({ preventScroll: true });
-  $('#panel')?.remove();
-  highlight('uses', []);
+  dispatchEvent(new CustomEvent('lookup'));
 }
 
-function createPanel() {
-  const panel = element('aside', { id: 'panel', className: 'side', tabIndex: -1, ariaLabel: 'Definitions and uses' });
-  panel.append(element('button', { className: 'plain', textContent: '✕', ariaLabel: 'Close', onclick: closePanel }), element('div'));
-  arrows(panel);
-  return reader.appendChild(panel);
-}
-
-async function showPanel(wanted, takesFocus) {
+function showPanel(wanted, takesFocus) {
   const { name } = wanted;
   clearTimeout(cardTimer);
   card.remove();
   $$(':popover-open').forEach((popup) => popup.hidePopover());
-  const panel = $('#panel') ?? createPanel();
   const texts = $$('.text').filter((text) => text.textContent.includes(name));
   highlight('uses', texts.flatMap((text) => wordsOf(text).words.filter((word) => word.name === name)));
-  if (takesFocus) panel.focus({ preventScroll: true });
-  panel.ariaBusy = true;
-  const body = await loadPanel(lookup(wanted, 'panel'));
-  if (!body) return;
-  panel.ariaBusy = null;
-  fillPanel(panel, body);
-  panel.scrollTop = 0;
-  if (document.activeElement === panel) $('a', panel)?.focus();
-  if ($('.pending', panel) && !await completePanel(panel, wanted)) return;
-  say($$('.certainty > summary', panel).map((group) => group.textContent).join(', ') || panel.lastChild.textContent);
-}
-
-/** Replaces the first page of uses with a longer list. Returns false if another name was chosen meanwhile. */
-async function completePanel(panel, wanted) {
-  const body = await loadPanel(lookup(wanted, 'whole'));
-  if (!body) return false;
-  if (body.isFailure) {
-    $('.pending', panel).replaceWith(...body.children);
-    return true;
-  }
-  const { scrollTop } = panel;
-  const focused = panel.lastChild.contains(document.activeElement) && document.activeElement;
-  const form = $('form', panel);
-  fillPanel(panel, body);
-  $('form', panel)?.replaceWith(form);
-  if (focused) (focused.isConnected ? focused : $$('a', panel).find((link) => link.href === focused.href) ?? panel).focus({ preventScroll: true });
-  panel.scrollTop = scrollTop;
-  return true;
-}
-
-function fillPanel(panel, body) {
-  panel.lastChild.replaceChildren(...body.children);
-  // Links into this file only scroll, so the panel stays.
-  const here = $('#lookup').pathname.replace('/-/name/', '/-/file/');
-  for (const link of $$('a:not(.rest)', panel)) {
-    const revision = new URL(link.href).searchParams.get('rev') ?? '';
-    if (link.pathname === here && revision === code.dataset.revision) link.href = link.hash;
-  }
+  dispatchEvent(new CustomEvent('lookup', { detail: { url: lookup(wanted, 'panel'), takesFocus } }));
 }
 
 const namesOf = (text) => (text ? wordsOf(text).words.filter((word) => !isIn(word, '.k, .c, .s, .hidden-char')) : []);
@@ -585,13 +557,14 @@ function firstName() {
   const line = $('.numbers a.on')?.getBoundingClientRect().top;
   const from = line > top && line < innerHeight ? line - 2 : top;
   const texts = $$('.text').filter((text) => text.parentNode.getBoundingClientRect().bottom > from);
-  return texts.slice(0, 2).flatMap(namesOf).find((word) => rangeOf(word).getBoundingClientRect().top >= from);
+  const isBelow = (word) => rangeOf(word).getBoundingClientRect().top >= from;
+  return namesOf(texts.find((text) => namesOf(text).some(isBelow))).find(isBelow);
 }
 
 function nextName(word, key) {
   const by = key === 'ArrowRight' || key === 'ArrowDown' ? 1 : -1;
-  const texts = $$('.text');
-  const near = [word.text, texts[texts.indexOf(word.text) + by]].map(namesOf);
+  const texts = by > 0 ? $$('.text') : $$('.text').reverse();
+  const near = [word.text, texts.slice(texts.indexOf(word.text) + 1).find((text) => namesOf(text).length)].map(namesOf);
   const [own, beyond] = by > 0 ? near : near.map((words) => words.reverse());
   const ahead = [...own.filter(({ start }) => (start - word.start) * by > 0), ...beyond];
   const line = lineOfWord(word);

@@ -43,6 +43,8 @@ pub static PREVIEW_SCRIPT: LazyLock<Asset> = asset!("preview.js", "text/javascri
 pub static ICON: LazyLock<Asset> = asset!("icon.svg", "image/svg+xml");
 pub static READER_STYLE: LazyLock<Asset> = asset!("reader.css", "text/css; charset=utf-8");
 pub static READER_SCRIPT: LazyLock<Asset> = asset!("reader.js", "text/javascript; charset=utf-8");
+pub static PANEL_SCRIPT: LazyLock<Asset> = asset!("panel.js", "text/javascript; charset=utf-8");
+pub static SIDES_SCRIPT: LazyLock<Asset> = asset!("sides.js", "text/javascript; charset=utf-8");
 
 impl Asset {
     /// The link contains a hash of the content, so that browsers may cache the file.
@@ -71,6 +73,8 @@ pub async fn get(Path(name): Path<String>, uri: Uri) -> Result<Response, Problem
         &ICON,
         &READER_STYLE,
         &READER_SCRIPT,
+        &PANEL_SCRIPT,
+        &SIDES_SCRIPT,
         &ADMIN_STYLE,
         &PREVIEW_STYLE,
         &PREVIEW_SCRIPT,

@@ -18,14 +18,10 @@ use super::frame::{Html, Pages, html, page, render_part};
 use super::visitor::Visitor;
 use super::{filters, links, text};
 
-/// Numbers of characters of an age, an author's name and a summary in the blame column.
-const AGE_LENGTH: usize = 9;
-const AUTHOR_LENGTH: usize = 12;
-const SUMMARY_LENGTH: usize = 28;
 /// The ages in days at which the colour of a line in the blame column fades by one step.
 const AGE_STEPS: [i64; 4] = [30, 180, 365, 3 * 365];
-/// Maximum number of characters of a summary in a tooltip.
-const TOOLTIP_LENGTH: usize = 100;
+/// Maximum number of characters of a summary in the blame column.
+const SUMMARY_LENGTH: usize = 100;
 /// Size limits for a commit's author and summary, in bytes of HTML.
 const MAX_PERSON_BYTES: usize = 200;
 const MAX_SUMMARY_BYTES: usize = 400;
@@ -186,14 +182,13 @@ async fn history_across_renames(visitor: &Visitor, asked: &str) -> Result<FileHi
     }
 }
 
-/// Returns the blame column: a colour for the age of each line, and the age, author and summary of each line whose
-/// commit differs from that of the previous line.
+/// Returns the blame column: the last line and the annotation of each run of lines that one commit has changed.
 pub async fn origins(
     visitor: &Visitor,
     name: &str,
     path: &[u8],
     revision: &str,
-) -> Result<Vec<Html>, Problem> {
+) -> Result<Vec<(usize, Html)>, Problem> {
     let asked = links::api(name, &format!("/blame{}", links::api_path(path, revision)));
     let FileBlame { lines, commits } = visitor.get(&asked).await?;
     let commits: HashMap<&str, &Commit> = commits.iter().map(|one| (&*one.id, one)).collect();
@@ -202,11 +197,11 @@ pub async fn origins(
         let commit = part.commit.and_then(|id| commits.get(&*id));
         let entry = match commit {
             Some(commit) => origin(name, commit, part.previous.as_ref(), now),
-            None => Html("   unknown".to_owned()),
+            None => Html("unknown".to_owned()),
         };
         let class = commit.and_then(|commit| age_class(commit, now)).unwrap_or_default();
-        origins.push(Html(format!("<i class=\"first {class}\"></i>{entry}")));
-        origins.resize(part.last as usize, Html(format!("<i class=\"{class}\"></i>")));
+        let entry = Html(format!("<div class=\"beside {class}\">{entry}</div>"));
+        origins.push((part.last as usize, entry));
     }
     Ok(origins)
 }
@@ -224,34 +219,22 @@ fn origin(
     now: OffsetDateTime,
 ) -> Html {
     let mut html = Html::default();
-    match previous {
-        Some(PreviousLine { commit, path, path_base64, line }) => {
-            let path = links::bytes(path, path_base64.as_deref());
-            let link = links::path("blame", name, &path, commit);
-            let label = "aria-label=\"Before this change\" title=\"Before this change\"";
-            let _ = write!(html.0, "<a href=\"{link}#L{line}\" {label}> « </a>");
-        }
-        None => html.0.push_str("   "),
+    if let Some(PreviousLine { commit, path, path_base64, line }) = previous {
+        let path = links::bytes(path, path_base64.as_deref());
+        let link = links::path("blame", name, &path, commit);
+        let label = "aria-label=\"Before this change\" title=\"Before this change\"";
+        let _ = write!(html.0, "<a href=\"{link}#L{line}\" {label}>«</a>");
     }
     let (author, day) =
         (name_of(&commit.author), commit.committed_at.get(..10).unwrap_or_default());
-    let summary: String = commit.summary.chars().take(TOOLTIP_LENGTH).collect();
+    let summary: String = commit.summary.chars().take(SUMMARY_LENGTH).collect();
     let _ = write!(html.0, "<a href=\"{}\" title=\"", links::commit(name, &commit.id));
     escape(&plain(&format!("{} {day} {author}: {summary}", text::commit(&commit.id))), &mut html);
-    html.0.push_str("\">");
-    let (age, author) = (text::age(&commit.committed_at, now), cut(author, AUTHOR_LENGTH));
-    let entry =
-        format!("{age:<AGE_LENGTH$} {author:<AUTHOR_LENGTH$} {}", cut(&summary, SUMMARY_LENGTH));
-    escape(&entry.replace('\n', " "), &mut html);
-    html.0.push_str("</a>");
+    let age = text::age(&commit.committed_at, now);
+    let _ = write!(html.0, "\"><span>{age}</span> <b>{}</b> <span>", person(author));
+    escape(&summary, &mut html);
+    html.0.push_str("</span></a>");
     html
-}
-
-fn cut(text: &str, characters: usize) -> String {
-    match text.chars().count() > characters {
-        true => text.chars().take(characters - 1).chain(['…']).collect(),
-        false => text.to_owned(),
-    }
 }
 
 fn name_of(author: &str) -> &str {
@@ -274,9 +257,9 @@ mod tests {
             summary: "\"quoted\" & <i>".to_owned(),
             file: None,
         };
-        let expected = "   <a href=\"/r/a/b/-/commit/0123456789abcdef\" \
+        let expected = "<a href=\"/r/a/b/-/commit/0123456789abcdef\" \
              title=\"0123456789 2026-12-01 &lt;b&gt; of the house of names: &quot;quoted&quot; &amp; &lt;i&gt;\">\
-             now       &lt;b&gt; of the … &quot;quoted&quot; &amp; &lt;i&gt;</a>";
+             <span>now</span> <b>&lt;b&gt; of the house of names</b> <span>&quot;quoted&quot; &amp; &lt;i&gt;</span></a>";
         assert_eq!(origin("a/b", &commit, None, OffsetDateTime::UNIX_EPOCH).0, expected);
 
         let made = OffsetDateTime::parse(&commit.committed_at, &Rfc3339).unwrap();

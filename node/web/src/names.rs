@@ -3,11 +3,11 @@
 
 use std::cmp::Reverse;
 
-use aeterna_index::languages::detect;
+use aeterna_index::languages::{detect, is_test};
 use aeterna_index::search::new_query;
 use aeterna_node_api::navigation::{
-    Confidence, DEFAULT_FILES, Lookup as Kind, Navigation, Place, PositionParameters, add_gap,
-    gaps_of,
+    Confidence, DEFAULT_FILES, Lookup as Kind, MAX_FILES, Navigation, Place, PositionParameters,
+    add_gap, gaps_of,
 };
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::search::{SearchResult, Skipped};
@@ -18,10 +18,7 @@ use axum::response::Response;
 
 use super::code::plain;
 use super::files::{FileParameters, tool};
-use super::frame::Html;
-use super::places::{
-    self, Card, Definition, Group, MAX_USES, MAX_USES_OF_FILE, Origin, Panel, Uses,
-};
+use super::places::{self, Card, Definition, Group, Line, Origin, Panel, Uses};
 use super::scope::{self, Scope};
 use super::visitor::Visitor;
 use super::{links, signature};
@@ -30,10 +27,14 @@ use super::{links, signature};
 const MAX_NAME: usize = 200;
 const MAX_DEFINITIONS: usize = 8;
 /// Maximum number of files that one search returns.
-const MAX_FILES: u64 = 20;
-/// The value of the parameter `part` that requests only a small first page of references. The browser requests this
-/// page before the whole panel.
+const FILES_OF_SEARCH: u64 = 20;
+/// Maximum number of lines of a file that a text search lists.
+const MAX_USES_OF_FILE: usize = 100;
+/// Values of the parameter `part`. The browser first requests the definitions with a small page of references, and then
+/// the implementations and further pages. With any other value, the panel has all three.
 const QUICK_PART: &str = "panel";
+const IMPLEMENTATIONS_PART: &str = "implementations";
+const USES_PART: &str = "uses";
 /// The kinds of definitions that other code can implement or override.
 const IMPLEMENTED: [&str; 7] =
     ["class", "interface", "trait", "struct", "module", "method", "property"];
@@ -92,7 +93,7 @@ pub async fn get(
     }
     match found {
         Some(found) => lookup.resolved(wanted, &origin, found, &mut panel).await?,
-        None => lookup.by_name(&repository, &mut panel).await?,
+        None => lookup.by_name(wanted, &repository, &mut panel).await?,
     }
     tool(visitor, &repository, wanted, title, &Panel { searches: lookup.searches(), ..panel })
 }
@@ -130,6 +131,15 @@ impl Lookup<'_> {
         ]
     }
 
+    /// Returns the link to this lookup, with the page of uses that begins at `cursor`.
+    fn link(&self, wanted: &FileParameters, cursor: Option<&str>) -> String {
+        let page = links::path("name", &self.scope.repository, self.path, &wanted.rev);
+        let mut link = links::with(&page, &format!("q={}", links::value(self.name)));
+        link.extend(wanted.line.map(|line| format!("&line={line}")));
+        link.extend(wanted.column.map(|column| format!("&column={column}")));
+        links::page_of(&link, cursor)
+    }
+
     /// Looks up the name at the request's position through the API. Returns `None` if the request has no position, or
     /// if the position is not on a name, as in a comment.
     async fn at(&self, wanted: &FileParameters, kind: Kind) -> Result<Option<Navigation>, Problem> {
@@ -143,9 +153,12 @@ impl Lookup<'_> {
             line,
             column: wanted.column,
             name: Some(self.name.to_owned()),
-            context: (kind != Kind::References).then_some(signature::CONTEXT as u32),
-            files: (wanted.part != QUICK_PART).then_some(DEFAULT_FILES),
-            cursor: None,
+            context: (kind == Kind::Definitions).then_some(signature::CONTEXT as u32),
+            files: match kind {
+                Kind::Implementations => Some(MAX_FILES),
+                _ => (wanted.part != QUICK_PART).then_some(DEFAULT_FILES),
+            },
+            cursor: wanted.cursor.clone().filter(|_| kind == Kind::References),
         };
         let uri = format!("/api/v1/{}?{}", kind.as_str(), position.encoded());
         match self.visitor.get::<Navigation>(&uri).await {
@@ -161,14 +174,19 @@ impl Lookup<'_> {
         found: Navigation,
         panel: &mut Panel,
     ) -> Result<(), Problem> {
-        let references = self.at(wanted, Kind::References).await?.unwrap_or_default();
+        let references = match wanted.part.as_str() {
+            IMPLEMENTATIONS_PART => Navigation::default(),
+            _ => self.at(wanted, Kind::References).await?.unwrap_or_default(),
+        };
         let kind = found.results.first().and_then(|place| place.kind.as_deref());
         let may_be_implemented =
             found.exact || kind.is_some_and(|kind| IMPLEMENTED.contains(&kind));
-        let mut implementations = match may_be_implemented {
-            true => self.at(wanted, Kind::Implementations).await?.unwrap_or_default(),
-            false => Navigation::default(),
-        };
+        let mut implementations = Navigation::default();
+        if may_be_implemented && wanted.part == QUICK_PART {
+            panel.implementations = Some(self.link(wanted, None));
+        } else if may_be_implemented && wanted.part != USES_PART {
+            implementations = self.at(wanted, Kind::Implementations).await?.unwrap_or_default();
+        }
         // The panel already shows that the definition is not indexed.
         implementations.skipped.retain(|gap| gap.reason != NO_SCIP_INDEX);
         panel.method = match found.results.first().map(|place| place.confidence) {
@@ -178,26 +196,24 @@ impl Lookup<'_> {
             Some(Confidence::SameName) => "by name",
         };
         panel.hover = found.hover.as_deref().map(places::hover);
-        let listed = |places: &[Place]| {
-            let shown = places.iter().take(MAX_DEFINITIONS).map(|place| origin.definition(place));
-            (shown.collect(), places.len() > MAX_DEFINITIONS)
-        };
-        (panel.definitions, panel.has_more_definitions) = listed(best(&found));
-        (panel.implementations, panel.has_more_implementations) = listed(&implementations.results);
-        panel.groups = origin.groups(&references, self.used().text());
-        if references.next_cursor.is_some() {
-            panel.is_pending = wanted.part == QUICK_PART;
-            panel.has_more_files = true;
-        }
+        panel.definitions = best(&found).iter().map(|place| origin.definition(place)).collect();
+        panel.groups.extend(origin.implementations(&implementations));
+        panel.groups.extend(origin.references(&references, self.used().text()));
+        panel.next = references.next_cursor.as_deref().map(|next| self.link(wanted, Some(next)));
         let answers = [found, references, implementations];
         panel.notes.extend(notes(answers.into_iter().flat_map(|one| one.skipped)));
         Ok(())
     }
 
     /// Fills the panel with all definitions and uses of the name, found by text search.
-    async fn by_name(&self, repository: &Repository, panel: &mut Panel) -> Result<(), Problem> {
+    async fn by_name(
+        &self,
+        wanted: &FileParameters,
+        repository: &Repository,
+        panel: &mut Panel,
+    ) -> Result<(), Problem> {
         let ((mut definitions, gaps), gaps_of_uses) =
-            tokio::try_join!(self.definitions(MAX_DEFINITIONS + 1), self.uses(panel))?;
+            tokio::try_join!(self.definitions(MAX_DEFINITIONS + 1), self.uses(wanted, panel))?;
         panel.notes.extend(notes(gaps.into_iter().chain(gaps_of_uses)));
         if self.scope.is_substitute {
             panel
@@ -241,7 +257,7 @@ impl Lookup<'_> {
                 continue;
             }
             let context = Some(signature::CONTEXT);
-            let answer = scope::search(self.visitor, query, MAX_FILES, context).await?;
+            let answer = scope::search(self.visitor, query, FILES_OF_SEARCH, context).await?;
             gaps.extend(gaps_of(&answer));
             for result in self.nearest_first(answer.results) {
                 for (is_impl, definition) in self.definitions_in(&result) {
@@ -278,33 +294,46 @@ impl Lookup<'_> {
         definitions.collect()
     }
 
-    /// Adds the uses to the panel, and returns why some may be missing.
-    async fn uses(&self, panel: &mut Panel) -> Result<Vec<Skipped>, Problem> {
-        let search = |query| scope::search(self.visitor, query, MAX_FILES, Some(0));
-        let [file, folder, all] = self.widening(&self.used()).map(search);
-        let (file, folder, all) = tokio::try_join!(file, folder, all)?;
-        let gaps = gaps_of(&all).collect();
-        let total = places::total(all.stats.line_count, all.stats.document_count);
-        let results = [file.results, folder.results, all.results].concat();
-        let (mut files, mut left) = (Vec::<Uses>::new(), MAX_USES);
+    /// Adds a page of uses to the panel, and returns why some may be missing. The first page also has the nearest files,
+    /// which a later page may repeat.
+    async fn uses(
+        &self,
+        wanted: &FileParameters,
+        panel: &mut Panel,
+    ) -> Result<Vec<Skipped>, Problem> {
+        let search = |query, cursor| {
+            scope::search_from(self.visitor, query, FILES_OF_SEARCH, Some(0), cursor)
+        };
+        let [file, folder, all] = self.widening(&self.used());
+        let mut all = search(all, wanted.cursor.clone()).await?;
+        let mut results = std::mem::take(&mut all.results);
+        if wanted.cursor.is_none() && all.next_cursor.is_some() {
+            let (file, folder) = tokio::try_join!(search(file, None), search(folder, None))?;
+            results.extend(file.results.into_iter().chain(folder.results));
+        }
+        let mut files = Vec::<Uses>::new();
         for result in self.nearest_first(results) {
             let link = links::with_query(&self.page(&result), self.used().text());
-            if left == 0 || files.iter().any(|known| known.link == link) {
+            if files.iter().any(|known| known.link == link) {
                 continue;
             }
             let language = result.language.as_deref().unwrap_or_default();
             let chunks = result.chunks.iter();
             let mut all = chunks.flat_map(|chunk| (chunk.start.line..).zip(chunk.content.lines()));
-            let shown = all.by_ref().take(left.min(MAX_USES_OF_FILE));
-            let shown = shown.map(|(at, line)| (at, signature::line(line, self.name, language)));
-            let lines: Vec<(u32, Html)> = shown.collect();
-            left -= lines.len();
+            let lines = all.by_ref().take(MAX_USES_OF_FILE).map(|(number, line)| Line {
+                number,
+                owner: None,
+                code: signature::line(line, self.name, language),
+            });
+            let lines = lines.collect();
             let has_more = all.next().is_some() || result.ranges_cut;
-            files.push(Uses { path: result.path.clone(), link, lines, has_more });
+            let is_test = is_test(result.path.as_bytes());
+            files.push(Uses { path: result.path.clone(), is_test, link, lines, has_more });
         }
-        let has_more = (files.len() as u64) < all.stats.document_count.value;
-        panel.groups = vec![Group { title: "Same name", total, files, is_open: true, has_more }];
-        Ok(gaps)
+        panel.next = all.next_cursor.as_deref().map(|next| self.link(wanted, Some(next)));
+        panel.groups =
+            vec![Group::of_uses(Confidence::SameName, files, all.complete, panel.next.is_some())];
+        Ok(gaps_of(&all).collect())
     }
 
     /// Sorts results by proximity: same file, same folder, same language, then most shared parent folders. Ties keep

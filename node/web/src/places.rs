@@ -1,5 +1,6 @@
 //! Renders the definitions and uses of a name.
 
+use aeterna_index::languages::is_test;
 use aeterna_node_api::navigation::{Confidence, Navigation, Place};
 use aeterna_node_api::search::{Count, Relation};
 use askama::Template;
@@ -8,8 +9,12 @@ use super::code::escape;
 use super::frame::Html;
 use super::{filters, links, signature, text};
 
-pub const MAX_USES: usize = 200;
-pub const MAX_USES_OF_FILE: usize = 40;
+/// Number of definitions that are shown with their signatures. Each of the others takes one line.
+const CARDS: usize = 3;
+/// Number of lines of a file that are shown before the rest is folded.
+const OPEN_LINES: usize = 8;
+/// More implementations start folded, so that the references stay in view.
+const OPEN_IMPLEMENTATIONS: usize = 5;
 const MAX_HOVER_LINES: usize = 16;
 
 pub struct Definition {
@@ -21,22 +26,68 @@ pub struct Definition {
     pub signature: Html,
 }
 
+pub struct Line {
+    pub number: u32,
+    /// The type of an implementation.
+    pub owner: Option<String>,
+    pub code: Html,
+}
+
+/// The lines of one file.
 pub struct Uses {
+    /// The path, prefixed with the repository if it is not the current one.
     pub path: String,
+    pub is_test: bool,
     pub link: String,
-    /// Each line's number and rendered text.
-    pub lines: Vec<(u32, Html)>,
+    pub lines: Vec<Line>,
     pub has_more: bool,
 }
 
-/// The uses that have the same confidence.
+impl Uses {
+    fn name(&self) -> &str {
+        self.path.rsplit('/').next().unwrap_or_default()
+    }
+
+    fn folder(&self) -> &str {
+        self.path.rsplit_once('/').map_or("", |(folder, _)| folder)
+    }
+}
+
+/// The implementations, or the uses that have the same confidence.
 pub struct Group {
-    pub title: &'static str,
-    pub total: String,
-    pub files: Vec<Uses>,
-    pub is_open: bool,
-    /// Whether some files are not listed.
-    pub has_more: bool,
+    /// The position among the groups. The browser merges the groups of several pages by it.
+    rank: u8,
+    title: &'static str,
+    files: Vec<Uses>,
+    is_open: bool,
+    /// Whether lines may be missing for another reason than further pages.
+    is_cut: bool,
+    has_next_page: bool,
+}
+
+impl Group {
+    pub fn of_uses(
+        confidence: Confidence,
+        files: Vec<Uses>,
+        is_complete: bool,
+        has_next_page: bool,
+    ) -> Self {
+        let (rank, title) = match confidence {
+            Confidence::Sure => (1, "References"),
+            Confidence::Likely => (2, "Possible references"),
+            Confidence::SameName => (3, "Same name"),
+        };
+        let is_cut = !is_complete || files.iter().any(|file| file.has_more);
+        Self { rank, title, files, is_open: true, is_cut, has_next_page }
+    }
+
+    fn total(&self) -> String {
+        let relation = if self.is_cut || self.has_next_page { Relation::Gte } else { Relation::Eq };
+        let count = |value: usize| Count { value: value as u64, relation };
+        let lines = count(self.files.iter().map(|file| file.lines.len()).sum());
+        let files = text::counted(count(self.files.len()), "file", "files");
+        format!("{} in {files}", text::counted(lines, "line", "lines"))
+    }
 }
 
 /// The best definition, shown beside the name.
@@ -59,13 +110,11 @@ pub struct Panel {
     pub hover: Option<Html>,
     pub definitions: Vec<Definition>,
     pub has_more_definitions: bool,
-    pub implementations: Vec<Definition>,
-    pub has_more_implementations: bool,
     pub groups: Vec<Group>,
-    /// Whether unlisted files also contain the name.
-    pub has_more_files: bool,
-    /// Whether the browser is about to load more uses.
-    pub is_pending: bool,
+    /// The link to the implementations, if the browser has to load them.
+    pub implementations: Option<String>,
+    /// The link to the next page of uses.
+    pub next: Option<String>,
     pub notes: Vec<String>,
     /// Titles and links of searches for all uses.
     pub searches: Vec<(&'static str, String)>,
@@ -105,44 +154,69 @@ impl Origin<'_> {
         }
     }
 
-    /// Groups the references by confidence. Links mark the matches of `query`.
-    pub fn groups(&self, references: &Navigation, query: &str) -> Vec<Group> {
-        let name = references.name.as_deref().unwrap_or_default();
-        let is_all = references.complete && references.next_cursor.is_none();
-        let relation = if is_all { Relation::Eq } else { Relation::Gte };
-        let count = |value: usize| Count { value: value as u64, relation };
-        let mut groups = Vec::new();
-        for places in references.results.chunk_by(|one, next| one.confidence == next.confidence) {
-            let mut places: Vec<&Place> = places.iter().collect();
-            places.dedup_by(|one, other| one.is_in_file_of(other) && one.line == other.line);
-            let all: Vec<_> = places.chunk_by(|one, next| one.is_in_file_of(next)).collect();
-            let (mut files, mut left) = (Vec::new(), MAX_USES);
-            for file in &all {
-                let shown = &file[..file.len().min(left).min(MAX_USES_OF_FILE)];
-                let Some(first) = shown.first() else { break };
-                let language = first.language.as_deref().unwrap_or_default();
-                let line = |one: &&Place| (one.line, signature::line(&one.text, name, language));
-                let (path, page) = self.file(first);
-                let (link, lines) = (links::with_query(&page, query), shown.iter().map(line));
-                let has_more = shown.len() < file.len();
-                files.push(Uses { path, link, lines: lines.collect(), has_more });
-                left -= shown.len();
+    /// Groups places by file, in the order of each file's first place. Links mark the matches of `query`.
+    fn files(&self, places: &[Place], query: &str, line: impl Fn(&Place) -> Line) -> Vec<Uses> {
+        let mut files = Vec::<(&Place, Vec<Line>)>::new();
+        for place in places {
+            match files.iter_mut().rfind(|(first, _)| first.is_in_file_of(place)) {
+                Some((_, lines)) => lines.push(line(place)),
+                None => files.push((place, vec![line(place)])),
             }
+        }
+        let files = files.into_iter().map(|(first, mut lines)| {
+            lines.sort_by_key(|line| line.number);
+            lines.dedup_by(|one, other| one.number == other.number && one.owner == other.owner);
+            let (path, page) = self.file(first);
+            let link = links::with_query(&page, query);
+            Uses { path, is_test: is_test(first.path.as_bytes()), link, lines, has_more: false }
+        });
+        files.collect()
+    }
+
+    /// Groups the references by confidence.
+    pub fn references(&self, found: &Navigation, query: &str) -> Vec<Group> {
+        let name = found.name.as_deref().unwrap_or_default();
+        let mut groups = Vec::new();
+        for places in found.results.chunk_by(|one, next| one.confidence == next.confidence) {
             let confidence = places[0].confidence;
+            let files = self.files(places, query, |place| line_of(place, name));
             groups.push(Group {
-                title: match confidence {
-                    Confidence::Sure => "References",
-                    Confidence::Likely => "Possible references",
-                    Confidence::SameName => "Same name",
-                },
-                total: total(count(places.len()), count(all.len())),
                 is_open: confidence != Confidence::SameName || groups.is_empty(),
-                has_more: files.len() < all.len(),
-                files,
+                ..Group::of_uses(confidence, files, found.complete, found.next_cursor.is_some())
             });
         }
         groups
     }
+
+    /// Lists the implementations by path, with tests last.
+    pub fn implementations(&self, found: &Navigation) -> Option<Group> {
+        let name = found.name.as_deref().unwrap_or_default();
+        let line = |place: &Place| Line { owner: owner(place, name), ..line_of(place, name) };
+        let mut files = self.files(&found.results, "", line);
+        files.sort_by_cached_key(|file| (file.is_test, file.path.clone()));
+        (!files.is_empty()).then_some(Group {
+            rank: 0,
+            title: "Implementations",
+            files,
+            is_open: found.results.len() <= OPEN_IMPLEMENTATIONS,
+            is_cut: !found.complete,
+            has_next_page: false,
+        })
+    }
+}
+
+fn line_of(place: &Place, name: &str) -> Line {
+    let code = signature::line(&place.text, name, place.language.as_deref().unwrap_or_default());
+    Line { number: place.line, owner: None, code }
+}
+
+/// Returns the name of a subtype, or that of the type which overrides the member `name`.
+fn owner(place: &Place, name: &str) -> Option<String> {
+    let [start, end] = [place.column, place.end_column].map(|at| at.saturating_sub(1) as usize);
+    let own: String = place.text.chars().take(end).skip(start).collect();
+    // Columns do not apply to a line whose start was cut.
+    let is_subtype = !own.is_empty() && own != name && !place.text.starts_with('…');
+    if is_subtype { Some(own) } else { place.container.clone() }
 }
 
 pub fn kind(kind: &str, container: Option<&str>) -> String {
@@ -150,14 +224,6 @@ pub fn kind(kind: &str, container: Option<&str>) -> String {
         Some(container) => format!("{kind} of {container}"),
         None => kind.to_owned(),
     }
-}
-
-pub fn total(lines: Count, files: Count) -> String {
-    format!(
-        "{} in {}",
-        text::counted(lines, "line", "lines"),
-        text::counted(files, "file", "files")
-    )
 }
 
 /// Renders the Markdown of an indexer as plain text, without the fences around its code.

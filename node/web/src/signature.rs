@@ -8,7 +8,7 @@ use super::highlight::{Style, snippet_colours};
 pub const CONTEXT: u64 = 8;
 const MAX_LINE: usize = 160;
 /// Maximum number of bytes shown before the name in a use.
-const MAX_BEFORE: usize = 32;
+const MAX_BEFORE: usize = 24;
 /// The starts of comments and annotations above a definition.
 const PREAMBLES: &[&str] = &["//", "/*", "* ", "*/", "# ", "#[", "-- ", ";;", "@"];
 const DOCSTRING_LANGUAGES: &[&str] = &["Python", "Cython", "Starlark", "Mojo"];

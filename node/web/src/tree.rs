@@ -1,4 +1,5 @@
-//! The tree of files beside a file or folder.
+//! The tree of files beside a file or folder. An open folder that contains only a folder shares its row with it, as
+//! in `java/com/example`.
 
 use aeterna_node_request::problem::Problem;
 use askama::Template;
@@ -32,6 +33,8 @@ struct Level {
     /// Number of entries omitted before the shown entries.
     before: usize,
     after: usize,
+    /// [`ChainEnd::joined`], which the browser appends to the name of the folder that it opens.
+    joined: String,
 }
 
 impl Level {
@@ -44,7 +47,8 @@ impl Level {
         let after = entries.len().saturating_sub(most);
         entries.truncate(most);
         let open = open.unwrap_or_default();
-        Self { entries, open, is_current: false, below: Html::default(), link, before, after }
+        let (below, joined) = (Html::default(), String::new());
+        Self { entries, open, is_current: false, below, link, before, after, joined }
     }
 }
 
@@ -80,16 +84,66 @@ async fn opened(
     let count = (paths.len() - usize::from(!is_folder)).min(MAX_DEPTH);
     let requests: Vec<_> =
         paths.iter().take(count).map(|folder| entries(visitor, name, folder, revision)).collect();
-    let folders: Vec<Vec<FolderEntry>> =
+    let mut folders: Vec<Vec<FolderEntry>> =
         stream::iter(requests).buffered(CONCURRENT_FOLDERS).try_collect().await?;
-    let mut below = Html::default();
-    for (depth, (entries, folder)) in folders.into_iter().zip(&paths).enumerate().rev() {
-        let link = links::path("tree", name, folder, revision);
+    let current = paths.len() - 1;
+    while folders.len() < MAX_DEPTH
+        && let Some(only) = folders.last().and_then(|last| only_folder(last))
+    {
+        let path = only.path.clone();
+        folders.push(entries(visitor, name, &path, revision).await?);
+        paths.push(path);
+    }
+    let (mut below, mut joined, mut is_current) = (Html::default(), String::new(), false);
+    let deepest = folders.len().saturating_sub(1);
+    for (depth, (mut entries, folder)) in folders.into_iter().zip(&paths).enumerate().rev() {
+        is_current |= depth + 1 == current;
+        if let Some(only) = only_folder(&entries).filter(|_| (1..deepest).contains(&depth)) {
+            joined = format!("/{}{joined}", only.name);
+            continue;
+        }
         let open = paths.get(depth + 1).map(Vec::as_slice);
+        if let Some(entry) = entries.iter_mut().find(|entry| Some(&*entry.path) == open) {
+            entry.name.push_str(&joined);
+        }
+        let link = links::path("tree", name, folder, revision);
         let level = Level::new(entries, link, open, SHOWN_ENTRIES);
-        below = Html(render_part(&Level { is_current: depth + 2 == paths.len(), below, ..level })?);
+        below = Html(render_part(&Level { is_current, below, ..level })?);
+        (joined, is_current) = (String::new(), false);
     }
     Ok(below)
+}
+
+fn only_folder(entries: &[FolderEntry]) -> Option<&FolderEntry> {
+    entries.first().filter(|only| entries.len() == 1 && only.kind == "folder")
+}
+
+/// The first folder at or below a path that contains more than a single folder.
+pub struct ChainEnd {
+    /// The rest of its path, such as `/com/example`; empty for the path itself.
+    pub joined: String,
+    pub link: String,
+    entries: Vec<FolderEntry>,
+}
+
+pub async fn chain_end(
+    visitor: &Visitor,
+    name: &str,
+    path: &[u8],
+    revision: &str,
+) -> Result<ChainEnd, Problem> {
+    let mut end = ChainEnd {
+        joined: String::new(),
+        link: links::path("tree", name, path, revision),
+        entries: entries(visitor, name, path, revision).await?,
+    };
+    for _ in 0..MAX_DEPTH {
+        let Some(only) = only_folder(&end.entries) else { break };
+        let entries = entries(visitor, name, &only.path, revision).await?;
+        let (joined, link) = (format!("{}/{}", end.joined, only.name), only.link.clone());
+        end = ChainEnd { joined, link, entries };
+    }
+    Ok(end)
 }
 
 /// Sends the entries of a folder that is opened in the tree.
@@ -99,7 +153,7 @@ pub async fn level(
     path: &[u8],
     revision: &str,
 ) -> Result<Response, Problem> {
-    let entries = entries(visitor, name, path, revision).await?;
-    let link = links::path("tree", name, path, revision);
-    Ok(html(render_part(&Level::new(entries, link, None, MAX_LOADED))?))
+    let ChainEnd { joined, link, entries } = chain_end(visitor, name, path, revision).await?;
+    let joined = super::code::plain(&joined).into_owned();
+    Ok(html(render_part(&Level { joined, ..Level::new(entries, link, None, MAX_LOADED) })?))
 }

@@ -62,6 +62,8 @@ fn implementations_and_their_callers_are_found_by_syntax() {
         "owner/shop:Store.java\n2:void save();\nImplementations, sure:\n\
          owner/shop:Disk.java\n3:public void save() {}\nowner/shop:Fast.java\n2:public void save() {}"
     );
-    let panel = page(server.address, "/r/owner/shop/-/name/Store.java?q=Store&line=1&part=panel");
-    assert!(panel.text().contains("Implementations"), "{}", panel.text());
+    let panel = page(server.address, "/r/owner/shop/-/name/Store.java?q=Store&line=1");
+    for part in ["<h2>Implementations", "<b>Disk.java</b>", "<b>Disk</b>", "<b>Fast</b>"] {
+        assert!(panel.text().contains(part), "{part}: {}", panel.text());
+    }
 }

@@ -123,11 +123,18 @@ fn clients_say_that_there_is_more(server: &Server) {
     let (some, all) = (run("100"), run("2000"));
     assert!(some.stdout.lines().count() == 101 && some.stderr.contains("--files"), "{some:?}");
     assert!(all.stdout.lines().count() == DRIVERS + 5 && all.stderr.is_empty(), "{all:?}");
-    let shown = |part| {
-        let name = "/r/owner/shop/-/name/drivers/net/wifi/main.c?q=flags&line=3";
-        page(server.address, &format!("{name}&part={part}")).text()
-    };
-    assert!(shown("panel").contains("Reading more files"));
-    let whole = shown("whole");
-    assert!(whole.contains("the nearest files") && !whole.contains("Reading more"), "{whole}");
+    for position in ["&line=3", ""] {
+        let name = "/r/owner/shop/-/name/drivers/net/wifi/main.c?q=flags&part=panel";
+        let (mut next, mut pages) = (Some(format!("{name}{position}")), Vec::new());
+        while let Some(target) = next {
+            let text = page(server.address, &target).text();
+            let link =
+                text.split_once("\">Load more").and_then(|(start, _)| start.rsplit_once('"'));
+            next = link.map(|(_, link)| link.replace("&#38;", "&"));
+            pages.push(text);
+        }
+        assert!(pages.len() > 1 && pages[0].contains("+ lines in"), "{}", pages[0]);
+        let all = pages.concat();
+        assert!((0..DRIVERS).all(|number| all.contains(&format!("/chip{number}/chip.c"))), "{all}");
+    }
 }

@@ -175,7 +175,7 @@ fn the_index_answers(server: &Server) {
     let shown = |rest| page(server.address, &format!("/r/owner/shop/-/name/app/{rest}")).text();
     let card = shown("main.py?q=speak&line=3&part=card");
     assert!(card.contains("&lt;i&gt;Dog") && card.contains("animals.py#L8"), "{card}");
-    let panel = shown("animals.py?q=speak&line=2&part=panel");
+    let panel = shown("animals.py?q=speak&line=2&part=implementations");
     assert!(panel.contains("from SCIP") && panel.contains("<h2>Implementations"), "{panel}");
 }
 

@@ -40,6 +40,14 @@ fn served(options: &ServerOptions) -> (Git, Server) {
     for number in 0..510 {
         git.write(&format!("many/{number:03}.txt"), b"");
     }
+    git.write("java/org/shop/Job.java", b"interface Job {\n    void run();\n}\n");
+    for number in 0..12 {
+        let class = format!("Job{number}{}", if number < 9 { "" } else { "Test" });
+        let text = format!(
+            "class {class} implements Job {{\n    {class}() {{}}\n    public void run() {{}}\n}}\n"
+        );
+        git.write(&format!("java/org/shop/{class}.java"), text.as_bytes());
+    }
     git.commit("first");
     git.git(&["branch", "release/one"]);
     git.git(&["tag", "v1"]);
@@ -79,6 +87,60 @@ fn a_file_is_read_without_a_script() {
     the_tree_is_open_at_the_page(&server);
     files_and_branches_are_found(&server);
     names_lead_to_the_nearest_definition(&server);
+    folders_with_one_folder_are_joined(&server);
+    the_paths_of_forges_lead_here(&server);
+    commands_take_a_name(&server);
+}
+
+fn folders_with_one_folder_are_joined(server: &Server) {
+    let file = shown(server, "file/java/org/shop/Job.java");
+    assert_in_order(&file, &["/tree/java\">java/org/shop<", "\"page\">Job.java<"]);
+    for folder in ["java", "java/org", "java/org/shop"] {
+        let folder = shown(server, &format!("tree/{folder}"));
+        assert_in_order(&folder, &["\"page\">java/org/shop<", ">Job.java<", "id=\"sheet\""]);
+    }
+    assert_in_order(&shown(server, "tree/java"), &["/tree/java/org/shop\">org/shop<"]);
+}
+
+fn the_paths_of_forges_lead_here(server: &Server) {
+    for (path, expected) in [
+        ("/owner/shop", ""),
+        ("/github.com/owner/shop.git/", ""),
+        ("/owner/shop/blob/release/one/src/a%20b.rs", "/-/file/src/a%20b.rs?rev=release%2Fone"),
+        ("/owner/shop/-/blame/0123abc/tree/a.rs", "/-/blame/tree/a.rs?rev=0123abc"),
+        ("/owner/shop/tree/v1", "/-/tree/?rev=v1"),
+        ("/owner/shop/commit/0123abc", "/-/commit/0123abc"),
+        ("/owner/shop/commits/main", "/-/commits/?rev=main"),
+    ] {
+        let expected = format!("/r/owner/shop{expected}");
+        assert_eq!(page(server.address, path).header("location"), Some(&*expected), "{path}");
+    }
+    for path in ["/owner", "/owner/none", "/owner/shop/none", "/%ff/%00", "//example.com/a"] {
+        let missing = page(server.address, path);
+        assert!(missing.status == 404 && !missing.text().contains("openapi"), "{}", missing.text());
+        assert_has(&missing, &["no page or repository", "id=\"q\"", "All repositories"]);
+        server.get(path).assert_problem(404, "not-found");
+    }
+}
+
+fn commands_take_a_name(server: &Server) {
+    for (arguments, code, lines) in [
+        (&["references", "Job"][..], 0, 13),
+        (&["implementations", "Job.run"], 0, 12),
+        (&["implementations", "Job::run", "--rev", "v1"], 0, 12),
+        (&["definitions", "Job1"], 0, 1),
+        (&["definitions", "imported", "--repo", "owner/library"], 0, 2),
+        (&["references", "imported", "--repo", "owner/shop"], 1, 0),
+        (&["references", "Job", "--repo", "owner/none"], 2, 0),
+        (&["references", "owner/shop:src/cart.rs:4:total", "--repo", "owner/shop"], 2, 0),
+    ] {
+        let ran = server.cli(arguments);
+        assert_eq!((ran.code, ran.stdout.lines().count()), (code, lines), "{arguments:?}: {ran:?}");
+    }
+    let (several, choice) = (server.cli(&["references", "total"]), "owner/shop:src/price.rs:2:8");
+    assert!(several.code == 2 && several.stdout.is_empty(), "{several:?}");
+    assert_in_order(&several.stderr, &["has 2 definitions", choice]);
+    assert_in_order(&server.cli(&["references", choice]).stdout, &["src/cart.rs:4:15: "]);
 }
 
 fn matches_stay_marked(server: &Server) {
@@ -155,7 +217,7 @@ fn names_lead_to_the_nearest_definition(server: &Server) {
     let panel = shown(server, "name/src/cart.rs?q=total");
     let definitions = ["src/price.rs:2<", "other/total.py:1<", "5 lines in 3 files"];
     assert_in_order(&panel, &definitions);
-    let uses = [">src/cart.rs<", "#L9\"", "(subtotal, ", ">src/price.rs<", ">other/total.py<"];
+    let uses = [">cart.rs<", "#L9\"", "(subtotal, ", ">price.rs<", ">total.py<"];
     assert_in_order(&panel, &uses);
     for odd in ["", "a%20b", "%22%3E%3Cb%3E", "%2F(%5C", "%24x"] {
         assert!(!shown(server, &format!("name/src/cart.rs?q={odd}")).contains("\"><b>"), "{odd}");
@@ -171,6 +233,8 @@ fn a_file_links_to_its_connected_forge() {
     let commit = server.settled()[0]["revisions"][0]["commit"].as_str().unwrap().to_owned();
     let file = page(server.address, "/r/acme/app/-/file/plan.txt");
     assert_has(&file, &[&format!("/src/commit/{commit}/plan.txt\" data-line=")]);
+    let shown = page(server.address, "/r/acme/app/-/commit/HEAD");
+    assert_has(&shown, &[&format!("/commit/{commit}\">On ")]);
 }
 
 #[test]

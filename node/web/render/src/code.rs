@@ -146,8 +146,11 @@ pub fn message(text: &str) -> Html {
     html
 }
 
-/// Renders a whole file in blocks: the annotations in `beside`, linked line numbers, and the code.
-pub fn file(code: &Code<'_>, beside: &[Html]) -> Html {
+/// Renders a whole file in blocks of linked line numbers and code.
+///
+/// `beside` has an annotation for each run of lines, in order, with the number of the run's last line. A run begins a
+/// new block, and each of its blocks has the annotation.
+pub fn file(code: &Code<'_>, beside: &[(usize, Html)]) -> Html {
     let mut page = Html(String::with_capacity(code.text.len() * 2));
     let mut starts = vec![0];
     starts.extend(
@@ -157,17 +160,17 @@ pub fn file(code: &Code<'_>, beside: &[Html]) -> Html {
     if starts.len() > 1 && starts.last() == Some(&code.text.len()) {
         starts.pop();
     }
-    for (block, lines) in starts.chunks(LINES_OF_BLOCK).enumerate() {
-        let first = block * LINES_OF_BLOCK;
-        page.0.push_str("<div class=\"block\">");
-        if !beside.is_empty() {
-            page.0.push_str("<pre class=\"beside\">\n");
-            for line in first..first + lines.len() {
-                page.0.push_str(beside.get(line).map_or("", |html| &html.0));
-                page.0.push('\n');
-            }
-            page.0.push_str("</pre>");
-        }
+    let mut first = 0;
+    while first < starts.len() {
+        let run = beside.get(beside.partition_point(|(last, _)| *last <= first));
+        let last =
+            run.map_or(usize::MAX, |(last, _)| *last).clamp(first + 1, first + LINES_OF_BLOCK);
+        let lines = &starts[first..last.min(starts.len())];
+        page.0.push_str(match run.is_some() && lines.len() < LINES_OF_BLOCK {
+            true => "<div class=\"block short\">",
+            false => "<div class=\"block\">",
+        });
+        page.0.push_str(run.map_or("", |(_, annotation)| &annotation.0));
         page.0.push_str("<pre class=\"numbers\">");
         for number in first + 1..=first + lines.len() {
             // Writing to a String cannot fail.
@@ -181,6 +184,7 @@ pub fn file(code: &Code<'_>, beside: &[Html]) -> Html {
         let end = starts.get(first + lines.len()).copied().unwrap_or(code.text.len());
         code.write(lines[0]..end, &mut page);
         page.0.push_str("</pre></div>\n");
+        first += lines.len();
     }
     page
 }
@@ -230,6 +234,17 @@ mod tests {
         let expected = "<span class=\"c\">b</span><mark>cd&lt;f</mark><span class=\"k\">g</span>h\
              <mark>\u{fffd}j</mark>";
         assert_eq!(html.0, expected);
+    }
+
+    #[test]
+    fn each_block_of_a_run_has_its_annotation() {
+        let text = "x\n".repeat(300);
+        let runs = [(2, "@ann"), (299, "@bob"), (300, "@eve")]
+            .map(|(last, by)| (last, Html(by.to_owned())));
+        let page = file(&Code { text: text.as_bytes(), styles: &Vec::new(), marks: &[] }, &runs);
+        let blocks =
+            page.0.split('@').skip(1).map(|block| (&block[..3], block.matches("x\n").count()));
+        assert_eq!(Vec::from_iter(blocks), [("ann", 2), ("bob", 200), ("bob", 97), ("eve", 1)]);
     }
 
     #[test]
