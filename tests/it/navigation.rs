@@ -222,7 +222,7 @@ fn agents_and_commands_take_a_position(server: &Server) {
     let ran = server.cli(&["references", "owner/shop:main.go:11:Total", "--files", "1"]);
     assert!(ran.stdout.contains(": same name: ") && ran.stderr.contains("incomplete"), "{ran:?}");
     assert_eq!(server.cli(&["definitions", "owner/shop:main.go:2:1"]).code, 1);
-    assert_eq!(server.cli(&["definitions", "main.go"]).code, 2);
+    assert_eq!(server.cli(&["definitions", "main.go:11"]).code, 2);
 }
 
 fn the_panel_has_the_groups(server: &Server) {

@@ -241,7 +241,7 @@ fn every_node_shows_every_file() {
     for node in &cluster.nodes {
         let file = page(node.http, "/r/owner/shop/-/file/src/cart.rs");
         assert_has(&file, &["needle", "the first line"]);
-        assert_has(&page(node.http, "/r/owner/shop"), &["README"]);
+        assert_has(&page(node.http, "/r/owner/shop"), &["README", "<dt>Nodes</dt>"]);
         let missing = page(node.http, "/r/owner/shop/-/file/none");
         assert_eq!(missing.status, 404);
         assert_has(&missing, &["none"]);
