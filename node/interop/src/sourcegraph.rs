@@ -23,10 +23,11 @@ use aeterna_node_api::{json as written, links};
 use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
+use aeterna_node_request::search::Request;
+use aeterna_node_search::Search;
 use aeterna_node_search::answer::read_results;
 use aeterna_node_search::body::{self, Sender};
-use aeterna_node_search::execute::{check_query, find, spawn};
-use aeterna_node_search::parsed::ParsedRequest;
+use aeterna_node_search::execute::check_query;
 use aeterna_node_search::sink::Sink;
 use aeterna_node_search::state::ServerState;
 use aeterna_query::AlertCode;
@@ -39,7 +40,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::IntoParams;
 
-use self::parse::{Count, PatternType, Search, parse};
+use self::parse::{Count, PatternType, parse};
 use self::tally::Tally;
 use self::types::{Filter, Found, LeftOut, Progress, SourcegraphAlert, is_of_same_diff};
 use super::translated;
@@ -120,7 +121,7 @@ async fn run(
     let in_chunks = matches!(parameters.cm.as_str(), "t" | "true" | "1");
     if in_chunks {
         let lines = parameters.cl.unwrap_or(1).min(state.config.max_context_lines);
-        request.context_lines = usize::try_from(lines).unwrap_or(usize::MAX);
+        request = request.with_context(usize::try_from(lines).unwrap_or(usize::MAX));
     }
     let display = parameters.display.and_then(|display| u64::try_from(display).ok());
     let (sender, parts) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
@@ -135,9 +136,9 @@ async fn run(
         tally: Tally::default(),
         commit: Vec::new(),
     };
-    let search = spawn(state, caller, request, move |state, caller, request| {
+    let search = Search::spawn(state, caller, request, move |search| {
         // Errors are ignored, as they only mean that the client has disconnected.
-        let _ = match find(state, caller, request, &mut events) {
+        let _ = match search.run(&mut events) {
             Ok(mut response) => {
                 missing.add_to(&mut response);
                 events.end(&response)
@@ -158,7 +159,7 @@ async fn run(
 }
 
 struct Plan {
-    request: ParsedRequest,
+    request: Request,
     matches: u64,
     missing: Missing,
 }
@@ -171,7 +172,7 @@ async fn plan(
     default: u64,
 ) -> Result<Plan, Problem> {
     check_query(query, state.config.max_query_bytes)?;
-    let mut asked: Search = parse(query, kind).map_err(refused)?;
+    let mut asked = parse(query, kind).map_err(refused)?;
     let mut missing = replace_repositories(state, caller, &mut asked.query).await?;
     let matches = match asked.count {
         None => default,

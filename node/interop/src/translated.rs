@@ -4,8 +4,7 @@ use aeterna_access::Actor;
 use aeterna_index::search::Linguist;
 use aeterna_node_api::search::SearchParameters;
 use aeterna_node_request::problem::Problem;
-use aeterna_node_search::execute::request_for;
-use aeterna_node_search::parsed::ParsedRequest;
+use aeterna_node_request::search::{Purpose, Request};
 use aeterna_node_search::state::ServerState;
 use aeterna_query::tree::{Filter, Node};
 use aeterna_query::{Query, RepositoryNames, Tree};
@@ -16,13 +15,13 @@ pub fn request(
     caller: &Actor,
     mut tree: Tree,
     parameters: SearchParameters,
-) -> Result<ParsedRequest, Problem> {
+) -> Result<Request, Problem> {
     let query = printed(&tree)?;
     if !tree.root.any_filter(&|filter| matches!(filter, Filter::Repositories(_))) {
-        return request_for(state, caller, query, parameters);
+        return state.request(caller, Purpose::Export, query, parameters);
     }
     clear_lists(&mut tree.root);
-    Ok(request_for(state, caller, printed(&tree)?, parameters)?.with_query(query))
+    Ok(state.request(caller, Purpose::Export, printed(&tree)?, parameters)?.with_query(query))
 }
 
 fn printed(tree: &Tree) -> Result<Query, Problem> {

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_access::Actor;
-use aeterna_index::search::{Alert, Gap, SearchOutcome, SearchRequest};
+use aeterna_index::search::{Alert, Gap, SearchOutcome};
 use aeterna_node_api::repos::File;
 use aeterna_node_api::search::{SearchParameters, SearchResult};
 use aeterna_node_interop_zoekt::{
@@ -25,10 +25,10 @@ use aeterna_node_request::access::Authorized;
 use aeterna_node_request::blocking;
 use aeterna_node_request::in_process::{InProcess, Routes};
 use aeterna_node_request::problem::Problem;
+use aeterna_node_request::search::Request;
 use aeterna_node_request::visible::visible_repositories;
-use aeterna_node_search::answer::Collected;
-use aeterna_node_search::execute::{check_query, find, spawn};
-use aeterna_node_search::parsed::ParsedRequest;
+use aeterna_node_search::Search;
+use aeterna_node_search::execute::check_query;
 use aeterna_node_search::state::ServerState;
 use aeterna_query::Tree;
 use aeterna_query::tree::{Count, Select};
@@ -147,13 +147,12 @@ async fn plan(
     by: &Requester,
     mut query: Query,
     options: &ZoektOptions,
-) -> Result<(ParsedRequest, Missing), Problem> {
+) -> Result<(Request, Missing), Problem> {
     let Requester { state, caller, .. } = by;
     let missing = replace_repositories(state, caller, &mut query).await?;
-    let mut request = zoekt_request(state, caller, Tree::new(query.node()))?;
-    apply(state, options, &mut request);
-    request.chunks = !query.wants_names() && !options.estimate_doc_count;
-    Ok((request, missing))
+    let request = zoekt_request(state, caller, Tree::new(query.node()))?;
+    let chunks = !query.wants_names() && !options.estimate_doc_count;
+    Ok((with_options(state, options, request.with_chunks(chunks)), missing))
 }
 
 /// Reads the whole files of results if the options ask for them. `bytes` is the running total for the response.
@@ -216,17 +215,11 @@ fn refused(detail: impl Into<String>) -> Problem {
     Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail)
 }
 
-fn zoekt_request(
-    state: &ServerState,
-    caller: &Actor,
-    tree: Tree,
-) -> Result<ParsedRequest, Problem> {
+fn zoekt_request(state: &ServerState, caller: &Actor, tree: Tree) -> Result<Request, Problem> {
     // Zoekt's statistics are derived from the explanation.
     let parameters = SearchParameters { explain: Some(true), ..SearchParameters::default() };
-    let mut request = translated::request(state, caller, tree, parameters)?;
     // Zoekt's responses cannot report that a default set was applied.
-    request.ignores_default_set = true;
-    Ok(request)
+    Ok(translated::request(state, caller, tree, parameters)?.everywhere())
 }
 
 /// Finds all repositories in which a document matches.
@@ -237,23 +230,16 @@ async fn matching_repositories(
 ) -> Result<(SearchOutcome, Vec<SearchResult>), Problem> {
     let mut tree = Tree::new(query.node());
     (tree.options.select, tree.options.count) = (Some(Select::Repository), Some(Count::All));
-    let mut request = zoekt_request(state, caller, tree)?;
-    request.chunks = false;
-    collected(state, caller, request).await
+    collected(state, caller, zoekt_request(state, caller, tree)?.with_chunks(false)).await
 }
 
 async fn collected(
     state: &Arc<ServerState>,
     caller: &Arc<Actor>,
-    request: ParsedRequest,
+    request: Request,
 ) -> Result<(SearchOutcome, Vec<SearchResult>), Problem> {
-    spawn(state, Arc::clone(caller), request, move |state, caller, request| {
-        let mut results = Collected::default();
-        let response = find(state, caller, request, &mut results)?;
-        Ok((response, results.take()))
-    })?
-    .finish()
-    .await
+    let search = Search::spawn(state, Arc::clone(caller), request, |one| one.collect(one.request))?;
+    search.finish().await.map(|(results, response)| (response, results))
 }
 
 /// Returns the names of the repositories with these Zoekt ids.
@@ -292,7 +278,7 @@ async fn repositories_where(
     }
 }
 
-fn apply(state: &ServerState, options: &ZoektOptions, search: &mut SearchRequest) {
+fn with_options(state: &ServerState, options: &ZoektOptions, request: Request) -> Request {
     let config = &state.config;
     let size = |number: u64| usize::try_from(number).unwrap_or(usize::MAX);
     let given = |number: i64| u64::try_from(number).ok().filter(|number| *number > 0);
@@ -300,11 +286,12 @@ fn apply(state: &ServerState, options: &ZoektOptions, search: &mut SearchRequest
     // drop any document that exceeds the limit.
     let enough = [options.max_doc_display_count, options.total_max_match_count];
     let documents = enough.into_iter().filter_map(given).min().unwrap_or(u64::MAX);
-    search.page_size = size(documents.min(config.max_page_size));
     let context = given(options.num_context_lines).unwrap_or(0);
-    search.context_lines = size(context.min(config.max_context_lines));
-    if let Some(nanoseconds) = given(options.max_wall_time) {
-        let longest = Duration::from_secs(config.max_search_timeout_seconds);
-        search.limits.deadline = Duration::from_nanos(nanoseconds).min(longest);
-    }
+    let longest = Duration::from_secs(config.max_search_timeout_seconds);
+    let time = given(options.max_wall_time).map(|nanos| Duration::from_nanos(nanos).min(longest));
+    let time = time.unwrap_or(request.limits.deadline);
+    request
+        .with_page_size(size(documents.min(config.max_page_size)))
+        .with_context(size(context.min(config.max_context_lines)))
+        .with_deadline(time)
 }

@@ -4,6 +4,7 @@
 //! - [`checked::CheckedRepository`] is the only way from a handler to a repository; [`visible`] lists repositories.
 //! - [`objects`] describes a request for the audit log, and [`limits`] counts it against the caller's limits.
 //! - [`extract`] reads parameters and bodies, and [`problem::Problem`] is the error of every handler.
+//! - [`search::Request`] describes one search.
 //! - [`in_process`] lets a handler call other routes, and [`blocking`] runs its long computations.
 
 pub mod access;
@@ -18,6 +19,7 @@ pub mod limits;
 pub mod objects;
 pub mod problem;
 pub mod proxy;
+pub mod search;
 mod server;
 pub mod visible;
 

@@ -29,7 +29,11 @@ impl Answer {
     /// Finishes the JSON with the fields that follow `results`.
     pub fn end(self, rest: SearchAnswer) {
         debug_assert!(rest.results.is_empty());
-        let rest = json(&rest);
+        self.end_with(&json(&rest));
+    }
+
+    /// `rest` is the JSON of an answer without results.
+    pub(crate) fn end_with(self, rest: &[u8]) {
         let Self { mut writer, results } = self;
         let from = if results == 0 { 0 } else { START.len() };
         // A failure only means that the client has disconnected.

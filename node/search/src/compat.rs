@@ -68,6 +68,8 @@ pub mod execute {
 }
 
 pub mod first_pages {
+    use std::borrow::Cow;
+
     use aeterna_index::search::{SearchError, SearchEvent, SearchResponse};
 
     use crate::first_pages::{FirstPages, LocalRun, Reader};
@@ -81,7 +83,7 @@ pub mod first_pages {
             request: &ParsedRequest,
             sink: &mut dyn Sink,
         ) -> Result<SearchResponse, SearchError> {
-            Ok(self.find(request, sink)?.into())
+            Ok(self.find(&request.to_request(), sink)?.into())
         }
     }
 
@@ -90,7 +92,7 @@ pub mod first_pages {
 
     impl<'a> LocalSearch<'a> {
         pub fn start(pages: &'a FirstPages, request: &'a ParsedRequest, reader: Reader) -> Self {
-            Self(LocalRun::start(pages, request, reader))
+            Self(LocalRun::start(pages, Cow::Owned(request.to_request()), reader))
         }
 
         pub fn response(&self) -> Result<SearchResponse, SearchError> {
@@ -203,7 +205,8 @@ pub mod saved {
     use aeterna_node_request::problem::Problem;
 
     use crate::parsed::ParsedRequest;
-    use crate::saved::{query_in_sets, resolve_sets, search_in_sets};
+    use crate::run::Search;
+    use crate::saved::resolve_sets;
     use crate::state::ServerState;
 
     #[deprecated(note = "use `resolve_sets`")]
@@ -221,7 +224,8 @@ pub mod saved {
         caller: &Caller,
         request: &ParsedRequest,
     ) -> Result<Option<ParsedQuery>, Problem> {
-        Ok(query_in_sets(state, &Actor::from(caller), request)?.map(ParsedQuery::from))
+        let (caller, request) = (Actor::from(caller), request.to_request());
+        Ok(Search::new(state, &caller, &request).query_in_sets()?.map(ParsedQuery::from))
     }
 
     #[deprecated(note = "`execute::find` applies the sets")]
@@ -231,8 +235,11 @@ pub mod saved {
         request: &ParsedRequest,
         search: impl FnOnce(&ParsedRequest) -> Result<SearchResponse, Problem>,
     ) -> Result<SearchResponse, Problem> {
-        let search = |request: &ParsedRequest| search(request).map(SearchOutcome::from);
-        Ok(search_in_sets(state, &Actor::from(caller), request, search)?.into())
+        let (caller, request) = (Actor::from(caller), request.to_request());
+        let outcome = Search::new(state, &caller, &request).in_sets(|request| {
+            search(&ParsedRequest::from_request(request)).map(SearchOutcome::from)
+        });
+        Ok(outcome?.into())
     }
 }
 

@@ -3,50 +3,40 @@
 //! In a cluster, each node draws its own sample, and the estimates are added up. A node of an earlier release counts
 //! exactly instead.
 
-use std::sync::Arc;
-
 use aeterna_access::Actor;
 use aeterna_index::search::{CountMethod, Ranked};
 use aeterna_node_api::facets::FacetCounts;
 use aeterna_node_api::search::SearchParameters;
 use aeterna_node_request::problem::Problem;
+use aeterna_node_request::search::{Output, Purpose, Request};
 use aeterna_query::Query;
 
-use crate::execute::{find, request_for};
-use crate::parsed::ParsedRequest;
+pub use crate::parsed::adapters::{count, facet_request as request};
 use crate::restricted::finds_everything;
+use crate::run::Search;
 use crate::state::ServerState;
 
-/// Builds the request for [`count`]. If the caller may not find everything, an estimate depends only on the visible matches.
-pub fn request(
-    state: &ServerState,
-    caller: &Actor,
-    query: Query,
-    method: CountMethod,
-) -> Result<ParsedRequest, Problem> {
-    // Nodes of an earlier release return results regardless.
-    let parameters = SearchParameters {
-        page_size: Some(1),
-        chunks: Some(false),
-        facets: Some(true),
-        ..SearchParameters::default()
-    };
-    let mut request = request_for(state, caller, query, parameters)?;
-    request.limits.documents = 1;
-    request.count_method = Some(match method {
-        CountMethod::Estimate if !finds_everything(state, caller) => {
-            CountMethod::RestrictedEstimate
+impl ServerState {
+    /// Builds the request for facets. If the caller may not find everything, an estimate depends only on the visible matches.
+    #[doc(hidden)]
+    pub fn facet_request(
+        &self,
+        caller: &Actor,
+        query: Query,
+        mut method: CountMethod,
+    ) -> Result<Request, Problem> {
+        if method == CountMethod::Estimate && !finds_everything(self, caller) {
+            method = CountMethod::RestrictedEstimate;
         }
-        method => method,
-    });
-    Ok(request)
+        let request = self.request(caller, Purpose::Export, query, SearchParameters::default())?;
+        // Nodes of an earlier release return results regardless.
+        let request = request.with_page_size(1).at_most(1).with_chunks(false);
+        Ok(request.with_facets(true).with_output(Output::Counts(method)))
+    }
 }
 
-/// Runs the search of a [`request`]. Blocks.
-pub fn count(
-    state: &Arc<ServerState>,
-    caller: &Actor,
-    request: &ParsedRequest,
-) -> Result<FacetCounts, Problem> {
-    find(state, caller, request, &mut Vec::<Ranked>::new()).map(FacetCounts::from)
+impl Search<'_> {
+    pub fn facets(&self) -> Result<FacetCounts, Problem> {
+        self.run(&mut Vec::<Ranked>::new()).map(FacetCounts::from)
+    }
 }

@@ -3,17 +3,7 @@
 //! - [`state::ServerState`] holds the components and limits of a server.
 //! - [`routes()`] returns the routes of `/api/v1/search`.
 //! - A [`sink::Sink`] receives the results of a search, as JSON and in rank order.
-//!
-//! # How a search runs
-//!
-//! 1. [`aeterna_node_request::access::admit`] identifies the caller.
-//! 2. [`execute`] makes a [`parsed::ParsedRequest`], whose query is parsed once, and waits for a free slot.
-//! 3. [`entry`] chooses between an exact search, pasted text and a question.
-//! 4. [`saved`] replaces the sets in the query, and [`predicates`] each `repo:has.file(…)`.
-//! 5. A single server searches its shards through the cache of [`first_pages`]. In a cluster, [`gather`] has other
-//!    nodes do that too, and merges their results. `paging` makes the cursor of the next page.
-//! 6. [`answer`] writes the response while the search runs. [`related`] adds the best files for a question,
-//!    `pasted` and `frames` the lines for text from a log, and `advice` explains an empty answer.
+//! - `run.rs` lists the stages of a search, and [`entry`] builds its answer. `ARCHITECTURE.md` follows a search through the files.
 //!
 //! # Example
 //!
@@ -73,10 +63,12 @@ mod paging;
 pub mod parsed;
 mod pasted;
 pub mod predicates;
+mod qualified;
 pub mod related;
 mod resolved;
 pub mod restricted;
 mod routes;
+mod run;
 pub mod saved;
 pub mod sink;
 mod slots;
@@ -85,3 +77,5 @@ mod stream;
 
 pub use self::compat::request;
 pub use self::routes::routes;
+#[doc(hidden)]
+pub use self::run::Search;

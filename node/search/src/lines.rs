@@ -4,25 +4,14 @@ use std::ops::ControlFlow;
 
 use aeterna_index::search::Ranked;
 use aeterna_node_api::json;
-use aeterna_node_api::lines::{END, FILE, LINES_TYPE, MAX_LINES_PAGE, RESULT, header};
-use aeterna_node_api::search::SearchAnswer;
-use aeterna_node_service::config::Config;
+use aeterna_node_api::lines::{END, FILE, LINES_TYPE, RESULT, header};
+use aeterna_node_api::report::Report;
+pub use aeterna_node_request::search::max_page_size;
 use axum::http::HeaderMap;
 use axum::http::header::ACCEPT;
 
 use crate::body::Writer;
 use crate::sink::Sink;
-
-/// A page of lines may be this many times larger than other pages, as its results are that much cheaper.
-const PAGE_FACTOR: u64 = 10;
-
-/// Returns the largest `pageSize` of a search.
-pub fn max_page_size(config: &Config, takes_lines: bool) -> u64 {
-    match takes_lines {
-        true => config.max_page_size.saturating_mul(PAGE_FACTOR).min(MAX_LINES_PAGE),
-        false => config.max_page_size,
-    }
-}
 
 /// Returns whether this format is the first that the client accepts.
 pub(crate) fn is_preferred(headers: &HeaderMap) -> bool {
@@ -34,7 +23,7 @@ pub(crate) fn is_preferred(headers: &HeaderMap) -> bool {
 pub(crate) struct Frames(pub Writer);
 
 impl Frames {
-    pub fn end(mut self, rest: &SearchAnswer) {
+    pub fn end(mut self, rest: &Report) {
         // A failure only means that the client has disconnected.
         if self.frame(END, &json(rest)).is_continue() {
             self.0.finish();

@@ -7,7 +7,6 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_access::Actor;
 use aeterna_index::search::PreparedQuery;
 use aeterna_node_api::search::{Count, LISTED_ITEMS, MissingRepositories, Relation, Skipped};
 use aeterna_query::About;
@@ -18,9 +17,7 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use crate::parsed::ParsedRequest;
-use crate::saved::query_in_sets;
-use crate::state::ServerState;
+use crate::run::Search;
 
 /// Time for which searches share one list of a tenant's repositories.
 const MAX_AGE: Duration = Duration::from_secs(5);
@@ -84,45 +81,44 @@ impl RepositoryLists {
     }
 }
 
-/// Adds to each entry about shards the repositories in them that the caller may find and the query selects. Blocks.
-pub(crate) fn name_repositories(
-    state: &ServerState,
-    caller: &Actor,
-    request: &ParsedRequest,
-    skipped: &mut [Skipped],
-) {
-    let has_shards = skipped.iter().any(|one| one.shards().next().is_some());
-    if !has_shards || request.query().about() != About::Code {
-        return;
-    }
-    let query = match query_in_sets(state, caller, request) {
-        Ok(resolved) => resolved.unwrap_or_else(|| request.query()),
-        Err(problem) => {
-            tracing::debug!(detail = problem.detail(), "cannot name the missing repositories");
+impl Search<'_> {
+    /// Adds to each entry about shards the repositories in them that the caller may find and the query selects. Blocks.
+    pub(crate) fn name_repositories(&self, skipped: &mut [Skipped]) {
+        let Self { state, caller, request, .. } = *self;
+        let has_shards = skipped.iter().any(|one| one.shards().next().is_some());
+        if !has_shards || request.query().about() != About::Code {
             return;
         }
-    };
-    let Ok(query) = PreparedQuery::compile(&query) else { return };
-    let Some(all) = state.repository_lists.for_tenant(&state.manager, &caller.tenant) else {
-        return;
-    };
-    for one in skipped {
-        let shards: HashSet<u32> = one.shards().collect();
-        if shards.is_empty() {
-            continue;
-        }
-        let is_missing = |record: &&Record| {
-            let mut parts = std::iter::once(&record.repository).chain(&record.others);
-            parts.any(|part| shards.contains(&state.manager.index().number_of(part.id)))
-                && is_searched(record.repository.state)
-                && query.covers(&record.info(), &record.texts())
-                && state.access.may_find(caller, &record.repository)
+        let query = match self.query_in_sets() {
+            Ok(resolved) => resolved.unwrap_or_else(|| request.query()),
+            Err(problem) => {
+                tracing::debug!(detail = problem.detail(), "cannot name the missing repositories");
+                return;
+            }
         };
-        let missing: Vec<&Record> = all.iter().filter(is_missing).take(MAX_COUNTED).collect();
-        let relation = if missing.len() < MAX_COUNTED { Relation::Eq } else { Relation::Gte };
-        let names = missing.iter().take(LISTED_ITEMS).map(|record| record.repository.name.clone());
-        let count = Count { value: missing.len() as u64, relation };
-        one.repositories = Some(MissingRepositories { names: names.collect(), count });
+        let Ok(query) = PreparedQuery::compile(&query) else { return };
+        let Some(all) = state.repository_lists.for_tenant(&state.manager, &caller.tenant) else {
+            return;
+        };
+        for one in skipped {
+            let shards: HashSet<u32> = one.shards().collect();
+            if shards.is_empty() {
+                continue;
+            }
+            let is_missing = |record: &&Record| {
+                let mut parts = std::iter::once(&record.repository).chain(&record.others);
+                parts.any(|part| shards.contains(&state.manager.index().number_of(part.id)))
+                    && is_searched(record.repository.state)
+                    && query.covers(&record.info(), &record.texts())
+                    && state.access.may_find(caller, &record.repository)
+            };
+            let missing: Vec<&Record> = all.iter().filter(is_missing).take(MAX_COUNTED).collect();
+            let relation = if missing.len() < MAX_COUNTED { Relation::Eq } else { Relation::Gte };
+            let names =
+                missing.iter().take(LISTED_ITEMS).map(|record| record.repository.name.clone());
+            let count = Count { value: missing.len() as u64, relation };
+            one.repositories = Some(MissingRepositories { names: names.collect(), count });
+        }
     }
 }
 

@@ -5,88 +5,43 @@
 //! the second best, and so on. When a kind has no more results, the others fill its positions.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use aeterna_access::Actor;
 use aeterna_index::search::{
-    Alert, Counts, FACET_VALUES, FacetValue, Gatherer, Place, Ranked, SearchFailure, SearchOutcome,
+    Alert, FACET_VALUES, FacetValue, Gatherer, Place, Ranked, SearchFailure, SearchOutcome,
     SourceEnd,
 };
 use aeterna_node_request::problem::Problem;
+use aeterna_node_request::search::Purpose;
+use aeterna_node_request::search::position::{InKind, KindsCursor, Position};
 use aeterna_query::{About, Query};
-use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::execute::find_one_kind;
-use crate::parsed::ParsedRequest;
+use crate::run::{Next, Outcome, Search};
 use crate::sink::Sink;
-use crate::state::ServerState;
-
-/// Prefix that distinguishes `type:any` cursors from other cursors.
-const START: &str = "a1.";
-/// Maximum size of a cursor, which holds a cluster cursor for each kind.
-const MAX_BYTES: usize = 8 << 20;
-
-#[derive(Debug, PartialEq, Serialize, Deserialize)]
-struct Cursor {
-    /// Hash of the query.
-    query: u64,
-    kinds: Vec<Position>,
-    /// Index of the kind that supplies the next result.
-    turn: usize,
-    /// The counts of the first page.
-    counts: Counts,
-}
-
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-enum Position {
-    First,
-    After(String),
-    End,
-}
-
-impl Cursor {
-    fn encode(&self) -> String {
-        // Serialisation cannot fail: the cursor has only strings and numbers.
-        format!("{START}{}", URL_SAFE_NO_PAD.encode(serde_json::to_vec(self).unwrap_or_default()))
-    }
-
-    fn decode(text: &str) -> Option<Self> {
-        let encoded = text.strip_prefix(START).filter(|_| text.len() <= MAX_BYTES)?;
-        serde_json::from_slice(&URL_SAFE_NO_PAD.decode(encoded).ok()?).ok()
-    }
-}
 
 struct KindSearch {
     about: About,
     query: Query,
-    next: Position,
+    next: InKind,
     found: Vec<Ranked>,
 }
 
 /// Searches all kinds, and sends a page of results.
-pub fn search(
-    state: &Arc<ServerState>,
-    caller: &Actor,
-    request: &ParsedRequest,
-    sink: &mut dyn Sink,
-) -> Result<SearchOutcome, Problem> {
-    let started = Instant::now();
-    let parsed = request.query();
+pub(crate) fn search_each_kind(search: Search<'_>, sink: &mut dyn Sink, next: Next<'_>) -> Outcome {
+    let (request, parsed) = (search.request, search.request.query());
+    if request.purpose() == Purpose::Probe || parsed.about() != About::Any {
+        return next.run(request, sink);
+    }
     let queries = parsed.of_each_kind()?;
     let query = xxh3_64(request.query.as_bytes());
-    let before = match &request.cursor {
-        Some(text) => {
-            let is_of_it = |one: &Cursor| one.query == query && one.kinds.len() == queries.len();
-            Some(Cursor::decode(text).filter(is_of_it).ok_or(SearchFailure::BadCursor)?)
-        }
-        None => None,
+    let before = match request.position() {
+        Position::Kinds(one) if one.query == query && one.kinds.len() == queries.len() => Some(one),
+        _ if request.is_first_page() => None,
+        _ => return Err(SearchFailure::BadCursor.into()),
     };
-    let turn = before.as_ref().map_or(0, |before| before.turn);
-    let nexts =
-        before.as_ref().map_or(vec![Position::First; queries.len()], |one| one.kinds.clone());
+    let turn = before.map_or(0, |before| before.turn);
+    let nexts = before.map_or(vec![InKind::First; queries.len()], |one| one.kinds.clone());
     let kind = |((about, query), next)| KindSearch { about, query, next, found: Vec::new() };
     let mut kinds: Vec<KindSearch> = queries.into_iter().zip(nexts).map(kind).collect();
     let (mut endings, mut counted) = (Vec::new(), Vec::new());
@@ -96,12 +51,11 @@ pub fn search(
         let mut taken = 0;
         for (kind, share) in kinds.iter_mut().zip(&shares) {
             // On the first page, a kind that contributes no results is still searched for its counts.
-            let is_counted = is_first && (kind.next != Position::End || request.facets);
+            let is_counted = is_first && (kind.next != InKind::End || request.facets);
             if *share == 0 && !is_counted {
                 continue;
             }
-            let left = request.limits.deadline.saturating_sub(started.elapsed());
-            let (number, mut response) = kind.search(state, caller, request, left, *share)?;
+            let (number, mut response) = kind.search(search, next, *share)?;
             taken += number;
             if is_first {
                 let count = response.counts.documents.value;
@@ -116,7 +70,7 @@ pub fn search(
         }
         is_first = false;
     }
-    let mut response = merge(endings, started.elapsed());
+    let mut response = merge(endings, search.started.elapsed());
     response.alerts.splice(0..0, parsed.tree()?.alerts.iter().cloned().map(Alert::from));
     if let Some(facets) = &mut response.facets {
         counted.retain(|one| one.count > 0);
@@ -125,11 +79,11 @@ pub fn search(
     if let Some(before) = before {
         response.counts = before.counts;
     }
-    let nexts: Vec<Position> = kinds.iter().map(|kind| kind.next.clone()).collect();
-    let has_more = nexts.iter().any(|next| *next != Position::End);
+    let nexts: Vec<InKind> = kinds.iter().map(|kind| kind.next.clone()).collect();
+    let has_more = nexts.iter().any(|next| *next != InKind::End);
     let (results, turn) = interleave(kinds, turn);
-    response.next =
-        has_more.then(|| Cursor { query, kinds: nexts, turn, counts: response.counts }.encode());
+    let cursor = Arc::new(KindsCursor { query, kinds: nexts, turn, counts: response.counts });
+    response.next = has_more.then(|| Position::Kinds(cursor).encode(&request.query)).flatten();
     if sink.send(results).is_break() {
         return Err(SearchFailure::Cancelled.into());
     }
@@ -140,33 +94,29 @@ impl KindSearch {
     /// Fetches up to `number` more results, or only counts if it is 0. Returns how many it fetched.
     fn search(
         &mut self,
-        state: &Arc<ServerState>,
-        caller: &Actor,
-        request: &ParsedRequest,
-        deadline: Duration,
+        search: Search<'_>,
+        next: Next<'_>,
         number: usize,
     ) -> Result<(usize, SearchOutcome), Problem> {
-        let mut request = request.with_query(self.query.clone());
-        request.visible = state.access.visible(caller, self.about);
-        request.page_size = number.max(1);
-        request.facet_values = usize::MAX;
-        request.cursor = match &self.next {
-            Position::After(cursor) => Some(cursor.clone()),
-            Position::First | Position::End => None,
+        let cursor = match &self.next {
+            InKind::After(cursor) => Some(cursor.clone()),
+            InKind::First | InKind::End => None,
         };
-        request.limits.deadline = deadline;
-        request.limits.documents = number.max(1);
+        let visible = search.state.access.visible(search.caller, self.about);
+        let request = search.request.of_kind(self.query.clone(), number.max(1)).after(cursor);
+        let request =
+            request.with_visible(visible, &search.state.manager).within(search.time_left());
         let mut found: Vec<Ranked> = Vec::new();
-        let response = find_one_kind(state, caller, &request, &mut found)?;
+        let response = next.run(&request, &mut found)?;
         if number == 0 {
             if found.is_empty() {
-                self.next = Position::End;
+                self.next = InKind::End;
             }
             return Ok((0, response));
         }
         let taken = found.len();
         let next = response.next.clone().filter(|_| taken > 0);
-        self.next = next.map_or(Position::End, Position::After);
+        self.next = next.map_or(InKind::End, InKind::After);
         self.found.extend(found);
         Ok((taken, response))
     }
@@ -192,7 +142,7 @@ fn merge(responses: Vec<SearchOutcome>, elapsed: Duration) -> SearchOutcome {
 fn shares(kinds: &[KindSearch], turn: usize, wanted: usize) -> Vec<usize> {
     let mut shares = vec![0; kinds.len()];
     for _ in 0..wanted {
-        let open = (0..kinds.len()).filter(|number| kinds[*number].next != Position::End);
+        let open = (0..kinds.len()).filter(|number| kinds[*number].next != InKind::End);
         let place = |number: &usize| {
             (
                 kinds[*number].found.len() + shares[*number],
@@ -238,7 +188,7 @@ mod tests {
                 let mut kinds: Vec<KindSearch> = Vec::new();
                 for number in 0..there.len() {
                     let next =
-                        if given[number] < there[number] { Position::First } else { Position::End };
+                        if given[number] < there[number] { InKind::First } else { InKind::End };
                     let (about, query) = (About::Code, aeterna_index::search::new_query(""));
                     kinds.push(KindSearch { about, query, next, found: Vec::new() });
                 }
@@ -251,7 +201,7 @@ mod tests {
                         taken += found;
                         kinds[number].found.extend((0..found).map(|_| ranked(number)));
                         if given[number] == there[number] {
-                            kinds[number].next = Position::End;
+                            kinds[number].next = InKind::End;
                         }
                     }
                     wanted -= taken;

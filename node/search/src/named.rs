@@ -1,34 +1,34 @@
 //! Acts on the repositories that a query names: they count as used, their archived histories are restored, and a
 //! complete answer needs them to exist.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_access::Actor;
-use aeterna_index::search::{Gap, GapReason, SearchFailure, SearchOutcome, new_query};
+use aeterna_index::search::{Gap, GapReason, SearchFailure, new_query};
 use aeterna_node_request::problem::Problem;
 use aeterna_query::tree::{Filter, Node};
 use aeterna_query::{About, NameMatch, Qualifier, Query};
 use tokio::runtime::Handle;
 use tokio::time::timeout;
 
-use crate::answer::Collected;
-use crate::execute::find_one_kind;
-use crate::parsed::ParsedRequest;
+use crate::run::{Next, Outcome, Search};
+use crate::sink::Sink;
 use crate::state::ServerState;
 
 const CATALOG_TIMEOUT: Duration = Duration::from_secs(2);
 const UNKNOWN: &str = "no repository that you may search has this name; `type:repo` lists them";
 
 /// Follows the first page of a caller's search. Blocks.
-pub(crate) fn after_search(
-    state: &Arc<ServerState>,
-    caller: &Actor,
-    request: &ParsedRequest,
-    outcome: Result<SearchOutcome, Problem>,
-) -> Result<SearchOutcome, Problem> {
+pub(crate) fn check_repositories(
+    search: Search<'_>,
+    sink: &mut dyn Sink,
+    next: Next<'_>,
+) -> Outcome {
+    let Search { state, caller, request, .. } = search;
+    let outcome = next.run(request, sink);
     let (query, mut filters) = (request.query(), Vec::new());
-    if request.cursor.is_none()
+    if request.is_first_page()
+        && request.purpose().is_counted()
         && query.about() == About::Code
         && let Ok(tree) = query.tree()
     {
@@ -60,7 +60,7 @@ pub(crate) fn after_search(
     restore_histories(state, caller, &archived);
     let outcome = outcome?;
     if request.require_complete && outcome.counts.documents.value == 0 {
-        filters.into_iter().try_for_each(|filter| check_exists(state, caller, request, filter))?;
+        filters.into_iter().try_for_each(|filter| check_exists(search, filter))?;
     }
     Ok(outcome)
 }
@@ -90,12 +90,7 @@ fn collect_names<'q>(node: &'q Node, found: &mut Vec<&'q Filter>) {
 }
 
 /// Fails if a filter selects no repository, as nothing was searched for it.
-fn check_exists(
-    state: &Arc<ServerState>,
-    caller: &Actor,
-    request: &ParsedRequest,
-    filter: &Filter,
-) -> Result<(), Problem> {
+fn check_exists(search: Search<'_>, filter: &Filter) -> Result<(), Problem> {
     let name = match filter {
         Filter::Organisation(name)
         | Filter::Repository(
@@ -107,14 +102,9 @@ fn check_exists(
         _ => return Ok(()),
     };
     let Some(listing) = listing(filter) else { return Ok(()) };
-    let mut request = request.with_query(listing);
-    request.ignores_default_set = true;
-    request.page_size = 1;
-    (request.chunks, request.facets, request.explain, request.require_complete) =
-        (false, false, false, false);
-    let mut found = Collected::default();
-    let mut outcome = find_one_kind(state, caller, &request, &mut found)?;
-    if !found.take().is_empty() || !outcome.archived.is_empty() {
+    let request = search.request.probe(listing, 1).everywhere().with_chunks(false);
+    let (found, mut outcome) = search.collect(&request)?;
+    if !found.is_empty() || !outcome.archived.is_empty() {
         return Ok(());
     }
     if outcome.skipped.is_empty() {

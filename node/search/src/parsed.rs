@@ -1,16 +1,16 @@
-//! The engine's request, together with its parsed query and the options that only a node knows.
+//! The released form of a request, which the program no longer uses.
+
+pub(crate) mod adapters;
 
 use std::ops::{Deref, DerefMut};
-use std::sync::Arc;
 
 use aeterna_index::search::{
     CountMethod, FilePosition, SearchFailure, SearchRequest, new_query, results_per_page,
 };
+use aeterna_node_request::search::{Flag, Output, Request};
 use aeterna_query::Query;
 
-use crate::gather::ShardLists;
-
-/// A search as it passes through a node. Clones share the parse of the query.
+/// A search whose options can be changed. Clones share the parse of the query.
 #[derive(Clone, Debug)]
 pub struct ParsedRequest {
     request: SearchRequest,
@@ -22,18 +22,10 @@ pub struct ParsedRequest {
     pub takes_lines: bool,
     /// Set if a request with `facets` wants only counts, and no results.
     pub count_method: Option<CountMethod>,
-    /// Whether the client has left the number of matches per file to the server.
-    pub(crate) has_default_ranges: bool,
-    /// Whether an expired cursor makes the search start again, which is better than a page that lacks shards.
-    pub(crate) can_restart: bool,
     /// Whether the query is pasted text whose middle was left out, as it was too long.
-    pub(crate) is_shortened: bool,
+    is_shortened: bool,
     /// Set if the results are the files after this position, and not in rank order. It is not inherited either.
     pub file_order: Option<FilePosition>,
-    /// Set if the query is too long for a node of an earlier release, which gets a shorter one. Not inherited.
-    pub(crate) shard_lists: Option<Arc<ShardLists>>,
-    /// Whether this part of a search leaves copies that are behind to their owners. Not inherited.
-    pub(crate) may_decline: bool,
 }
 
 impl ParsedRequest {
@@ -50,12 +42,8 @@ impl ParsedRequest {
             ignores_default_set: false,
             takes_lines: false,
             count_method: None,
-            has_default_ranges: false,
-            can_restart: false,
             is_shortened: false,
             file_order: None,
-            shard_lists: None,
-            may_decline: false,
         }
     }
 
@@ -73,24 +61,32 @@ impl ParsedRequest {
     pub fn with_query(&self, query: impl Into<Query>) -> Self {
         let parsed: Query = query.into();
         let request = SearchRequest { query: parsed.text().to_owned(), ..self.request.clone() };
-        Self {
-            request,
-            parsed,
-            ignores_default_set: self.ignores_default_set,
-            takes_lines: false,
-            count_method: self.count_method,
-            has_default_ranges: self.has_default_ranges,
-            can_restart: self.can_restart,
-            is_shortened: self.is_shortened,
-            file_order: None,
-            shard_lists: None,
-            may_decline: false,
-        }
+        Self { request, parsed, takes_lines: false, file_order: None, ..*self }
     }
 
     /// Returns the number of results per page, or the error of an invalid query.
     pub fn results_per_page(&self) -> Result<usize, SearchFailure> {
         results_per_page(&self.request, &self.query())
+    }
+
+    pub(crate) fn to_request(&self) -> Request {
+        Request::with_parse(self.request.clone(), self.query())
+            .with_output(Output::new(self.takes_lines, self.count_method))
+            .with_file_order(self.file_order.clone())
+            .with(Flag::Everywhere, self.ignores_default_set)
+            .with(Flag::Shortened, self.is_shortened)
+    }
+
+    pub(crate) fn from_request(request: &Request) -> Self {
+        let output = request.output();
+        Self {
+            ignores_default_set: request.has(Flag::Everywhere),
+            takes_lines: output == Output::Lines,
+            count_method: if let Output::Counts(method) = output { Some(method) } else { None },
+            is_shortened: request.has(Flag::Shortened),
+            file_order: request.file_order().cloned(),
+            ..Self::with_parse(SearchRequest::clone(request), request.query())
+        }
     }
 }
 

@@ -1,10 +1,7 @@
 //! Replaces Sourcegraph's `repo:has.file(…)` with the repositories that have such a file, on the node that was asked.
 
 use std::ops::ControlFlow;
-use std::sync::Arc;
-use std::time::Instant;
 
-use aeterna_access::Actor;
 use aeterna_index::search::{Alert, Gap, GapReason, Ranked, SearchOutcome, new_query};
 use aeterna_node_request::problem::{INCOMPLETE, Problem};
 use aeterna_query::tree::{Filter, Node};
@@ -15,12 +12,10 @@ use axum::http::StatusCode;
 
 use crate::answer::read_results;
 pub use crate::compat::predicates::*;
-use crate::execute::find_one_kind;
 use crate::gather::ShardLists;
-use crate::parsed::ParsedRequest;
 use crate::resolved::{search_resolved, without_position};
+use crate::run::{Next, Outcome, Search};
 use crate::sink::Sink;
-use crate::state::ServerState;
 
 /// Each takes a search of its own.
 const MAX_PREDICATES: usize = 4;
@@ -28,26 +23,25 @@ const MAX_PREDICATES: usize = 4;
 pub(crate) const ARCHIVED: &str = "archived";
 
 /// Runs a search for the query with lists of repositories in place of its predicates. Blocks.
-pub(crate) fn search_selected(
-    state: &Arc<ServerState>,
-    caller: &Actor,
-    request: &ParsedRequest,
-    search: impl FnOnce(&ParsedRequest) -> Result<SearchOutcome, Problem>,
-) -> Result<SearchOutcome, Problem> {
+pub(crate) fn replace_predicates(
+    search: Search<'_>,
+    sink: &mut dyn Sink,
+    next: Next<'_>,
+) -> Outcome {
+    let Search { state, caller, request, .. } = search;
     let query = request.query();
     let predicates = query.predicates();
     if predicates.is_empty() {
-        return search(request);
+        return next.run(request, sink);
     }
     if predicates.len() > MAX_PREDICATES {
         let detail = format!("a query can have at most {MAX_PREDICATES} different `repo:has…`");
         return Err(refused(ErrorCode::NotSupportedHere, detail));
     }
-    let until = Instant::now() + request.limits.deadline;
-    let mut selector = Selector { state, caller, request, until, unknown: Unknown::default() };
+    let mut unknown = Unknown::default();
     let (mut selected, mut resolved) = (Vec::new(), query.clone());
     for predicate in predicates {
-        let names = selector.repositories(narrowed(&predicate, &query))?;
+        let names = repositories(search, narrowed(&predicate, &query), &mut unknown)?;
         resolved = resolved.with_repositories(&predicate, &names);
         selected.push((predicate, names));
     }
@@ -55,10 +49,9 @@ pub(crate) fn search_selected(
         return Err(too_many());
     }
     let lists = ShardLists::look_up(state, caller, &query, &selected, &resolved)?;
-    let mut resolved = request.with_query(resolved);
-    resolved.shard_lists = lists.map(Arc::new);
-    let mut outcome = search_resolved(request, resolved, search)?;
-    selector.unknown.add_to(&mut outcome);
+    let next = Next { lists: lists.as_ref(), ..next };
+    let mut outcome = search_resolved(&query, || next.run(&request.resolved(resolved), sink))?;
+    unknown.add_to(&mut outcome);
     Ok(outcome)
 }
 
@@ -90,38 +83,29 @@ fn is_about_names(node: &Node) -> bool {
     }
 }
 
-struct Selector<'a> {
-    state: &'a Arc<ServerState>,
-    caller: &'a Actor,
-    request: &'a ParsedRequest,
-    until: Instant,
-    unknown: Unknown,
-}
-
-impl Selector<'_> {
-    /// Returns all repositories that a query finds.
-    fn repositories(&mut self, query: Query) -> Result<RepositoryNames, Problem> {
-        let mut request = self.request.with_query(query);
-        if self.request.query().about() != About::Code {
-            request.visible = self.state.access.visible(self.caller, About::Code);
+/// Returns all repositories that a query finds.
+fn repositories(
+    search: Search<'_>,
+    query: Query,
+    unknown: &mut Unknown,
+) -> Result<RepositoryNames, Problem> {
+    let Search { state, caller, request: whole, .. } = search;
+    let most = usize::try_from(state.config.max_results).unwrap_or(usize::MAX);
+    let request = search.probe(query, most).everywhere().with_chunks(false);
+    let mut request = request.requiring_complete(whole.require_complete);
+    if whole.query().about() != About::Code {
+        request = request.with_visible(state.access.visible(caller, About::Code), &state.manager);
+    }
+    let mut names = Names::default();
+    loop {
+        let mut page = search.with(&request).run(&mut names).map_err(without_position)?;
+        if names.bytes > MAX_LIST_BYTES {
+            return Err(too_many());
         }
-        (request.cursor, request.ignores_default_set, request.can_restart) = (None, true, false);
-        (request.chunks, request.facets, request.explain) = (false, false, false);
-        let most = usize::try_from(self.state.config.max_results).unwrap_or(usize::MAX);
-        (request.page_size, request.limits.documents) = (most, most);
-        let mut names = Names::default();
-        loop {
-            request.limits.deadline = self.until.saturating_duration_since(Instant::now());
-            let page = find_one_kind(self.state, self.caller, &request, &mut names);
-            let mut page = page.map_err(without_position)?;
-            if names.bytes > MAX_LIST_BYTES {
-                return Err(too_many());
-            }
-            request.cursor = page.next.take();
-            self.unknown.take_from(page)?;
-            if request.cursor.is_none() {
-                return Ok(names.all.into_iter().collect());
-            }
+        request = request.after(page.next.take()).within(search.time_left());
+        unknown.take_from(page)?;
+        if request.cursor.is_none() {
+            return Ok(names.all.into_iter().collect());
         }
     }
 }

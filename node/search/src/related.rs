@@ -1,39 +1,35 @@
-//! Related results: the best files for a question, which never count as matches.
+//! Related results: the best files for a question, which never change matches or counts.
 //!
 //! An explicit question runs as one search, whose results go to `related`. Plain words are searched exactly first, and
 //! searched as a question only if they match few files. For a sentence that no file has, both searches run at once.
 
 use std::collections::HashSet;
-use std::ops::ControlFlow;
-use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use aeterna_access::any_actor;
 use aeterna_index::RepositoryId;
-use aeterna_index::search::{Intent, Progress, Ranked, reads_as_sentence};
-use aeterna_node_api::question::{RELATED_FAILED, RELATED_INCOMPLETE, SearchMode};
+use aeterna_index::search::{Intent, Ranked, reads_as_sentence};
+use aeterna_node_api::pasted::Certainty;
+use aeterna_node_api::question::{RELATED_FAILED, RELATED_INCOMPLETE};
+use aeterna_node_api::report::Report;
 use aeterna_node_api::search::{SearchAnswer, SearchNotice, SearchResult, Skipped, Span};
 use aeterna_node_request::problem::Problem;
+use aeterna_node_request::search::Request;
 use aeterna_node_service::telemetry::request::{current, for_request};
-use aeterna_query::{ErrorCode, Qualifier, Together};
+use aeterna_query::{ErrorCode, Together};
 use axum::http::StatusCode;
 use serde::Deserialize;
 use tokio::runtime::Handle;
 use uuid::Uuid;
 
-use crate::answer::Collected;
 pub use crate::compat::related::*;
-use crate::entry::Search;
-use crate::execute::find_one_kind;
-use crate::parsed::ParsedRequest;
-use crate::sink::Sink;
-use crate::state::ServerState;
+pub use crate::parsed::adapters::is_typed_question;
+use crate::pasted::Pasted;
+use crate::run::Search;
+use crate::sink::{Inspected, Sink};
 
 /// Plain words that match this many files get no related results.
 const ENOUGH_FILES: usize = 5;
-/// Default number of matches per file for a sentence that no file has. Its short words match thousands of times.
-const SENTENCE_RANGES: usize = 16;
 /// Maximum number of related results that follow matches.
 pub(crate) const MAX_RELATED: usize = 10;
 /// Time limit for the search that adds related results to exact matches. The request's deadline also applies.
@@ -41,94 +37,90 @@ pub(crate) const TIME_LIMIT: Duration = Duration::from_secs(3);
 
 /// The best files for a question and what its search skipped, or the reason for a failure.
 type Related = Result<(Vec<SearchResult>, Vec<Skipped>), String>;
-
-/// Returns whether a query is a sentence that no file has as a phrase. Blocks.
-pub fn is_typed_question(
-    state: &Arc<ServerState>,
-    caller: &any_actor!(),
-    request: &ParsedRequest,
-) -> bool {
-    let (caller, query) = (caller.to_actor(), request.query());
-    let is_absent = |Together { phrase, .. }: Together| {
-        let mut request = request.with_text(&phrase);
-        (request.page_size, request.limits.documents) = (1, 1);
-        (request.chunks, request.facets, request.explain, request.require_complete) =
-            (false, false, false, false);
-        request.limits.deadline = request.limits.deadline.min(TIME_LIMIT);
-        let found = find_one_kind(state, &caller, &request, &mut Collected::default());
-        found.is_ok_and(|found| found.counts.documents.value == 0)
-    };
-    request.cursor.is_none() && reads_as_sentence(&query) && query.together().is_none_or(is_absent)
-}
+type Asked<'s> = thread::ScopedJoinHandle<'s, Related>;
 
 impl Search<'_> {
-    /// The answer gets the files for the words as a question only if `add_better` returns false.
-    pub(crate) fn exact_then_related(
-        &self,
-        sink: &mut dyn Sink,
-        add_better: impl FnOnce(&mut SearchAnswer) -> bool,
-    ) -> Result<SearchAnswer, Problem> {
-        if is_typed_question(self.state, self.caller, self.request) {
-            return self.exact_beside_related(sink, add_better);
-        }
-        let mut observer = FewFiles { sink, files: Some(Vec::new()) };
-        let mut answer = self.exact(&mut observer).map_err(|problem| self.with_related(problem))?;
-        if !add_better(&mut answer)
-            && let Some(matched) = observer.files.filter(|_| answer.next_cursor.is_none())
-        {
-            self.add_related(&matched, &mut answer);
-        }
-        Ok(answer)
+    /// Returns whether the query is a sentence that no file has as a phrase.
+    pub(crate) fn is_typed_question(&self) -> bool {
+        let query = self.request.query();
+        let is_absent = |Together { phrase, .. }: Together| {
+            let probe = self.probe(query.for_text(&phrase), 1).with_chunks(false);
+            let found = self.collect(&probe.within(TIME_LIMIT));
+            found.is_ok_and(|(_, found)| found.counts.documents.value == 0)
+        };
+        self.request.is_first_page()
+            && reads_as_sentence(&query)
+            && query.together().is_none_or(is_absent)
     }
 
-    /// Answers a sentence that no file has. Its related results do not depend on its matches, since the best passage may be
-    /// in a file that has all of the words.
-    fn exact_beside_related(
+    /// Runs the exact search. The answer gets the files for the words as a question only if no line prints them.
+    pub(crate) fn exact_and_related(
         &self,
+        intent: Intent,
+        pasted: Option<&Pasted>,
         sink: &mut dyn Sink,
-        add_better: impl FnOnce(&mut SearchAnswer) -> bool,
-    ) -> Result<SearchAnswer, Problem> {
-        let mut request = self.request.clone();
-        let wants_all = request.file_order.is_some() || request.query().has(Qualifier::Count);
-        if request.has_default_ranges && !wants_all {
-            request.limits.ranges_per_document = SENTENCE_RANGES;
+    ) -> Result<Report, Problem> {
+        if pasted.is_some_and(|pasted| pasted.literal.is_some()) {
+            let (mut report, has_lines) = self.exact(pasted, sink)?;
+            let is_empty = !has_lines && report.answer.stats.document_count.value == 0;
+            // A valid query is here because of an unknown set, which a question would have too.
+            if is_empty && self.wants_related() && self.request.query().tree().is_err() {
+                self.add_related(&[], &mut report.answer, None);
+            }
+            return Ok(report);
         }
+        if intent != Intent::Either || !self.wants_related() {
+            return match self.exact(pasted, sink) {
+                Err(problem) if is_sentence_with_colon(self.request, &problem) => {
+                    Err(self.with_related(problem))
+                }
+                exact => Ok(exact?.0),
+            };
+        }
+        // Text from a log is rarely a question, so it is searched as one only afterwards.
+        let is_plain = pasted.is_none_or(|pasted| pasted.text.certainty() == Certainty::Plain);
+        let is_sentence = is_plain && self.is_typed_question();
+        thread::scope(|scope| {
+            let asked = is_sentence.then(|| self.ask_in(scope)).flatten();
+            let mut few = (!is_sentence).then(Vec::new);
+            let mut remember = |ranked: &mut Vec<Ranked>| remember_few(&mut few, ranked);
+            let exact = self.exact(pasted, &mut Inspected(&mut *sink, &mut remember));
+            let (mut report, has_lines) = exact.map_err(|problem| self.with_related(problem))?;
+            if has_lines {
+                return Ok(report);
+            }
+            // The best passage for a sentence may be in a file that has all of its words, so no file is left out.
+            if is_sentence || (!is_plain && self.is_typed_question()) {
+                self.add_related(&[], &mut report.answer, asked);
+            } else if let Some(matched) = few.filter(|_| report.answer.next_cursor.is_none()) {
+                self.add_related(&matched, &mut report.answer, None);
+            }
+            Ok(report)
+        })
+    }
+
+    /// Starts the search for the question on another thread.
+    fn ask_in<'s>(&'s self, scope: &'s thread::Scope<'s, '_>) -> Option<Asked<'s>> {
         let (runtime, span, ids) = (Handle::current(), tracing::Span::current(), current());
         let ask = move || {
             let (_runtime, _span) = (runtime.enter(), span.enter());
             for_request(ids, || self.related(&[]))
         };
-        thread::scope(|scope| {
-            let asked = thread::Builder::new().name("question".to_owned()).spawn_scoped(scope, ask);
-            let exact = Search { request: &request, ..*self }.exact(sink);
-            let mut answer = exact.map_err(|problem| self.with_related(problem))?;
-            if add_better(&mut answer) {
-                return Ok(answer);
-            }
-            self.add_found(&[], &mut answer, || match asked {
-                Ok(asked) => asked.join().unwrap_or_else(|_| Err("their search failed".to_owned())),
-                Err(error) => {
-                    tracing::warn!(%error, "cannot start a thread; related results follow the matches");
-                    self.related(&[])
-                }
-            });
-            Ok(answer)
-        })
+        let asked = thread::Builder::new().name("question".to_owned()).spawn_scoped(scope, ask);
+        if let Err(error) = &asked {
+            tracing::warn!(%error, "cannot start a thread; related results follow the matches");
+        }
+        asked.ok()
     }
 
     /// Adds the best files for the query as a question, except those in `matched`.
-    pub(crate) fn add_related(&self, matched: &[FileKey], answer: &mut SearchAnswer) {
-        self.add_found(matched, answer, || self.related(matched));
-    }
-
-    fn add_found(
-        &self,
-        matched: &[FileKey],
-        answer: &mut SearchAnswer,
-        find: impl FnOnce() -> Related,
-    ) {
+    fn add_related(&self, matched: &[FileKey], answer: &mut SearchAnswer, asked: Option<Asked>) {
         let started = Instant::now();
-        match find() {
+        let found = match asked {
+            Some(asked) => asked.join().unwrap_or_else(|_| Err("their search failed".to_owned())),
+            None => self.related(matched),
+        };
+        match found {
             Ok((related, gaps)) => {
                 self.count_usage(&related, matched);
                 answer.related = related;
@@ -140,7 +132,7 @@ impl Search<'_> {
     }
 
     /// Adds related results to a syntax error if the invalid query can be read as a question.
-    pub(crate) fn with_related(&self, mut problem: Problem) -> Problem {
+    fn with_related(&self, mut problem: Problem) -> Problem {
         if problem.status() != StatusCode::BAD_REQUEST {
             return problem;
         }
@@ -159,24 +151,17 @@ impl Search<'_> {
 
     /// Searches the query as a question. The files in `matched` are left out.
     fn related(&self, matched: &[FileKey]) -> Related {
-        let mut request = self.request.with_query(self.request.query().as_question());
-        request.facets = false;
-        request.explain = false;
-        request.require_complete = false;
+        let question = self.request.with_query(self.request.query().as_question());
         // The text is not a valid question either, so there are no related results.
-        let Ok(page) = request.results_per_page() else { return Ok(Default::default()) };
+        let Ok(page) = question.results_per_page() else { return Ok(Default::default()) };
         let wanted = page.min(MAX_RELATED);
-        request.page_size = wanted + matched.len();
-        request.limits.documents = request.page_size;
-        let left = request.limits.deadline.saturating_sub(self.started.elapsed());
-        if left.is_zero() {
+        let request = self.probe(question.query(), wanted + matched.len()).within(TIME_LIMIT);
+        if request.limits.deadline.is_zero() {
             return Err("the exact search used all the time; raise `timeout:`".to_owned());
         }
-        request.limits.deadline = left.min(TIME_LIMIT);
-        let mut found = Collected::default();
-        let response = find_one_kind(self.state, self.caller, &request, &mut found)
+        let (mut related, response) = self
+            .collect(&request)
             .map_err(|problem| explain_older_node(&request, problem).detail().to_owned())?;
-        let mut related = found.take();
         related.retain(|result| !matched.iter().any(|file| file.is(result)));
         related.truncate(wanted);
         Ok((related, response.skipped.into_iter().map(Skipped::from_gap).collect()))
@@ -198,23 +183,19 @@ impl Search<'_> {
 
 /// Returns whether a query consists of plain words, one of which was refused as an unknown qualifier, as in `why is
 /// status:error returned twice`.
-pub(crate) fn is_sentence_with_colon(
-    request: &ParsedRequest,
-    mode: SearchMode,
-    problem: &Problem,
-) -> bool {
+fn is_sentence_with_colon(request: &Request, problem: &Problem) -> bool {
     let body = problem.body();
     body.code == ErrorCode::UnknownQualifier.as_str()
         && request.cursor.is_none()
         && body.position.is_some_and(|Span { start, end }| {
             let other_words = request.query().with_term(start as usize..end as usize, " ");
-            mode.intent_for(&other_words) == Intent::Either
+            request.mode().intent_for(&other_words) == Intent::Either
         })
 }
 
 /// Replaces the error of an older node that does not know `patterntype:question` with advice to upgrade. Such a node is
 /// recognised by refusing a value that this node accepts.
-pub(crate) fn explain_older_node(request: &ParsedRequest, problem: Problem) -> Problem {
+pub(crate) fn explain_older_node(request: &Request, problem: Problem) -> Problem {
     if problem.body().code != ErrorCode::InvalidValue.as_str()
         || request.results_per_page().is_err()
     {
@@ -258,33 +239,15 @@ impl FileKey {
     }
 }
 
-/// Forwards matches, and remembers their files while there are fewer than [`ENOUGH_FILES`].
-struct FewFiles<'a> {
-    sink: &'a mut dyn Sink,
-    /// `None` once [`ENOUGH_FILES`] files have matched.
-    files: Option<Vec<FileKey>>,
-}
-
-impl Sink for FewFiles<'_> {
-    fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
-        self.files.take_if(|files| files.len() + ranked.len() >= ENOUGH_FILES);
-        if let Some(files) = &mut self.files {
-            for result in ranked.iter().filter_map(|one| one.results.first()) {
-                match serde_json::from_slice(result) {
-                    Ok(file) => files.push(file),
-                    Err(error) => tracing::error!(%error, "a result cannot be read"),
-                }
-            }
+/// Adds the files of matches to `few`, which becomes `None` once [`ENOUGH_FILES`] files have matched.
+fn remember_few(few: &mut Option<Vec<FileKey>>, ranked: &[Ranked]) {
+    few.take_if(|files| files.len() + ranked.len() >= ENOUGH_FILES);
+    let Some(files) = few else { return };
+    for result in ranked.iter().filter_map(|one| one.results.first()) {
+        match serde_json::from_slice(result) {
+            Ok(file) => files.push(file),
+            Err(error) => tracing::error!(%error, "a result cannot be read"),
         }
-        self.sink.send(ranked)
-    }
-
-    fn is_live(&self) -> bool {
-        self.sink.is_live()
-    }
-
-    fn progress(&mut self, progress: Progress) {
-        self.sink.progress(progress);
     }
 }
 
@@ -299,7 +262,7 @@ mod tests {
         let code = |query: &str, code: &str| {
             let request = SearchRequest::new(new_query(query).as_question().text(), Visible::All);
             let refusal = Problem::new(StatusCode::BAD_REQUEST, code, "refused");
-            explain_older_node(&ParsedRequest::new(request), refusal).body().code.clone()
+            explain_older_node(&Request::from(request), refusal).body().code.clone()
         };
         assert_eq!(code("timer wheel", "invalid-value"), "questions-unavailable");
         assert_eq!(code("timer wheel count:none", "invalid-value"), "invalid-value");

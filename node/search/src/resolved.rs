@@ -5,19 +5,13 @@ use aeterna_node_api::search::Span;
 use aeterna_node_request::problem::Problem;
 use aeterna_query::{Query, Tree, simplify};
 
-use crate::parsed::ParsedRequest;
+use crate::run::Outcome;
 
-/// Runs `search` for `resolved`, which is `typed` without its sets or its predicates. The resolved query can name
-/// repositories that the caller may not find, so nothing in the answer quotes it.
-pub(crate) fn search_resolved(
-    typed: &ParsedRequest,
-    mut resolved: ParsedRequest,
-    search: impl FnOnce(&ParsedRequest) -> Result<SearchOutcome, Problem>,
-) -> Result<SearchOutcome, Problem> {
-    let query = typed.query();
-    let tree = query.tree()?;
-    resolved.takes_lines = typed.takes_lines;
-    let mut outcome = search(&resolved).map_err(without_position)?;
+/// Runs a search for `typed` without its sets or its predicates. That query can name repositories that the caller may
+/// not find, so nothing in the answer quotes it.
+pub(crate) fn search_resolved(typed: &Query, search: impl FnOnce() -> Outcome) -> Outcome {
+    let tree = typed.tree()?;
+    let mut outcome = search().map_err(without_position)?;
     describe_as_typed(&mut outcome, tree.clone());
     Ok(outcome)
 }

@@ -4,15 +4,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_access::Actor;
-use aeterna_index::search::{CountMethod, Intent, new_query};
+use aeterna_index::search::{CountMethod, new_query};
 use aeterna_node_api::facets::{FacetCounts, FacetParameters};
+use aeterna_node_api::json;
 use aeterna_node_api::lines::LINES_TYPE;
-use aeterna_node_api::question::SearchMode;
-use aeterna_node_api::search::{LISTED_ITEMS, SearchAnswer, SearchParameters};
+use aeterna_node_api::report::Report;
+use aeterna_node_api::search::{LISTED_ITEMS, SearchParameters};
 use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::in_process::WithoutDefaultSet;
 use aeterna_node_request::problem::Problem;
+use aeterna_node_request::search::{Flag, Purpose};
 use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderMap, HeaderValue};
@@ -23,11 +25,10 @@ use utoipa_axum::routes;
 
 use crate::answer::Answer;
 use crate::body::{self, Writer};
-use crate::execute::{spawn, within};
 use crate::lines::{self, Frames};
-use crate::missing::name_repositories;
+use crate::run::Search;
 use crate::state::ServerState;
-use crate::{counts, entry, facets, file_order, stream};
+use crate::{counts, file_order, stream};
 
 pub fn routes(state: &Arc<ServerState>) -> OpenApiRouter {
     OpenApiRouter::new()
@@ -41,7 +42,7 @@ pub fn routes(state: &Arc<ServerState>) -> OpenApiRouter {
 
 /// Searches the repositories that the caller may find.
 #[utoipa::path(get, path = "/api/v1/search", tag = "search", params(SearchParameters), responses(
-    (status = 200, content((SearchAnswer = "application/json"), (String = "application/vnd.aeterna.lines"))),
+    (status = 200, content((Report = "application/json"), (String = "application/vnd.aeterna.lines"))),
     (status = 400, description = "The query or a parameter is wrong"),
     (status = 410, description = "The cursor has expired"),
     (status = 429, description = "Too many searches run; try again after `Retry-After` seconds"),
@@ -58,7 +59,7 @@ async fn get_search(
 
 /// Searches with the parameters in a body, which suits long queries.
 #[utoipa::path(post, path = "/api/v1/search", tag = "search", request_body = SearchParameters, responses(
-    (status = 200, content((SearchAnswer = "application/json"), (String = "application/vnd.aeterna.lines"))),
+    (status = 200, content((Report = "application/json"), (String = "application/vnd.aeterna.lines"))),
     (status = 400, description = "The query or a parameter is wrong"),
     (status = 410, description = "The cursor has expired"),
     (status = 413, description = "The body is too large"),
@@ -84,30 +85,22 @@ async fn answer(
     everywhere: Option<Extension<WithoutDefaultSet>>,
 ) -> Result<Response, Problem> {
     let is_framed = lines::is_preferred(headers);
-    let default_mode = if is_framed { SearchMode::Exact } else { SearchMode::Auto };
-    let mode = parameters.mode.unwrap_or(default_mode);
-    let page_of_lines = parameters.page_size.take_if(|_| is_framed);
+    let purpose = if is_framed { Purpose::Pipe } else { Purpose::Page };
     let query = new_query(std::mem::take(&mut parameters.q));
-    let mut request = entry::request(state, &caller, query, parameters)?;
-    // The search for related results reads the JSON of the matches.
-    request.takes_lines = is_framed && mode.intent_for(&request.query()) == Intent::Exact;
-    if let Some(size) = page_of_lines {
-        let largest = lines::max_page_size(&state.config, request.takes_lines);
-        request.page_size = within("pageSize", size, 1, largest)? as usize;
-    }
-    request.file_order = file_order::requested(headers, &request)?;
-    request.ignores_default_set = everywhere.is_some();
+    let request = state.request(&caller, purpose, query, parameters)?;
+    let request =
+        file_order::if_preferred(headers, request).with(Flag::Everywhere, everywhere.is_some());
     let (sender, body) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
-    let search = spawn(state, caller, request, move |state, caller, request| {
-        let writer = Writer::new(sender.with_slot(&state.searches));
+    let search = Search::spawn(state, caller, request, move |search| {
+        let writer = Writer::new(sender.with_slot(&search.state.searches));
         if is_framed {
             let mut frames = Frames(writer);
-            let rest = entry::answer(state, caller, request, mode, &mut frames)?;
+            let rest = search.answer(&mut frames)?;
             frames.end(&rest);
         } else {
             let mut answer = Answer::new(writer);
-            let rest = entry::answer(state, caller, request, mode, &mut answer)?;
-            answer.end(rest);
+            let rest = search.answer(&mut answer)?;
+            answer.end_with(&json(&rest));
         }
         Ok(())
     })?;
@@ -133,10 +126,10 @@ async fn count_facets(
         Some(true) => CountMethod::Estimate,
         Some(false) | None => CountMethod::Exact,
     };
-    let request = facets::request(&state, &caller, new_query(parameters.q), method)?;
-    let counting = spawn(&state, caller, request, |state, caller, request| {
-        let mut counts = facets::count(state, caller, request)?;
-        name_repositories(state, caller, request, &mut counts.skipped);
+    let request = state.facet_request(&caller, new_query(parameters.q), method)?;
+    let counting = Search::spawn(&state, caller, request, |search| {
+        let mut counts = search.facets()?;
+        search.name_repositories(&mut counts.skipped);
         counts.skipped.iter_mut().for_each(|gap| gap.items.truncate(LISTED_ITEMS));
         Ok(counts)
     })?;

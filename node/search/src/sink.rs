@@ -24,3 +24,21 @@ impl Sink for Vec<Ranked> {
         ControlFlow::Continue(())
     }
 }
+
+/// Passes results on after a function has seen them. It may remove some.
+pub(crate) struct Inspected<'a>(pub &'a mut dyn Sink, pub &'a mut dyn FnMut(&mut Vec<Ranked>));
+
+impl Sink for Inspected<'_> {
+    fn send(&mut self, mut ranked: Vec<Ranked>) -> ControlFlow<()> {
+        self.1(&mut ranked);
+        self.0.send(ranked)
+    }
+
+    fn progress(&mut self, progress: Progress) {
+        self.0.progress(progress);
+    }
+
+    fn is_live(&self) -> bool {
+        self.0.is_live()
+    }
+}

@@ -7,10 +7,12 @@ use std::time::Duration;
 
 use aeterna_index::search::{Progress, Ranked, new_query};
 use aeterna_node_api::json as written;
-use aeterna_node_api::search::{SearchAnswer, SearchParameters};
+use aeterna_node_api::report::Report;
+use aeterna_node_api::search::SearchParameters;
 use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
+use aeterna_node_request::search::Purpose;
 use axum::extract::State;
 use axum::response::sse::{Event, KeepAlive, Sse};
 use futures_util::Stream;
@@ -18,8 +20,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::body::{self, Sender};
-use crate::entry;
-use crate::execute::spawn;
+use crate::run::Search;
 use crate::sink::Sink;
 use crate::state::ServerState;
 
@@ -43,14 +44,13 @@ pub async fn stream(
     Authorized { caller, .. }: Authorized,
     Parameters(parameters): Parameters<SearchParameters>,
 ) -> Result<Sse<impl Stream<Item = Result<Event, io::Error>>>, Problem> {
-    let mode = parameters.mode.unwrap_or_default();
-    let request = entry::request(&state, &caller, new_query(&parameters.q), parameters)?;
+    let request = state.request(&caller, Purpose::Page, new_query(&parameters.q), parameters)?;
     let (sender, parts) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
     let sender = sender.with_slot(&state.searches);
     // With `requireComplete`, the search may still be refused, so progress events must not start the response.
     let mut events = Events { sender, has_begun: !request.require_complete };
-    let search = spawn(&state, caller, request, move |state, caller, request| {
-        let rest = entry::answer(state, caller, request, mode, &mut events)?;
+    let search = Search::spawn(&state, caller, request, move |search| {
+        let rest = search.answer(&mut events)?;
         // Errors are ignored, as they only mean that the client has disconnected.
         let _ = events.end(rest);
         Ok(())
@@ -90,7 +90,7 @@ impl Events {
     }
 
     /// Sends the events that follow the results.
-    fn end(&mut self, mut answer: SearchAnswer) -> ControlFlow<()> {
+    fn end(&mut self, Report { mut answer, query, completeness }: Report) -> ControlFlow<()> {
         let related: Vec<Vec<u8>> = answer.related.iter().map(written).collect();
         self.lists("related", &related)?;
         if let Some(facets) = answer.facets.take() {
@@ -100,6 +100,8 @@ impl Events {
             self.event("alert", text(&alert))?;
         }
         let mut done = json!({
+            "query": query,
+            "completeness": completeness,
             "stats": answer.stats,
             "complete": answer.complete,
             "skipped": answer.skipped,

@@ -4,16 +4,13 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use aeterna_access::Actor;
 use aeterna_index::RepositoryId;
 use aeterna_index::languages::{Language, LanguageType};
 use aeterna_index::search::{GapReason, new_query};
 use aeterna_node_api::search::{SearchParameters, SearchResult, Symbol};
 use aeterna_node_request::problem::Problem;
-use aeterna_node_search::answer::Collected;
-use aeterna_node_search::execute::find_one_kind;
-use aeterna_node_search::parsed::ParsedRequest;
-use aeterna_node_search::state::ServerState;
+use aeterna_node_request::search::Purpose;
+use aeterna_node_search::Search;
 use aeterna_query::{Qualifier, Query, RepositoryNames, in_slashes};
 use aeterna_repo::{Readiness, Repository, State};
 use axum::http::StatusCode;
@@ -118,16 +115,15 @@ async fn search(
     missing: Vec<(usize, Key, String)>,
 ) -> Result<Vec<(usize, Overview)>, Problem> {
     let files = new_query(Qualifier::Type.with("path"));
-    let mut request = request(visitor, &files, SearchParameters::default())?;
-    request.limits.deadline = request.limits.deadline.min(SEARCH_TIME);
+    let request = request(visitor, Purpose::Probe, &files, SearchParameters::default())?;
     let (cache, started) = (Arc::clone(&visitor.overviews), Instant::now());
-    within_limits(visitor, request, move |state, caller, request| {
+    within_limits(visitor, request.within(SEARCH_TIME), move |search| {
         let mut found = Vec::new();
         for (at, key, name) in missing.into_iter().take_while(|_| started.elapsed() < PAGE_TIME) {
             let all = new_query(RepositoryNames::from_iter([name]).filter())
                 .with_option(Qualifier::Fork, "yes")
                 .with_option(Qualifier::Archived, "yes");
-            let mut searches = Searches { state, caller, request, all, is_final: true };
+            let mut searches = Searches { search, all, is_final: true };
             let overview = searches.overview(key.has_examples);
             if searches.is_final {
                 cache.insert(key, overview.clone());
@@ -141,9 +137,7 @@ async fn search(
 
 /// The searches in one repository.
 struct Searches<'a> {
-    state: &'a Arc<ServerState>,
-    caller: &'a Actor,
-    request: &'a ParsedRequest,
+    search: Search<'a>,
     /// The query for the whole repository.
     all: Query,
     /// False if searching again may find more.
@@ -194,12 +188,9 @@ impl Searches<'_> {
     }
 
     fn find(&mut self, query: Query, results: usize, facets: bool) -> Found {
-        let mut request = self.request.with_query(query);
-        (request.page_size, request.facets) = (results, facets);
-        request.limits.documents = results;
-        let mut collected = Collected::default();
-        let outcome = match find_one_kind(self.state, self.caller, &request, &mut collected) {
-            Ok(outcome) => outcome,
+        let request = self.search.request.probe(query, results).with_facets(facets);
+        let (results, outcome) = match self.search.collect(&request) {
+            Ok(found) => found,
             Err(problem) => {
                 // A server that indexes no history refuses to search it.
                 self.is_final &= problem.status() == StatusCode::BAD_REQUEST;
@@ -212,7 +203,7 @@ impl Searches<'_> {
             use GapReason::{FileNotIndexed, HistoryCut, MatchLimit, ShardTimeout};
             matches!(gap.reason, FileNotIndexed | HistoryCut | MatchLimit | ShardTimeout)
         });
-        let mut found = Found { results: collected.take(), ..Found::default() };
+        let mut found = Found { results, ..Found::default() };
         if let Some(facets) = outcome.facets {
             found.languages = facets.language.into_iter().map(|one| one.value).collect();
             found.newest_month = facets.updated.into_iter().map(|one| one.value).max();

@@ -2,12 +2,10 @@
 
 use std::sync::Arc;
 
-use aeterna_access::Actor;
 use aeterna_node_api::search::SearchParameters;
 use aeterna_node_request::problem::Problem;
-use aeterna_node_search::execute::{request_for, spawn};
-use aeterna_node_search::parsed::ParsedRequest;
-use aeterna_node_search::state::ServerState;
+use aeterna_node_request::search::{Purpose, Request};
+use aeterna_node_search::Search;
 use aeterna_query::Query;
 
 use super::visitor::Visitor;
@@ -15,18 +13,19 @@ use super::visitor::Visitor;
 /// Returns the visitor's request for a query. `parameters` supplies all else.
 pub fn request(
     visitor: &Visitor,
+    purpose: Purpose,
     query: &Query,
     parameters: SearchParameters,
-) -> Result<ParsedRequest, Problem> {
-    request_for(&visitor.state, &visitor.caller, query.clone(), parameters)
+) -> Result<Request, Problem> {
+    visitor.state.request(&visitor.caller, purpose, query.clone(), parameters)
 }
 
 /// Runs several searches on a blocking thread. They count as one search against the caller's limits.
 pub async fn within_limits<T: Send + 'static>(
     visitor: &Visitor,
-    request: ParsedRequest,
-    work: impl FnOnce(&Arc<ServerState>, &Actor, &ParsedRequest) -> Result<T, Problem> + Send + 'static,
+    request: Request,
+    work: impl FnOnce(Search<'_>) -> Result<T, Problem> + Send + 'static,
 ) -> Result<T, Problem> {
     let _counted = visitor.state.access.begin(&visitor.caller)?;
-    spawn(&visitor.state, Arc::clone(&visitor.caller), request, work)?.finish().await
+    Search::spawn(&visitor.state, Arc::clone(&visitor.caller), request, work)?.finish().await
 }

@@ -13,8 +13,7 @@ use aeterna_node_api::repos::{Repository, RepositoryList};
 use aeterna_node_api::search::{Relation, SearchAnswer, SearchParameters, SearchResult, Symbol};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
-use aeterna_node_search::answer::Collected;
-use aeterna_node_search::execute::find_one_kind;
+use aeterna_node_request::search::Purpose;
 use aeterna_query::{
     About, Field, FilePlace, GLOBAL_SET, PartialTerm, Qualifier, Query, quoted, term,
 };
@@ -306,18 +305,15 @@ impl Names<'_> {
             ranges_per_file: Some(DEFINITIONS),
             ..SearchParameters::default()
         };
-        let mut request = request(self.visitor, &query.with_filter(&self.scope), parameters)?;
-        (request.page_size, request.limits.documents) = (CANDIDATES, CANDIDATES);
-        request.limits.deadline = request.limits.deadline.min(DEADLINE);
-        within_limits(self.visitor, request, |state, caller, request| {
-            let mut results = Collected::default();
-            let response = match find_one_kind(state, caller, request, &mut results) {
+        let query = query.with_filter(&self.scope);
+        let request = request(self.visitor, Purpose::Probe, &query, parameters)?;
+        within_limits(self.visitor, request.probe(query, CANDIDATES).within(DEADLINE), |search| {
+            let (results, response) = match search.collect(search.request) {
                 Err(problem) if problem.status() == StatusCode::BAD_REQUEST => return Ok(None),
-                response => response?,
+                found => found?,
             };
-            let answer =
-                SearchAnswer::from_outcome(response, u64::from(state.manager.index().count()));
-            Ok(Some(SearchAnswer { results: results.take(), ..answer }))
+            let answer = SearchAnswer::from_outcome(response, search.shards());
+            Ok(Some(SearchAnswer { results, ..answer }))
         })
         .await
     }

@@ -8,8 +8,7 @@ use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::JsonBody;
 use aeterna_node_request::in_process::{InProcess, Routes};
 use aeterna_node_request::problem::Problem;
-use aeterna_node_search::answer::Collected;
-use aeterna_node_search::execute::{find, spawn};
+use aeterna_node_search::Search;
 use aeterna_node_search::state::ServerState;
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -89,12 +88,8 @@ async fn run(
         Err(problem) => return Err(problem),
     };
     let Plan { request, missing, .. } = plan;
-    let found = spawn(state, caller, request, |state, caller, request| {
-        let mut results = Collected::default();
-        let response = find(state, caller, request, &mut results)?;
-        Ok((response, results.take()))
-    })?;
-    let (mut response, results) = match found.finish().await {
+    let found = Search::spawn(state, caller, request, |search| search.collect(search.request))?;
+    let (results, mut response) = match found.finish().await {
         Ok(found) => found,
         Err(problem) if problem.status() == StatusCode::BAD_REQUEST => {
             return Ok(without_results(&problem));

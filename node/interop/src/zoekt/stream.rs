@@ -10,9 +10,9 @@ use aeterna_node_api::search::SearchResult;
 use aeterna_node_interop_zoekt::{Returned, ZoektOptions, ZoektReply};
 use aeterna_node_request::in_process::InProcess;
 use aeterna_node_request::problem::Problem;
+use aeterna_node_search::Search;
 use aeterna_node_search::answer::read_results;
 use aeterna_node_search::body::{self, Sender};
-use aeterna_node_search::execute::{find, spawn};
 use aeterna_node_search::sink::Sink;
 use aeterna_proto::Message;
 use aeterna_proto::zoekt::{FileMatch, Progress, SearchResponse, Stats, StreamSearchResponse};
@@ -46,8 +46,8 @@ pub async fn stream(
         returned: Returned::new(options),
         bytes_read: 0,
     };
-    let search = spawn(state, Arc::clone(caller), request, move |state, caller, request| {
-        let mut response = find(state, caller, request, &mut files)?;
+    let search = Search::spawn(state, Arc::clone(caller), request, move |search| {
+        let mut response = search.run(&mut files)?;
         missing.add_to(&mut response);
         let end = ZoektReply::new(response, Vec::new(), &files.returned);
         // Errors are ignored, as they only mean that the client has disconnected.

@@ -10,14 +10,19 @@ mod turns;
 
 use std::sync::Arc;
 
+use aeterna_access::Actor;
+use aeterna_index::search::new_query;
 use aeterna_node_api::counts::{CountParameters, Counts, Trend, TrendRequest};
 use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
+use aeterna_node_request::search::Purpose;
+use aeterna_query::Query;
 use axum::Json;
 use axum::extract::State;
 
-use crate::execute::spawn;
+use self::tally::Counter;
+use crate::run::Search;
 use crate::state::ServerState;
 
 /// Code of the alert that says why a count and a trend of one query may differ.
@@ -34,11 +39,8 @@ pub(crate) async fn count_matches(
     Authorized { caller, .. }: Authorized,
     Parameters(parameters): Parameters<CountParameters>,
 ) -> Result<Json<Counts>, Problem> {
-    let request = tally::request(&state, &caller, &parameters.q)?;
-    let counting = spawn(&state, caller, request, move |state, caller, request| {
-        by_value::count(&tally::Counter::new(state, caller, request)?, &parameters)
-    })?;
-    counting.finish().await.map(Json)
+    let query = new_query(&parameters.q);
+    counted(&state, caller, query, move |counter| by_value::count(counter, &parameters)).await
 }
 
 /// Counts the matches of a query at the end of each week or month, in the history of a branch.
@@ -52,9 +54,17 @@ pub(crate) async fn count_over_time(
     Authorized { caller, .. }: Authorized,
     Parameters(parameters): Parameters<TrendRequest>,
 ) -> Result<Json<Trend>, Problem> {
-    let request = tally::request(&state, &caller, &parameters.q)?;
-    let counting = spawn(&state, caller, request, move |state, caller, request| {
-        trend::count(&tally::Counter::new(state, caller, request)?, &parameters)
-    })?;
+    let query = new_query(&parameters.q);
+    counted(&state, caller, query, move |counter| trend::count(counter, &parameters)).await
+}
+
+async fn counted<T: Send + 'static>(
+    state: &Arc<ServerState>,
+    caller: Arc<Actor>,
+    query: Query,
+    count: impl FnOnce(&Counter<'_>) -> Result<T, Problem> + Send + 'static,
+) -> Result<Json<T>, Problem> {
+    let request = state.request(&caller, Purpose::Count, query, Default::default())?;
+    let counting = Search::spawn(state, caller, request, |search| count(&Counter::new(search)?))?;
     counting.finish().await.map(Json)
 }

@@ -2,54 +2,33 @@
 
 use std::collections::HashMap;
 use std::ops::ControlFlow;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_access::Actor;
 use aeterna_index::RepositoryId;
 use aeterna_index::search::{Gap, GapReason, Ranked, SearchOutcome};
 use aeterna_node_api::counts::add_skipped;
 use aeterna_node_api::search::{
-    FacetValue, ResultType, SearchAnswer, SearchNotice, SearchParameters, SearchResult, Skipped,
-    Span,
+    FacetValue, ResultType, SearchAnswer, SearchNotice, SearchResult, Skipped, Span,
 };
 use aeterna_node_request::problem::Problem;
+use aeterna_node_request::search::{Purpose, Request};
 use aeterna_query::Query;
 use aeterna_query::tree::{self, Count, Select};
 use axum::http::StatusCode;
 
 use crate::advice::advise;
 use crate::answer::read_results;
-use crate::execute::{find, find_one_kind, request_of};
-use crate::parsed::ParsedRequest;
 use crate::predicates::ARCHIVED;
+pub(super) use crate::related::alert as notice;
 use crate::resolved::{typed_span, without_position};
-use crate::saved::query_in_sets;
+use crate::run::Search;
 use crate::sink::Sink;
-use crate::state::ServerState;
 
 pub(super) const NO_VALUES: &str =
     "only matches in files can be counted this way; leave out `type:` and `select:`";
 
 /// Number of different values that are counted.
 pub(super) const MAX_VALUES: usize = 100_000;
-
-/// Builds the request for a count, which reads every match and so gets the longest time.
-pub(super) fn request(
-    state: &ServerState,
-    caller: &Actor,
-    query: &str,
-) -> Result<ParsedRequest, Problem> {
-    let parameters = SearchParameters {
-        q: query.to_owned(),
-        chunks: Some(false),
-        ..SearchParameters::default()
-    };
-    let mut request = request_of(state, caller, parameters)?;
-    request.page_size = request.limits.documents;
-    request.limits.deadline = Duration::from_secs(state.config.max_search_timeout_seconds);
-    Ok(request)
-}
 
 pub(super) fn refused(detail: &str) -> Problem {
     Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail)
@@ -63,9 +42,6 @@ pub(super) struct Sum {
 
 /// Returns the values of a result, each with its number of matches, or `None` if such a result has none.
 pub(super) type ValuesOf<'f> = &'f mut dyn FnMut(SearchResult) -> Option<Vec<FacetValue>>;
-
-type Find =
-    fn(&Arc<ServerState>, &Actor, &ParsedRequest, &mut dyn Sink) -> Result<SearchOutcome, Problem>;
 
 /// The sums of all pages of one search.
 #[derive(Default)]
@@ -86,19 +62,13 @@ impl Tally {
 
 /// Runs the searches of one count or trend, which share its time limit.
 pub(super) struct Counter<'a> {
-    state: &'a Arc<ServerState>,
-    caller: &'a Actor,
-    request: &'a ParsedRequest,
+    search: Search<'a>,
     until: Instant,
 }
 
 impl<'a> Counter<'a> {
-    pub(super) fn new(
-        state: &'a Arc<ServerState>,
-        caller: &'a Actor,
-        request: &'a ParsedRequest,
-    ) -> Result<Self, Problem> {
-        let parsed = request.query();
+    pub(super) fn new(search: Search<'a>) -> Result<Self, Problem> {
+        let parsed = search.request.query();
         // The search reports an invalid query.
         let options = parsed.options().cloned().unwrap_or_default();
         if parsed.is_question() {
@@ -109,16 +79,16 @@ impl<'a> Counter<'a> {
         if matches!(options.count, Some(Count::Limit(_))) {
             return Err(refused("all matches are counted; leave out `count:`"));
         }
-        let time = options.timeout.unwrap_or(Duration::MAX).min(request.limits.deadline);
-        Ok(Self { state, caller, request, until: Instant::now() + time })
+        let time = options.timeout.unwrap_or(Duration::MAX).min(search.request.limits.deadline);
+        Ok(Self { search, until: Instant::now() + time })
     }
 
     pub(super) fn query(&self) -> Query {
-        self.request.query()
+        self.search.request.query()
     }
 
     pub(super) fn restore_histories(&self, names: &[String]) {
-        crate::named::restore_histories(self.state, self.caller, names);
+        crate::named::restore_histories(self.search.state, self.search.caller, names);
     }
 
     pub(super) fn is_late(&self) -> bool {
@@ -129,7 +99,12 @@ impl<'a> Counter<'a> {
     /// such repositories, so its own index knows them.
     pub(super) fn is_of_working_folders(&self, result: &SearchResult) -> bool {
         let Ok(id) = result.repository_id.parse().map(RepositoryId) else { return false };
-        self.state.manager.index().shard_of(id).is_ok_and(|shard| shard.has_working_folders(id))
+        self.search
+            .state
+            .manager
+            .index()
+            .shard_of(id)
+            .is_ok_and(|shard| shard.has_working_folders(id))
     }
 
     /// Returns the kind of the results if they are repositories or definitions, which list no values.
@@ -158,14 +133,14 @@ impl<'a> Counter<'a> {
 
     /// Returns the query with filters in place of its sets, or of the caller's default set. It must not be shown.
     pub(super) fn resolved(&self) -> Result<Query, Problem> {
-        let resolved = query_in_sets(self.state, self.caller, self.request)?;
+        let resolved = self.search.query_in_sets()?;
         Ok(resolved.unwrap_or_else(|| self.query()))
     }
 
     /// Counts the query with further terms. Metrics and usage statistics count this as a search.
     pub(super) fn count(&self, terms: &str, values_of: ValuesOf<'_>) -> Result<Tally, Problem> {
         let query = self.query_with(terms);
-        let counted = self.pages(self.request.with_query(query.clone()), find, values_of);
+        let counted = self.pages(self.search.request.with_query(query.clone()), values_of);
         let mut tally = counted.map_err(|mut problem| {
             let body = problem.body_mut();
             (body.position, body.rewrite) = (as_typed(&query, body.position), None);
@@ -173,7 +148,7 @@ impl<'a> Counter<'a> {
         })?;
         // A search gets only the time that is left, which it takes for the server's limit.
         let asked = query.options().and_then(|options| options.timeout);
-        if asked <= Some(self.request.limits.deadline) {
+        if asked <= Some(self.search.request.limits.deadline) {
             tally.alerts.retain(|alert| alert.code != "timeout-shortened");
         }
         for alert in &mut tally.alerts {
@@ -188,27 +163,22 @@ impl<'a> Counter<'a> {
         query: Query,
         values_of: ValuesOf<'_>,
     ) -> Result<Tally, Problem> {
-        let mut request = self.request.with_query(query);
-        request.ignores_default_set = true;
-        self.pages(request, find_one_kind, values_of).map_err(without_position)
+        let request =
+            self.search.request.with_query(query).with_purpose(Purpose::Probe).everywhere();
+        self.pages(request, values_of).map_err(without_position)
     }
 
-    fn pages(
-        &self,
-        mut request: ParsedRequest,
-        find: Find,
-        values_of: ValuesOf<'_>,
-    ) -> Result<Tally, Problem> {
+    fn pages(&self, mut request: Request, values_of: ValuesOf<'_>) -> Result<Tally, Problem> {
         let mut pages =
             Pages { tally: Tally::default(), values_of, lacks_values: false, last_file: None };
         loop {
-            request.limits.deadline = self.until.saturating_duration_since(Instant::now());
+            request = request.within(self.until.saturating_duration_since(Instant::now()));
             if request.limits.deadline.is_zero() {
                 let message = "the time ran out before everything was counted; narrow the query";
                 pages.tally.skip(Gap::new(GapReason::ShardTimeout, message));
                 return Ok(pages.tally);
             }
-            let outcome = find(self.state, self.caller, &request, &mut pages)?;
+            let outcome = self.search.with(&request).run(&mut pages)?;
             if pages.lacks_values {
                 return Err(refused(NO_VALUES));
             }
@@ -227,7 +197,7 @@ impl<'a> Counter<'a> {
                 .into_iter()
                 .chain(Gap::of_archived(&outcome.archived))
                 .for_each(|gap| tally.skip(gap));
-            request.cursor = outcome.next;
+            request = request.after(outcome.next);
             if request.cursor.is_none() {
                 return Ok(pages.tally);
             }
@@ -237,17 +207,16 @@ impl<'a> Counter<'a> {
     /// Returns the hints that a search gives if the query with further terms finds nothing.
     pub(super) fn advice(&self, terms: &str) -> Vec<SearchNotice> {
         let query = self.query_with(terms);
-        let mut request = self.request.with_query(query.clone());
-        request.page_size = 1;
-        request.limits.deadline = self.until.saturating_duration_since(Instant::now());
-        let shards = u64::from(self.state.manager.index().count());
-        let mut answer = SearchAnswer::from_outcome(SearchOutcome::default(), shards);
-        advise(self.state, self.caller, &request, &mut answer);
+        let request = self.search.request.with_query(query.clone()).with_page_size(1);
+        let request = request.within(self.until.saturating_duration_since(Instant::now()));
+        let mut answer = SearchAnswer::from_outcome(SearchOutcome::default(), self.search.shards());
+        advise(self.search.with(&request), &mut answer);
         for alert in &mut answer.alerts {
             alert.position = as_typed(&query, alert.position);
             alert.rewrite = alert.rewrite.take().and_then(|rewrite| query.typed_rewrite(&rewrite));
         }
-        answer.alerts.extend(crate::entry::missing_links(self.state, self.caller, true));
+        answer.corrected = None;
+        self.search.add_notices(&mut answer);
         answer.alerts
     }
 }
@@ -268,10 +237,6 @@ pub(super) fn add_alerts(
             all.push(alert);
         }
     }
-}
-
-pub(super) fn notice(code: &str, message: String) -> SearchNotice {
-    SearchNotice { code: code.to_owned(), message, rewrite: None, position: None }
 }
 
 pub(super) fn add_gaps(all: &mut Vec<Skipped>, gaps: impl IntoIterator<Item = Gap>) {

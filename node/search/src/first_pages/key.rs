@@ -1,77 +1,37 @@
-//! The cache key of a search's first page.
+//! The cache key of a search's first page. It covers everything that the page depends on, so a cached page is never out of date.
 
-use aeterna_index::search::{Limits, SearchRequest, Visible};
+use aeterna_index::search::Visible;
+use aeterna_node_request::search::Request;
 use aeterna_node_service::cache::{Digester, Key, Kind, RepositorySets};
 use aeterna_repo::RepoManager;
-
-use crate::parsed::ParsedRequest;
 
 /// Each shard's number, with a value that identifies the state of its snapshot.
 pub type States = Vec<(u32, u64)>;
 
 /// Returns the cache key for a request, and the states of the shards that it searches. Returns
-/// `None` for responses that cannot be cached: later pages, explanations, queries that depend on
-/// the time, and queries of the history, whose changes these states do not reflect.
+/// `None` if the response cannot be cached.
 ///
 /// The key contains the repositories that the caller may find instead of the caller, so callers
 /// with the same permissions share cached pages.
 pub fn key_of(
     sets: &RepositorySets,
     manager: &RepoManager,
-    request: &ParsedRequest,
+    request: &Request,
 ) -> Option<(Key, States)> {
-    // The pattern has no `..`, so that a new field causes a compile error until it is added to the key or ignored.
-    let SearchRequest {
-        query,
-        visible,
-        unindexed,
-        page_size,
-        context_lines,
-        chunks,
-        facets,
-        facet_values,
-        require_complete,
-        explain,
-        shards,
-        share,
-        first,
-        cursor,
-        limits,
-        cancel: _,
-        caller: _,
-        weights,
-    } = &**request;
-    // The deadline and the memory limit do not affect the content of a complete response.
-    let Limits {
-        deadline: _,
-        held_bytes: _,
-        bytes,
-        matches,
-        documents,
-        ranges_per_document,
-        line_bytes,
-    } = limits;
-    let parsed = request.query();
-    let is_later = cursor.is_some() || request.file_order.is_some();
-    if is_later || *explain || parsed.depends_on_time() || parsed.history_kind().is_some() {
-        return None;
-    }
-    let visible = match visible {
+    let options = request.cache_key()?;
+    let visible = match &request.visible {
         Visible::All => None,
         Visible::Only(ids) => Some(sets.of_ids(ids)?),
     };
-    let unindexed = sets.of_unindexed(unindexed)?;
+    let unindexed = sets.of_unindexed(&request.unindexed)?;
     // Like a search, read the visible repositories first and the states of the shards second.
-    let states = states(manager, shards.as_deref())?;
-    let options = (page_size, context_lines, chunks, facets, facet_values, require_complete);
-    let options = (options, request.takes_lines, request.count_method);
-    let budgets = (bytes, matches, documents, ranges_per_document, line_bytes);
-    let place = (share, first, manager.index().count());
+    let states = states(manager, request.shards.as_deref())?;
     let numbers =
         states.iter().map(|(shard, state)| [u64::from(*shard), *state].map(u64::to_le_bytes));
     let digest = Digester::of_release()
-        .with(query)
-        .with(format!("{options:?} {budgets:?} {place:?} {weights:?}"))
+        .with(&request.query)
+        .with(options)
+        .with(manager.index().count().to_le_bytes())
         .with(visible.as_ref().map_or(&[][..], |digest| digest))
         .with(unindexed)
         .with(Vec::from_iter(numbers).as_flattened().as_flattened())
@@ -100,7 +60,7 @@ mod tests {
     use std::sync::Arc;
     use std::time::Duration;
 
-    use aeterna_index::search::{NotInIndex, UnindexedRepository};
+    use aeterna_index::search::{NotInIndex, SearchRequest, UnindexedRepository};
     use aeterna_index::{ForgeTexts, RepositoryId, RepositoryInfo};
     use aeterna_repo::ManagerConfig;
     use uuid::Uuid;
@@ -176,9 +136,9 @@ mod tests {
         let manager = RepoManager::open(ManagerConfig::new(data.path())).await.unwrap();
         let sets = RepositorySets::default();
         let key = |change: &Change| {
-            let mut request = ParsedRequest::new(SearchRequest::new("needle", only([1, 2])));
+            let mut request = SearchRequest::new("needle", only([1, 2]));
             change(&mut request);
-            key_of(&sets, &manager, &request).map(|(key, _)| key)
+            key_of(&sets, &manager, &Request::from(request)).map(|(key, _)| key)
         };
         let keys: HashSet<Key> = SAME.iter().filter_map(key).collect();
         assert_eq!(keys.len(), 1);

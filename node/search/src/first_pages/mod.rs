@@ -1,4 +1,4 @@
-//! Searches this node's shards, and caches first pages. A cache key covers everything that its page depends on.
+//! Searches this node's shards, and caches first pages.
 //!
 //! A server without a cluster caches whole responses. A cluster node caches its own part of each response, as only this
 //! node knows the states of its shards and which of their repositories the caller may find.
@@ -8,16 +8,17 @@ mod page;
 mod recorder;
 mod search;
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use aeterna_index::search::{SearchEvent, SearchFailure, SearchOutcome};
+use aeterna_node_request::search::Request;
 use aeterna_node_service::cache::Cache;
 use aeterna_repo::RepoManager;
 
 pub(crate) use self::search::LocalRun;
 pub use self::search::Reader;
 pub use crate::compat::first_pages::*;
-use crate::parsed::ParsedRequest;
 use crate::sink::Sink;
 
 pub struct FirstPages {
@@ -37,11 +38,11 @@ impl FirstPages {
     /// Answers a request on a server without a cluster. Blocks.
     pub(crate) fn find(
         &self,
-        request: &ParsedRequest,
+        request: &Request,
         sink: &mut dyn Sink,
     ) -> Result<SearchOutcome, SearchFailure> {
         let reader = if sink.is_live() { Reader::LiveClient } else { Reader::Client };
-        let mut search = LocalRun::start(self, request, reader);
+        let mut search = LocalRun::start(self, Cow::Borrowed(request), reader);
         for event in &mut search {
             match event? {
                 SearchEvent::Results(ranked) => {

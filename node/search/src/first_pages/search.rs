@@ -1,5 +1,6 @@
 //! A search of this node's shards, whose events come from the cache or from the index.
 
+use std::borrow::Cow;
 use std::collections::{HashMap, VecDeque};
 use std::mem;
 use std::time::Instant;
@@ -10,13 +11,13 @@ use aeterna_index::search::{
 use aeterna_index::{IndexError, RepositoryId};
 use aeterna_node_api::lines::write_file;
 use aeterna_node_api::result::AS_JSON;
+use aeterna_node_request::search::{Output, Request};
 use aeterna_node_service::cache::Lookup;
 
 use super::FirstPages;
 use super::key::key_of;
 use super::page::{DecodedPage, Page};
 use super::recorder::Recorder;
-use crate::parsed::ParsedRequest;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reader {
@@ -31,7 +32,7 @@ pub enum Reader {
 /// Yields events like [`SearchRun`]. Dropping it records a search in the usage statistics of each repository with results.
 pub struct LocalRun<'a> {
     pages: &'a FirstPages,
-    request: &'a ParsedRequest,
+    request: Cow<'a, Request>,
     reader: Reader,
     /// `None` while the events come from a cached page.
     search: Option<SearchRun<'a>>,
@@ -58,7 +59,7 @@ struct End {
 
 impl<'a> LocalRun<'a> {
     /// Blocks while an identical search fills the cache.
-    pub fn start(pages: &'a FirstPages, request: &'a ParsedRequest, reader: Reader) -> Self {
+    pub fn start(pages: &'a FirstPages, request: Cow<'a, Request>, reader: Reader) -> Self {
         let started = Instant::now();
         let mut this = Self {
             pages,
@@ -76,10 +77,12 @@ impl<'a> LocalRun<'a> {
         let FirstPages { manager, cache } = pages;
         if cache.is_on()
             && reader != Reader::LiveClient
-            && let Some((key, states)) = key_of(&cache.sets, manager, request)
+            && let Some((key, states)) = key_of(&cache.sets, manager, &this.request)
         {
+            let request = &this.request;
             let is_wanted = || !request.cancel.is_cancelled();
-            match cache.look_up::<Page>(key, started + request.limits.deadline, &is_wanted) {
+            let found = cache.look_up::<Page>(key, started + request.limits.deadline, &is_wanted);
+            match found {
                 Lookup::Found(page) => match page.read(started.elapsed()) {
                     Some(page) => return this.with_page(page),
                     None => tracing::error!("a cached page cannot be read"),
@@ -89,7 +92,7 @@ impl<'a> LocalRun<'a> {
                 }
             }
         }
-        this.search_index(request);
+        this.search = Some(this.search_index(&this.request));
         this
     }
 
@@ -104,19 +107,19 @@ impl<'a> LocalRun<'a> {
         self
     }
 
-    fn search_index(&mut self, request: &SearchRequest) {
+    fn search_index(&self, request: &SearchRequest) -> SearchRun<'a> {
         let search = self.pages.manager.index().run_in_steps(request, AS_JSON);
         let search = search.with_query(&self.request.query());
-        let search = if self.request.takes_lines { search.with_lines(&write_file) } else { search };
-        let search = match self.request.count_method {
-            Some(method) => search.counting(method),
-            None => search,
+        let search = match self.request.output() {
+            Output::Json => search,
+            Output::Lines => search.with_lines(&write_file),
+            Output::Counts(method) => search.counting(method),
         };
-        let search = match self.request.file_order.clone() {
+        let search = match self.request.file_order().cloned() {
             Some(after) => search.in_file_order(after),
             None => search,
         };
-        self.search = Some(if self.reader == Reader::Merger { search.merged() } else { search });
+        if self.reader == Reader::Merger { search.merged() } else { search }
     }
 
     /// Returns the response without its results. Valid only after the iterator has ended without an error.
@@ -138,11 +141,8 @@ impl<'a> LocalRun<'a> {
         }
         tracing::debug!(had = self.to_skip, "the request needs more results than are cached");
         self.is_repeated = true;
-        self.search_index(&SearchRequest {
-            cursor: Some(response.pinned),
-            first: Some(2 * self.to_skip.max(1)),
-            ..SearchRequest::clone(self.request)
-        });
+        let again = Request::clone(&self.request).after(Some(response.pinned));
+        self.search = Some(self.search_index(&again.pausing_at(Some(2 * self.to_skip.max(1)))));
     }
 
     /// Handles the next event of the index search, or records that the search has ended.

@@ -8,16 +8,14 @@ use std::time::{Duration, Instant};
 
 use aeterna_cluster::name::NodeName;
 use aeterna_index::search::{RankKey, SearchFailure};
+use aeterna_node_request::search::Flag;
 use tokio::time::timeout;
 
 use super::load::PendingCall;
-use super::part::{KEEPALIVE_INTERVAL, PartStream};
+use super::part::{self, KEEPALIVE_INTERVAL, PartStream};
 use super::plan::{self, Assignment};
 use super::shards::unserved_warnings;
-use super::{
-    Begin, GatherFailure, Gathering, NodeFailure, NodeMessage, long_lists, part_request, remote,
-    run_part,
-};
+use super::{Begin, GatherFailure, Gathering, NodeFailure, NodeMessage, long_lists, remote};
 
 /// Maximum number of nodes that are asked for the same shards, one after another.
 const MAX_TRIES: usize = 4;
@@ -134,29 +132,23 @@ impl Gathering<'_> {
 
     fn open_stream(&self, assignment: &Assignment) -> PartStream {
         let _runtime = self.runtime.enter();
-        let mut request =
-            part_request(self.request, assignment, self.plan.assignments.len(), self.page);
-        if let Some(last) = self.last.as_ref().and_then(RankKey::file_position) {
-            request.file_order = Some(last.clone());
-        }
+        let last = self.last.as_ref().and_then(RankKey::file_position);
+        let part = self.request.part(self.plan.assignments.len(), self.page);
+        let mut request = part
+            .after(assignment.cursor.clone())
+            .with_file_order(last.or(self.request.file_order()).cloned())
+            .with(Flag::MayDecline, assignment.may_decline);
         if assignment.node == *self.cluster.name() {
-            return run_part(
-                self.cluster,
-                self.access,
-                self.pages,
-                self.caller,
-                request,
-                &assignment.shards,
-                None,
-            );
+            let node = (&**self.cluster, self.access, self.pages);
+            return part::start(node, self.caller, request, &assignment.shards, None);
         }
         if let Some(left) = self.cluster.busy().left(&assignment.node) {
             let busy = GatherFailure::Busy { node: assignment.node.clone(), left };
             return PartStream::failed(NodeFailure::Refused(busy));
         }
         self.cluster.hedging().record_call();
-        if let Some(query) = long_lists::shortened(self.cluster, self.request, assignment) {
-            query.text().clone_into(&mut request.query);
+        if let Some(query) = long_lists::shortened(self.cluster, self.lists, assignment) {
+            request = request.resolved(query);
         }
         remote::start(self.cluster, self.caller, request, assignment, self.until)
     }
@@ -302,7 +294,7 @@ impl Gathering<'_> {
             // Overload is no reason for an incomplete response: the client should retry.
             NodeFailure::Refused(error) if error.busy_for().is_some() => return Err(error),
             // Several holders may have the shards that no single one has.
-            _ if is_later_page && self.request.can_restart => {
+            _ if is_later_page && self.request.has(Flag::CanRestart) => {
                 return Err(SearchFailure::ExpiredCursor.into());
             }
             // The error already lists what is missing.
@@ -338,7 +330,7 @@ impl Gathering<'_> {
             assignments.extend(others);
             left = nobody;
         }
-        for assignment in long_lists::split(self.cluster, self.request, assignments) {
+        for assignment in long_lists::split(self.cluster, self.lists, assignments) {
             self.add(assignment);
             self.start_call(self.plan.assignments.len() - 1);
         }
@@ -405,7 +397,7 @@ impl Gathering<'_> {
         match self.hedges_for(source) {
             Some(assignments) => self.start_hedges(source, assignments),
             // A search from the beginning can divide the node's shards among several holders.
-            None if self.request.can_restart
+            None if self.request.has(Flag::CanRestart)
                 && self.plan.assignments[source].cursor.is_some()
                 && self.calls[source].hedges.is_empty() =>
             {
@@ -426,7 +418,7 @@ impl Gathering<'_> {
         let (assignments, left) = plan::replacements(self.cluster, assignment, &shards);
         let is_suspected = |other: &Assignment| self.cluster.router().is_suspected(&other.node);
         (left.is_empty() && !assignments.iter().any(is_suspected))
-            .then(|| long_lists::split(self.cluster, self.request, assignments))
+            .then(|| long_lists::split(self.cluster, self.lists, assignments))
     }
 
     fn start_hedges(&mut self, source: usize, assignments: Vec<Assignment>) {

@@ -19,7 +19,7 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::part::{CancelOnDrop, KEEPALIVE_INTERVAL};
-use super::remote::encode_message;
+use super::wire::encode_message;
 use super::{Begin, GatherFailure, NodeFailure, NodeMessage, PartSlot, PartStream, ShardEpochs};
 use crate::first_pages::FirstPages;
 use crate::parsed::ParsedRequest;
@@ -195,6 +195,22 @@ impl MessageStream {
     }
 }
 
+impl std::panic::UnwindSafe for PartStream {}
+impl std::panic::RefUnwindSafe for PartStream {}
+
+/// Starts to search the wanted shards that this node serves. `running` is dropped when the search ends.
+pub fn run_part(
+    cluster: &Cluster,
+    access: &Arc<Access>,
+    pages: &Arc<FirstPages>,
+    caller: &Actor,
+    request: ParsedRequest,
+    wanted: &ShardEpochs,
+    running: Option<PartSlot>,
+) -> PartStream {
+    super::part::start((cluster, access, pages), caller, request.to_request(), wanted, running)
+}
+
 #[deprecated(note = "use `run_part`")]
 pub fn start_part(
     (cluster, access, pages): (&Cluster, &Arc<Access>, &Arc<FirstPages>),
@@ -204,7 +220,7 @@ pub fn start_part(
     running: Option<PartSlot>,
 ) -> MessageStream {
     let PartStream { parts: mut messages, responded, more, _guard } =
-        super::run_part(cluster, access, pages, &Actor::from(caller), request, wanted, running);
+        run_part(cluster, access, pages, &Actor::from(caller), request, wanted, running);
     let (sender, parts) = mpsc::channel(1);
     tokio::spawn(async move {
         while let Some(message) = messages.recv().await {
@@ -218,19 +234,11 @@ pub fn start_part(
 
 #[deprecated(note = "use `execute::find`")]
 pub fn search(
-    (cluster, access, pages): (&Arc<Cluster>, &Arc<Access>, &Arc<FirstPages>),
+    node: (&Arc<Cluster>, &Arc<Access>, &Arc<FirstPages>),
     caller: &Caller,
     request: &ParsedRequest,
     sink: &mut dyn Sink,
 ) -> Result<SearchResponse, GatherError> {
-    Ok(super::find(
-        cluster,
-        &super::Routes::default(),
-        access,
-        pages,
-        &Actor::from(caller),
-        request,
-        sink,
-    )?
-    .into())
+    let (routes, caller) = (super::Routes::default(), Actor::from(caller));
+    Ok(super::find(node, &routes, &caller, &request.to_request(), None, sink)?.into())
 }

@@ -21,7 +21,7 @@ impl Gathering<'_> {
             NodeMessage::Begin(begin) => {
                 let shards = self.cluster.manager().index().count();
                 is_recent() && {
-                    let query = long_lists::shortened(self.cluster, self.request, assignment);
+                    let query = long_lists::shortened(self.cluster, self.lists, assignment);
                     let sent =
                         self.request.with_query(query.unwrap_or_else(|| self.request.query()));
                     !cursor_fits(&begin.pinned, &sent, &sent.query(), shards)
@@ -35,7 +35,7 @@ impl Gathering<'_> {
                 ];
                 codes.iter().any(|code| code.as_str() == refusal.body.code) && is_recent()
             }
-            NodeMessage::Ranked(ranked) if self.request.file_order.is_some() => {
+            NodeMessage::Ranked(ranked) if self.request.file_order().is_some() => {
                 ranked.iter().any(|one| one.key.file_position().is_none())
             }
             _ => false,
@@ -44,7 +44,7 @@ impl Gathering<'_> {
 
     /// Fails if a node has sent results in rank order, and the whole search can still start again in that order.
     pub(super) fn refuse_file_order(&self, part: &NodeMessage) -> Result<(), SearchFailure> {
-        let after = self.request.file_order.as_ref();
+        let after = self.request.file_order();
         let is_start = self.last.is_none() && after.is_some_and(|one| one.repository().is_none());
         if !is_start || !matches!(part, NodeMessage::Ranked(_)) {
             return Ok(());

@@ -19,7 +19,6 @@ use super::ShardEpochs;
 use super::plan::Assignment;
 use super::releases::{has_earlier_release, runs_earlier_release};
 use super::scope::searched_tenant;
-use crate::parsed::ParsedRequest;
 use crate::state::ServerState;
 
 /// The longest query that earlier releases accept.
@@ -101,33 +100,33 @@ fn too_slow() -> Problem {
 
 fn lists_for<'a>(
     cluster: &Cluster,
-    request: &'a ParsedRequest,
+    lists: Option<&'a ShardLists>,
     assignment: &Assignment,
 ) -> Option<&'a ShardLists> {
-    request.shard_lists.as_deref().filter(|_| runs_earlier_release(cluster, &assignment.node))
+    lists.filter(|_| runs_earlier_release(cluster, &assignment.node))
 }
 
 /// Returns the query for a call, if it is not that of the request.
 pub(super) fn shortened(
     cluster: &Cluster,
-    request: &ParsedRequest,
+    lists: Option<&ShardLists>,
     assignment: &Assignment,
 ) -> Option<Query> {
-    Some(lists_for(cluster, request, assignment)?.for_shards(&assignment.shards))
+    Some(lists_for(cluster, lists, assignment)?.for_shards(&assignment.shards))
 }
 
 /// Replaces each call whose query would be too long by several. A call with a cursor continues one of those.
 pub(super) fn split(
     cluster: &Cluster,
-    request: &ParsedRequest,
+    lists: Option<&ShardLists>,
     assignments: Vec<Assignment>,
 ) -> Vec<Assignment> {
-    if request.shard_lists.is_none() {
+    if lists.is_none() {
         return assignments;
     }
     let mut calls = Vec::new();
     for whole in assignments {
-        match lists_for(cluster, request, &whole).filter(|_| whole.cursor.is_none()) {
+        match lists_for(cluster, lists, &whole).filter(|_| whole.cursor.is_none()) {
             Some(lists) => {
                 let groups = lists.groups(&whole.shards).into_iter();
                 calls.extend(groups.map(|shards| Assignment { shards, ..whole.clone() }));

@@ -8,7 +8,6 @@
 mod calls;
 mod compat;
 mod cover;
-mod cursor;
 mod earlier;
 mod error;
 mod inbox;
@@ -21,6 +20,7 @@ mod remote;
 mod scope;
 mod serve;
 mod shards;
+mod wire;
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -29,10 +29,12 @@ use std::time::{Duration, Instant};
 use aeterna_access::Actor;
 use aeterna_cluster::name::NodeName;
 use aeterna_index::search::{
-    Cancel, Gap, GapReason, Gatherer, Held, Progress, RankKey, Ranked, SearchFailure,
-    SearchOutcome, SourceEnd, Step, cursor_at,
+    Gap, GapReason, Gatherer, Held, Place, Progress, RankKey, Ranked, SearchFailure, SearchOutcome,
+    SourceEnd, Step, cursor_at,
 };
 use aeterna_node_api::result::unite_results;
+use aeterna_node_request::search::Request;
+use aeterna_node_request::search::position::{ClusterCursor, NodeCursor, Position};
 use aeterna_node_service::access::Access;
 use aeterna_node_service::cluster::Cluster;
 use tokio::runtime::Handle;
@@ -40,26 +42,24 @@ use tokio::runtime::Handle;
 use self::calls::Call;
 #[allow(deprecated)]
 pub use self::compat::{
-    GatherError, INCOMPLETE, Message, PartFailure, encoded, search, start_part,
+    GatherError, INCOMPLETE, Message, PartFailure, encoded, run_part, search, start_part,
 };
 use self::cover::Holders;
 pub(crate) use self::cover::Routes;
-use self::cursor::{ClusterCursor, NodeCursor};
 pub(crate) use self::error::GatherFailure;
 pub(crate) use self::long_lists::ShardLists;
-pub use self::part::{PartSlot, PartStream, ShardEpochs, run_part};
-use self::plan::{Assignment, Plan};
+pub use self::part::{PartSlot, PartStream, ShardEpochs};
+use self::plan::Plan;
 pub(crate) use self::releases::has_earlier_release;
-pub use self::remote::{
-    AFTER_METADATA, COUNT_METADATA, LINE_BYTES_METADATA, LINES_METADATA, RANGES_METADATA,
-    WITHOUT_ACCESS, refusal_status,
-};
 pub(crate) use self::scope::{NameLookups, shards_of};
 #[doc(hidden)]
 pub use self::serve::PartService;
 use self::shards::{UnservedShard, unserved_warnings};
+pub use self::wire::{
+    AFTER_METADATA, COUNT_METADATA, LINE_BYTES_METADATA, LINES_METADATA, RANGES_METADATA,
+    WITHOUT_ACCESS, refusal_status,
+};
 use crate::first_pages::FirstPages;
-use crate::parsed::ParsedRequest;
 use crate::sink::Sink;
 
 const BATCH: usize = 64;
@@ -142,12 +142,11 @@ impl NodeFailure {
 ///
 /// When the query or the cursor is invalid, or when the response must be complete and is not.
 pub(crate) fn find(
-    cluster: &Arc<Cluster>,
+    (cluster, access, pages): (&Arc<Cluster>, &Arc<Access>, &Arc<FirstPages>),
     routes: &Routes,
-    access: &Arc<Access>,
-    pages: &Arc<FirstPages>,
     caller: &Actor,
-    request: &ParsedRequest,
+    request: &Request,
+    lists: Option<&ShardLists>,
     sink: &mut dyn Sink,
 ) -> Result<SearchOutcome, GatherFailure> {
     let started = Instant::now();
@@ -155,7 +154,7 @@ pub(crate) fn find(
     runtime.block_on(cluster.refresh_stale_map());
     let holders = routes.holders(cluster);
     let mut plan = Plan::for_request(cluster, &holders, request)?;
-    plan.assignments = long_lists::split(cluster, request, plan.assignments);
+    plan.assignments = long_lists::split(cluster, lists, plan.assignments);
     if request.require_complete && !plan.skipped.is_empty() {
         return Err(SearchFailure::Incomplete(plan.skipped).into());
     }
@@ -170,6 +169,7 @@ pub(crate) fn find(
         runtime,
         until: started + request.limits.deadline + DEADLINE_SLACK,
         request,
+        lists,
         plan,
         holders,
         cluster,
@@ -209,7 +209,7 @@ pub(crate) fn find(
     let mut response = gathered.response;
     // Nodes of earlier releases do not refuse for an archived repository.
     if request.require_complete
-        && let Some(gap) = aeterna_index::search::Gap::of_archived(&response.archived)
+        && let Some(gap) = Gap::of_archived(&response.archived)
     {
         response.complete = false;
         response.skipped.push(gap);
@@ -221,7 +221,8 @@ pub(crate) fn find(
         return Err(SearchFailure::Cancelled.into());
     }
     plan.united = gathered.united;
-    response.next = gathered.more.then(|| next(plan, gathered.cursors, gathered.repeats));
+    let position = gathered.more.then(|| next(plan, gathered.cursors, gathered.repeats));
+    response.next = position.and_then(|position| position.encode(&request.query));
     Ok(response)
 }
 
@@ -260,7 +261,8 @@ struct Gathering<'a> {
     caller: &'a Actor,
     runtime: Handle,
     until: Instant,
-    request: &'a ParsedRequest,
+    request: &'a Request,
+    lists: Option<&'a ShardLists>,
     plan: Plan,
     holders: Arc<Holders>,
     cluster: &'a Arc<Cluster>,
@@ -303,7 +305,7 @@ impl Gathering<'_> {
                     if ranked.key.is_repository() {
                         unite_results(&mut ranked.results);
                     }
-                    if self.request.file_order.is_some() {
+                    if self.request.file_order().is_some() {
                         self.last = Some(ranked.key.clone());
                     }
                     bytes += ranked.results.iter().map(Vec::len).sum::<usize>();
@@ -379,12 +381,8 @@ impl Gathering<'_> {
     }
 }
 
-/// Returns the cursor of the next page.
-fn next(
-    plan: Plan,
-    cursors: Vec<Option<(String, aeterna_index::search::Place)>>,
-    repeats: Vec<u128>,
-) -> String {
+/// Returns the position of the next page.
+fn next(plan: Plan, cursors: Vec<Option<(String, Place)>>, repeats: Vec<u128>) -> Position {
     let mut missing = plan.missing;
     let mut parts = Vec::new();
     // Nodes that were replaced have no shards left.
@@ -404,24 +402,6 @@ fn next(
         }
     }
     let (request, united, is_narrowed) = (plan.request, plan.united, plan.scope.is_some());
-    ClusterCursor { request, parts, missing, repeats, united, is_narrowed }.encode()
-}
-
-fn part_request(
-    request: &ParsedRequest,
-    assignment: &Assignment,
-    nodes: usize,
-    page: usize,
-) -> ParsedRequest {
-    let mut part = request.clone();
-    part.cursor.clone_from(&assignment.cursor);
-    part.share = u32::try_from(nodes).unwrap_or(u32::MAX);
-    // A second request costs as much as formatting dozens of results. So each node first sends its share of the page, and
-    // three standard deviations more.
-    let share = page.div_ceil(nodes.max(1));
-    part.first = Some(page.min(share.saturating_add(3 * share.isqrt())));
-    part.may_decline = assignment.may_decline;
-    part.facet_values = usize::MAX;
-    part.cancel = Cancel::default();
-    part
+    let cursor = ClusterCursor { request, parts, missing, repeats, united, is_narrowed };
+    Position::Nodes(Arc::new(cursor))
 }

@@ -1,5 +1,6 @@
 //! This node's own part of a search: the engine's results, sent through a bounded channel.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::mem;
@@ -12,6 +13,7 @@ use aeterna_access::Actor;
 use aeterna_index::search::{
     Cancel, Gap, Ranked, SearchEvent, SearchFailure, SearchOutcome, SourceEnd,
 };
+use aeterna_node_request::search::{Flag, Request};
 use aeterna_node_service::access::Access;
 use aeterna_node_service::cluster::Cluster;
 use aeterna_node_service::cluster::metrics::PartRunning;
@@ -24,11 +26,10 @@ use tokio::time::timeout;
 use tonic::Status;
 
 use super::inbox::{self, Inbox};
-use super::remote::{encode_message, failure_status};
 use super::shards::{LocalShards, UnservedShard, searchable_shards};
+use super::wire::{encode_message, failure_status};
 use super::{Begin, NodeFailure, NodeMessage};
 use crate::first_pages::{FirstPages, LocalRun, Reader};
-use crate::parsed::ParsedRequest;
 use crate::slots::Slot;
 
 /// Bytes of results per message; a single result may be larger.
@@ -107,12 +108,10 @@ impl Drop for CancelOnDrop {
 /// Starts to search the wanted shards that this node serves; the first message lists the remaining
 /// shards. Access is checked now, not when the request was made. `running` is dropped when the
 /// search ends.
-pub fn run_part(
-    cluster: &Cluster,
-    access: &Arc<Access>,
-    pages: &Arc<FirstPages>,
+pub(super) fn start(
+    (cluster, access, pages): (&Cluster, &Arc<Access>, &Arc<FirstPages>),
     caller: &Actor,
-    mut request: ParsedRequest,
+    request: Request,
     wanted: &ShardEpochs,
     running: Option<PartSlot>,
 ) -> PartStream {
@@ -135,18 +134,10 @@ pub fn run_part(
             || tracing::debug_span!("search of shards", shards = wanted.len()).entered();
         let _searching = traces::is_on().then(searching);
         let started = Instant::now();
-        let (LocalShards { serving, away, stale: skipped }, visible) = searchable_shards(
-            &manager,
-            &access,
-            &map,
-            &wanted,
-            &caller,
-            &request.query(),
-            request.may_decline,
-        );
-        request.shards = Some(serving);
-        request.visible = visible;
-        request.unindexed = manager.unindexed();
+        let (query, may_decline) = (request.query(), request.has(Flag::MayDecline));
+        let (LocalShards { serving, away, stale: skipped }, visible) =
+            searchable_shards(&manager, &access, &map, &wanted, &caller, &query, may_decline);
+        let request = request.with_shards(Some(serving)).with_visible(visible, &manager);
         let is_refused = request.require_complete && !skipped.is_empty();
         let mut outbox = Outbox {
             sender,
@@ -162,7 +153,7 @@ pub fn run_part(
         };
         let answer = match is_refused {
             true => Err(SearchFailure::Incomplete(outbox.skipped.clone())),
-            false => outbox.run(LocalRun::start(&pages, &request, Reader::Merger)),
+            false => outbox.run(LocalRun::start(&pages, Cow::Owned(request), Reader::Merger)),
         };
         outbox.end(match answer {
             Ok(response) => {

@@ -7,14 +7,14 @@ use std::time::Instant;
 use aeterna_cluster::name::{NodeName, ShardId};
 use aeterna_cluster::router::{SearchPlan, Target, Unavailable};
 use aeterna_index::search::{Gap, GapReason, Place, SearchFailure, place_of};
+use aeterna_node_request::search::Request;
+use aeterna_node_request::search::position::{ClusterCursor, Position};
 use aeterna_node_service::cluster::Cluster;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::GatherFailure;
 use super::cover::{Choice, Holders};
-use super::cursor::ClusterCursor;
 use super::part::ShardEpochs;
-use crate::parsed::ParsedRequest;
 
 #[derive(Debug)]
 pub struct Plan {
@@ -79,14 +79,14 @@ impl Plan {
     pub fn for_request(
         cluster: &Arc<Cluster>,
         holders: &Holders,
-        request: &ParsedRequest,
+        request: &Request,
     ) -> Result<Self, GatherFailure> {
         let hash = xxh3_64(format!("{}\0{}", request.query, request.facets).as_bytes());
-        if let Some(text) = &request.cursor {
-            let cursor = ClusterCursor::decode(text).ok_or(SearchFailure::BadCursor)?;
-            if cursor.request != hash {
-                return Err(SearchFailure::BadCursor.into());
-            }
+        if !request.is_first_page() {
+            let cursor = match request.position() {
+                Position::Nodes(cursor) if cursor.request == hash => ClusterCursor::clone(cursor),
+                _ => return Err(SearchFailure::BadCursor.into()),
+            };
             let missing = cursor.missing.clone();
             let skipped = match missing.is_empty() {
                 true => Vec::new(),
@@ -143,11 +143,11 @@ impl Plan {
 }
 
 /// Returns whether a search may read the history or a mirror, which a replica gets later than the code.
-fn needs_owners(request: &ParsedRequest) -> bool {
+fn needs_owners(request: &Request) -> bool {
     let query = request.query();
     query.history_kind().is_some()
         || query.names_revision()
-        || request.file_order.as_ref().is_some_and(|after| after.repository().is_some())
+        || request.file_order().is_some_and(|after| after.repository().is_some())
 }
 
 /// Returns a shard that is served, if possible by this node. A query that no repository can match is still run, for its

@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, HashSet};
 use std::time::{Duration, Instant};
 
 use aeterna_access::Actor;
+use aeterna_node_request::search::Request;
 use aeterna_query::About;
 use aeterna_repo::catalog::{Record, without_waiting};
 use aeterna_repo::collection::{ISSUES, collection};
@@ -12,7 +13,6 @@ use tokio::runtime::Handle;
 use tokio::time::timeout;
 
 use super::releases::has_earlier_release;
-use crate::parsed::ParsedRequest;
 use crate::restricted::finds_everything;
 use crate::state::ServerState;
 
@@ -32,7 +32,7 @@ pub(crate) struct NameLookups {
 pub(crate) fn shards_of(
     state: &ServerState,
     caller: &Actor,
-    request: &ParsedRequest,
+    request: &Request,
 ) -> Option<Vec<u32>> {
     let parsed = request.query();
     if !parsed.names_repositories()
@@ -61,7 +61,7 @@ pub(crate) fn shards_of(
     }
     let parts = records.iter().flat_map(|one| std::iter::once(&one.repository).chain(&one.others));
     // The holder of the repository that a listing has reached reports if it was removed.
-    let reached = request.file_order.as_ref().and_then(|position| position.repository());
+    let reached = request.file_order().and_then(|position| position.repository());
     let ids = parts.map(|part| part.id).chain(reached);
     let shards: BTreeSet<u32> = ids.map(|id| state.manager.index().number_of(id)).collect();
     Some(shards.into_iter().collect())

@@ -7,8 +7,6 @@ use std::time::Duration;
 use aeterna_cluster::name::NodeName;
 use aeterna_cluster::peers::Caller as CallingNode;
 use aeterna_cluster::shard_map::MAX_SHARDS;
-use aeterna_index::search::{CountMethod, FilePosition, Limits, SearchRequest, Visible};
-use aeterna_node_api::search::{MAX_LINE_BYTES, MAX_RANGES_PER_FILE};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_service::cluster::Cluster;
 use aeterna_node_service::telemetry::traces;
@@ -19,11 +17,9 @@ use tokio::sync::mpsc;
 use tonic::codegen::{BoxFuture, BoxStream};
 use tonic::{Request, Response, Status};
 
-use super::part::{PartSlot, ShardEpochs, run_part};
-use super::remote;
-use crate::execute::{number_of, permit_of};
-use crate::lines;
-use crate::parsed::ParsedRequest;
+use super::part::{self, PartSlot, ShardEpochs};
+use super::wire;
+use crate::execute::permit_of;
 use crate::state::ServerState;
 
 /// How long a search on behalf of another node waits for a slot. The wait is short, as other nodes may hold the same
@@ -92,7 +88,7 @@ impl PartService {
             return Err(Status::invalid_argument("the request names too many shards"));
         }
         let permit = permit_of(state, &state.parts, PART_WAIT).await.ok_or_else(|| {
-            remote::refusal_status(Problem::too_many(format!(
+            wire::refusal_status(Problem::too_many(format!(
                 "{} is already running {} searches for other nodes (`search.concurrent_parts`)",
                 self.cluster.name(),
                 state.config.concurrent_parts
@@ -107,39 +103,11 @@ impl PartService {
         );
         let by = state.access.decode_actor(&message.caller, &message.request_id)?;
         let key = (node, message.search);
-        let takes_lines = metadata.contains_key(remote::LINES_METADATA);
-        let mut request = ParsedRequest::new(engine_request(state, message, takes_lines));
-        request.caller = number_of(&by);
-        request.takes_lines = takes_lines;
-        request.may_decline = metadata.contains_key(remote::DECLINE_METADATA);
-        let method = metadata.get(remote::COUNT_METADATA).and_then(|name| name.to_str().ok());
-        request.count_method = method.and_then(CountMethod::from_name);
-        if let Some(after) = metadata.get_bin(remote::AFTER_METADATA) {
-            let after = after.to_bytes().ok().and_then(|bytes| FilePosition::decode(&bytes));
-            let malformed = || Status::invalid_argument("the position is malformed");
-            request.file_order = Some(after.ok_or_else(malformed)?);
-        }
-        let number = |name: &str| metadata.get(name)?.to_str().ok()?.parse::<u32>().ok();
-        if let Some(ranges) = number(remote::RANGES_METADATA) {
-            request.limits.ranges_per_document = ranges.min(MAX_RANGES_PER_FILE) as usize;
-        }
-        if let Some(bytes) = number(remote::LINE_BYTES_METADATA) {
-            request.limits.line_bytes = bytes.clamp(1, MAX_LINE_BYTES) as usize;
-        }
+        let request = wire::decode_request(&state.config, &by, &metadata, message)?;
         let running = PartSlot { _permit: permit, _counted: self.cluster.metrics().part_running() };
         let pauses = request.first.is_some();
-        let start = || {
-            run_part(
-                &self.cluster,
-                &state.access,
-                &state.pages,
-                &by,
-                request,
-                &wanted,
-                Some(running),
-            )
-        };
-        let mut parts = span.in_scope(start);
+        let local = (&*self.cluster, &state.access, &state.pages);
+        let mut parts = span.in_scope(|| part::start(local, &by, request, &wanted, Some(running)));
         let may_resume = pauses.then(|| ResumeGuard::new(&self.searches, key, parts.resumer()));
         parts.wait_for_first(HEADERS_WAIT).await;
         let for_caller = state.access.is_on();
@@ -162,37 +130,5 @@ impl PartService {
         // If the channel is full, the search has been resumed already.
         let _ = more.try_send(());
         Ok(Response::new(proto::ResumeResponse {}))
-    }
-}
-
-fn engine_request(
-    state: &ServerState,
-    message: proto::SearchRequest,
-    takes_lines: bool,
-) -> SearchRequest {
-    let size = |number: u64| usize::try_from(number).unwrap_or(usize::MAX);
-    let config = &state.config;
-    let longest = Duration::from_secs(config.max_search_timeout_seconds);
-    SearchRequest {
-        // The calling node has applied its limits, but this node's limits may be lower.
-        page_size: size(message.page_size.min(lines::max_page_size(config, takes_lines))),
-        context_lines: size(message.context_lines.min(config.max_context_lines)),
-        chunks: message.chunks,
-        facets: message.facets,
-        facet_values: usize::MAX,
-        require_complete: message.require_complete,
-        explain: message.explain,
-        cursor: (!message.cursor.is_empty()).then_some(message.cursor),
-        share: message.share.max(1),
-        first: (message.first > 0).then(|| size(message.first)),
-        limits: Limits {
-            deadline: Duration::from_millis(message.deadline_ms).min(longest),
-            documents: size(message.max_results.min(config.max_results)),
-            held_bytes: size(message.held_bytes.min(config.held_bytes)),
-            matches: message.max_matches,
-            ..Limits::default()
-        },
-        // `run_part` replaces this set, once it has determined which shards are searched.
-        ..SearchRequest::new(message.query, Visible::Only(Arc::default()))
     }
 }

@@ -1,15 +1,15 @@
 //! Fills a page with results that no earlier page has.
 
 use std::collections::HashSet;
-use std::ops::ControlFlow;
 use std::time::Instant;
 
-use aeterna_index::search::{Progress, Ranked, SearchOutcome};
+use aeterna_index::search::{Ranked, SearchOutcome};
 use aeterna_node_request::problem::Problem;
+use aeterna_node_request::search::position::{Fingerprint, fingerprint, from_text, to_text};
+use aeterna_node_request::search::{Flag, Request};
 
-use super::cursor::{Fingerprint, fingerprint, from_text, to_text};
-use crate::parsed::ParsedRequest;
-use crate::sink::Sink;
+use crate::run::Next;
+use crate::sink::{Inspected, Sink};
 
 /// Maximum number of results that one search fetches only to skip them.
 const MAX_SKIPPED: usize = 10_000;
@@ -54,12 +54,9 @@ impl Shortcut {
     }
 }
 
-/// Runs one search with a cursor of the engine or the cluster.
-pub type Search<'a> = &'a dyn Fn(&ParsedRequest, &mut dyn Sink) -> Result<SearchOutcome, Problem>;
-
 pub struct Page<'a> {
-    pub request: &'a ParsedRequest,
-    pub search: Search<'a>,
+    pub request: &'a Request,
+    pub next: Next<'a>,
     pub sink: &'a mut dyn Sink,
     /// The results that the sink has received, also from searches that then failed.
     pub sent: Vec<Fingerprint>,
@@ -72,26 +69,31 @@ impl Page<'_> {
         let started = Instant::now();
         let mut earlier: Option<SearchOutcome> = None;
         loop {
-            let mut request = self.request.clone();
-            request.cursor.clone_from(&at.cursor);
-            request.can_restart = true;
+            let mut request =
+                self.request.clone().after(at.cursor.clone()).with(Flag::CanRestart, true);
             let is_plain = at.repeats.is_empty() && self.sent.is_empty();
             let room = if is_plain { usize::MAX } else { self.room() };
             if !is_plain {
-                request.page_size = room.saturating_add(at.ahead.min(MAX_SKIPPED)).max(1);
-                request.limits.documents = request.limits.documents.min(request.page_size);
+                let size = room.saturating_add(at.ahead.min(MAX_SKIPPED)).max(1);
+                request = request.with_page_size(size).at_most(size);
             }
             let before = self.sent.len();
-            let mut filter = Filter {
-                sink: &mut *self.sink,
-                sent: &mut self.sent,
-                repeats: &at.repeats,
-                room,
-                skipped: Vec::new(),
-                has_overflowed: false,
+            // The repeats are listed until a new result finds no room.
+            let (mut skipped, mut has_overflowed) = (Vec::new(), false);
+            let mut is_sent = |one: &Ranked| {
+                let id = fingerprint(one);
+                let is_new = !at.repeats.contains(&id);
+                has_overflowed |= is_new && self.sent.len() - before == room;
+                match (has_overflowed, is_new) {
+                    (false, true) => self.sent.push(id),
+                    (false, false) => skipped.push(id),
+                    (true, _) => {}
+                }
+                is_new && !has_overflowed
             };
-            let mut response = (self.search)(&request, &mut filter)?;
-            let Filter { skipped, has_overflowed, .. } = filter;
+            let mut filter = |ranked: &mut Vec<Ranked>| ranked.retain(&mut is_sent);
+            let mut response =
+                self.next.run(&request, &mut Inspected(&mut *self.sink, &mut filter))?;
             let next = response.next.take();
             let response = match earlier.take() {
                 Some(earlier) => with_gaps_of(earlier, response),
@@ -135,46 +137,4 @@ fn with_gaps_of(mut response: SearchOutcome, later: SearchOutcome) -> SearchOutc
         }
     }
     response
-}
-
-/// Passes on up to `room` results that are not `repeats`.
-struct Filter<'a> {
-    sink: &'a mut dyn Sink,
-    sent: &'a mut Vec<Fingerprint>,
-    repeats: &'a HashSet<Fingerprint>,
-    room: usize,
-    /// The repeats that came before any overflow.
-    skipped: Vec<Fingerprint>,
-    /// Whether a new result found no room.
-    has_overflowed: bool,
-}
-
-impl Sink for Filter<'_> {
-    fn send(&mut self, mut ranked: Vec<Ranked>) -> ControlFlow<()> {
-        ranked.retain(|one| {
-            let id = fingerprint(one);
-            if self.has_overflowed {
-                return false;
-            }
-            if self.repeats.contains(&id) {
-                self.skipped.push(id);
-                return false;
-            }
-            self.has_overflowed = self.room == 0;
-            if !self.has_overflowed {
-                self.room -= 1;
-                self.sent.push(id);
-            }
-            !self.has_overflowed
-        });
-        self.sink.send(ranked)
-    }
-
-    fn progress(&mut self, progress: Progress) {
-        self.sink.progress(progress);
-    }
-
-    fn is_live(&self) -> bool {
-        self.sink.is_live()
-    }
 }

@@ -7,23 +7,23 @@
 //! That is rarely needed, because a position comes with a [`Shortcut`]: the cursor of the engine or the cluster, which
 //! names a snapshot of each shard. It stays on the server, and works while the same nodes have these snapshots.
 
-mod cursor;
 mod fill;
 mod store;
 
-use aeterna_access::Actor;
 use aeterna_index::search::{GapReason, SearchFailure, SearchOutcome};
 use aeterna_node_request::problem::Problem;
+use aeterna_node_request::search::position::{
+    Fingerprint, MAX_LISTED, PageCursor, Position, to_text,
+};
 use aeterna_repo::catalog::PositionPage;
 use axum::http::StatusCode;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use self::cursor::{Cursor, Fingerprint, MAX_LISTED, START, to_text};
-use self::fill::{Page, Search, Shortcut};
+use self::fill::{Page, Shortcut};
 use self::store::Entry;
 pub(crate) use self::store::Positions;
 use crate::gather::has_earlier_release;
-use crate::parsed::ParsedRequest;
+use crate::run::{Next, Outcome, Search};
 use crate::sink::Sink;
 use crate::state::ServerState;
 
@@ -32,21 +32,16 @@ const MAX_RESTART_SIZE: i64 = 200_000;
 /// Up to this size, the page after one that lacked a shard starts again, so that it finds the shard's results.
 const MAX_RETRY_SIZE: i64 = 2_000;
 
-/// Sends one page of `search` to the sink. Blocks.
-pub(crate) fn page(
-    state: &ServerState,
-    caller: &Actor,
-    request: &ParsedRequest,
-    sink: &mut dyn Sink,
-    search: Search<'_>,
-) -> Result<SearchOutcome, Problem> {
-    // Other cursors are those of earlier releases.
-    let is_other = request.cursor.as_ref().is_some_and(|text| !text.starts_with(START));
-    if is_other || request.file_order.is_some() {
-        return search(request, sink);
+/// Sends one page to the sink. Every page obeys the current permissions of the caller.
+pub(crate) fn fill_page(search: Search<'_>, sink: &mut dyn Sink, next: Next<'_>) -> Outcome {
+    let Search { state, request, .. } = search;
+    // Clients also have the cursors of nodes and snapshots, from earlier releases.
+    let is_ranked = matches!(request.position(), Position::Start | Position::Page(_));
+    if !is_ranked || !request.purpose().is_paged() {
+        return next.run(request, sink);
     }
-    let position = Position::read(state, caller, request)?;
-    let mut page = Page { request, search, sink, sent: Vec::new() };
+    let position = Beginning::read(search)?;
+    let mut page = Page { request, next, sink, sent: Vec::new() };
     let shortcut = position.entry.shortcut.as_deref().and_then(Shortcut::decode);
     let filled = shortcut.map(|shortcut| page.fill(shortcut));
     let is_expired = |problem: &Problem| problem.status() == StatusCode::GONE;
@@ -63,7 +58,8 @@ pub(crate) fn page(
     let is_mixed = || state.cluster.as_deref().is_some_and(has_earlier_release);
     response.next = match request.cursor.is_none() && is_mixed() {
         true => next.into_cursor(),
-        false => Some(position.advance(&page.sent, &next, lacks_shards(&response)).encode()),
+        false => Position::Page(position.advance(&page.sent, &next, lacks_shards(&response)))
+            .encode(&request.query),
     };
     Ok(response)
 }
@@ -74,29 +70,26 @@ fn lacks_shards(response: &SearchOutcome) -> bool {
 }
 
 /// The beginning of a page.
-struct Position<'a> {
+struct Beginning<'a> {
     state: &'a ServerState,
     /// Only the caller who got a cursor finds what is stored for it.
     owner: String,
-    cursor: Cursor,
+    cursor: PageCursor,
     entry: Entry,
     is_first: bool,
 }
 
-impl<'a> Position<'a> {
-    fn read(
-        state: &'a ServerState,
-        caller: &Actor,
-        request: &ParsedRequest,
-    ) -> Result<Self, Problem> {
+impl<'a> Beginning<'a> {
+    fn read(Search { state, caller, request, .. }: Search<'a>) -> Result<Self, Problem> {
         let owner = format!("{:?} {:?}", caller.tenant, caller.principal);
         let hash = xxh3_64_with_seed(request.query.as_bytes(), u64::from(request.facets));
-        let Some(text) = &request.cursor else {
-            let cursor = Cursor { request: hash, id: 0, listed: Some(Vec::new()) };
+        let Position::Page(cursor) = request.position() else {
+            let cursor = PageCursor { request: hash, id: 0, listed: Some(Vec::new()) };
             return Ok(Self { state, owner, cursor, entry: Entry::default(), is_first: true });
         };
-        let cursor = Cursor::decode(text).filter(|cursor| cursor.request == hash);
-        let cursor = cursor.ok_or(SearchFailure::BadCursor)?;
+        if cursor.request != hash {
+            return Err(SearchFailure::BadCursor.into());
+        }
         let entry = match &cursor.listed {
             Some(listed) => {
                 let known = state.positions.remembered(&owner, cursor.id);
@@ -104,7 +97,7 @@ impl<'a> Position<'a> {
             }
             None => state.positions.stored(&owner, cursor.id)?,
         };
-        Ok(Self { state, owner, cursor, entry, is_first: false })
+        Ok(Self { state, owner, cursor: cursor.clone(), entry, is_first: false })
     }
 
     /// Returns the results of all earlier pages.
@@ -117,8 +110,8 @@ impl<'a> Position<'a> {
     }
 
     /// Records the position after a page with the results `sent`, and returns its cursor.
-    fn advance(self, sent: &[Fingerprint], next: &Shortcut, lacks_shards: bool) -> Cursor {
-        let Self { state, owner, cursor: Cursor { request, id: before, listed }, .. } = self;
+    fn advance(self, sent: &[Fingerprint], next: &Shortcut, lacks_shards: bool) -> PageCursor {
+        let Self { state, owner, cursor: PageCursor { request, id: before, listed }, .. } = self;
         let size = self.entry.size.saturating_add(sent.len() as i64 + 1);
         let parent = listed.is_none().then_some(before);
         let mut results = listed.unwrap_or_default();
@@ -131,7 +124,7 @@ impl<'a> Position<'a> {
             xxh3_64_with_seed(parts.map(u64::to_le_bytes).as_flattened(), before as u64) as i64;
         if parent.is_none() && results.len() <= MAX_LISTED {
             state.positions.remember(&owner, id, Entry { size, shortcut: Some(shortcut) });
-            return Cursor { request, id, listed: Some(results) };
+            return PageCursor { request, id, listed: Some(results) };
         }
         state.positions.remember(&owner, id, Entry { size, shortcut: Some(shortcut.clone()) });
         let mut page = PositionPage::default();
@@ -141,6 +134,6 @@ impl<'a> Position<'a> {
         }
         // On a single server, the second page finds its position in memory.
         state.positions.store(&owner, page, state.cluster.is_some() || !self.is_first);
-        Cursor { request, id, listed: None }
+        PageCursor { request, id, listed: None }
     }
 }

@@ -7,6 +7,7 @@ mod queries;
 
 pub use self::defaults::DefaultSets;
 pub use self::policies::policy_warnings;
-pub use self::queries::{default_alert, resolve_sets};
-pub(crate) use self::queries::{query_in_sets, search_in_sets, unknown_set};
+pub use self::queries::resolve_sets;
+pub(crate) use self::queries::{replace_sets, unknown_set};
 pub use crate::compat::saved::*;
+pub use crate::parsed::adapters::default_alert;

@@ -6,11 +6,12 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use aeterna_access::{Actor, any_actor};
-use aeterna_index::search::{Alert, SearchOutcome};
+use aeterna_access::Actor;
+use aeterna_index::search::Alert;
 use aeterna_node_api::saved::DEFAULT_SET;
 use aeterna_node_api::search::Span;
 use aeterna_node_request::problem::Problem;
+use aeterna_node_request::search::{Flag, Request};
 use aeterna_node_service::sets::definition::filter_of;
 use aeterna_query::{EVERYTHING, GLOBAL_SET, Qualifier, Query, is_global_set};
 use aeterna_repo::catalog::saved::{SavedItem, SavedKind};
@@ -18,8 +19,9 @@ use axum::http::StatusCode;
 
 use super::defaults::DefaultSet;
 use super::items::{candidates, choose};
-use crate::parsed::ParsedRequest;
 use crate::resolved::search_resolved;
+use crate::run::{Next, Outcome, Search};
+use crate::sink::Sink;
 use crate::state::ServerState;
 
 /// Returns a query with the same meaning for the caller, without sets. The default set does not
@@ -94,85 +96,75 @@ fn checked(query: Query) -> Result<Query, Problem> {
 }
 
 /// Returns the caller's default set, unless the request ignores it or its query chooses its own repositories.
-fn default_for(
-    state: &ServerState,
-    caller: &Actor,
-    request: &ParsedRequest,
-) -> Option<Arc<DefaultSet>> {
+fn default_for(Search { state, caller, request, .. }: Search<'_>) -> Option<Arc<DefaultSet>> {
     let parsed = request.query();
-    if request.ignores_default_set || !parsed.named_sets().is_empty() {
+    if request.has(Flag::Everywhere) || !parsed.named_sets().is_empty() {
         return None;
     }
     let default = state.default_sets.for_caller(state.manager.catalog(), caller)?;
     (!parsed.names_repositories() && !parsed.about().is_of_accounts()).then_some(default)
 }
 
-/// Returns the alert that names the default set, if one applies to the query. Blocks.
-pub fn default_alert(
-    state: &ServerState,
-    caller: &any_actor!(),
-    request: &ParsedRequest,
-) -> Option<Alert> {
-    let caller = &*caller.to_actor();
-    let default = default_for(state, caller, request)?;
-    let name = &default.full_name;
-    Some(match choose(SavedKind::Set, caller, name, &default.items) {
-        Ok(_) => Alert {
-            code: DEFAULT_SET.to_owned(),
-            message: format!(
-                "only your default set `{name}` was searched; `set:global` searches all repositories"
-            ),
-            rewrite: Some(
-                request.query().restricted_to(&Qualifier::Set.with(GLOBAL_SET)).to_string(),
-            ),
-            position: None,
-        },
-        Err(_) => Alert {
-            code: "default-set-missing".to_owned(),
-            message: format!(
-                "all repositories were searched, because your default set `{name}` was deleted or \
+impl Search<'_> {
+    /// Returns the alert that names the default set, if one applies to the query. Blocks.
+    pub(crate) fn default_alert(&self) -> Option<Alert> {
+        let Self { caller, request, .. } = *self;
+        let default = default_for(*self)?;
+        let name = &default.full_name;
+        Some(match choose(SavedKind::Set, caller, name, &default.items) {
+            Ok(_) => Alert {
+                code: DEFAULT_SET.to_owned(),
+                message: format!(
+                    "only your default set `{name}` was searched; `set:global` searches all repositories"
+                ),
+                rewrite: Some(
+                    request.query().restricted_to(&Qualifier::Set.with(GLOBAL_SET)).to_string(),
+                ),
+                position: None,
+            },
+            Err(_) => Alert {
+                code: "default-set-missing".to_owned(),
+                message: format!(
+                    "all repositories were searched, because your default set `{name}` was deleted or \
                  is no longer shared with you; choose another default"
-            ),
-            rewrite: None,
-            position: None,
-        },
-    })
+                ),
+                rewrite: None,
+                position: None,
+            },
+        })
+    }
+
+    /// Returns the query with its sets resolved, or in the caller's default set; `None` if no set applies. Blocks.
+    pub(crate) fn query_in_sets(&self) -> Result<Option<Query>, Problem> {
+        let Self { state, caller, request, .. } = *self;
+        let typed = request.query();
+        let default = default_for(*self);
+        let default = default.as_ref().and_then(|default| {
+            choose(SavedKind::Set, caller, &default.full_name, &default.items).ok()
+        });
+        if default.is_none() && typed.named_sets().is_empty() {
+            return Ok(None);
+        }
+        typed.tree()?;
+        Ok(Some(match default {
+            Some(set) => checked(typed.restricted_to(&stored_filter(set)?))?,
+            None => state.default_sets.runtime.block_on(resolve_sets(state, caller, &typed))?,
+        }))
+    }
+
+    /// Runs a search for the [query in its sets](Self::query_in_sets).
+    pub(crate) fn in_sets(&self, search: impl FnOnce(&Request) -> Outcome) -> Outcome {
+        let Some(query) = self.query_in_sets()? else { return search(self.request) };
+        // The alert about a default set suggests a query that begins so.
+        if !self.request.query().starts_with_global_set() {
+            self.state.metrics.usage(&self.caller.tenant, "set_search");
+        }
+        search_resolved(&self.request.query(), || search(&self.request.resolved(query)))
+    }
 }
 
-/// Returns the query with its sets resolved, or in the caller's default set; `None` if no set applies. Blocks.
-pub fn query_in_sets(
-    state: &ServerState,
-    caller: &Actor,
-    request: &ParsedRequest,
-) -> Result<Option<Query>, Problem> {
-    let typed = request.query();
-    let default = default_for(state, caller, request);
-    let default = default.as_ref().and_then(|default| {
-        choose(SavedKind::Set, caller, &default.full_name, &default.items).ok()
-    });
-    if default.is_none() && typed.named_sets().is_empty() {
-        return Ok(None);
-    }
-    typed.tree()?;
-    Ok(Some(match default {
-        Some(set) => checked(typed.restricted_to(&stored_filter(set)?))?,
-        None => state.default_sets.runtime.block_on(resolve_sets(state, caller, &typed))?,
-    }))
-}
-
-/// Runs a search for the [`query_in_sets`]. Blocks.
-pub fn search_in_sets(
-    state: &ServerState,
-    caller: &Actor,
-    request: &ParsedRequest,
-    search: impl FnOnce(&ParsedRequest) -> Result<SearchOutcome, Problem>,
-) -> Result<SearchOutcome, Problem> {
-    let Some(query) = query_in_sets(state, caller, request)? else { return search(request) };
-    // The alert about a default set suggests a query that begins so.
-    if !request.query().starts_with_global_set() {
-        state.metrics.usage(&caller.tenant, "set_search");
-    }
-    search_resolved(request, request.with_query(query), search)
+pub(crate) fn replace_sets(search: Search<'_>, sink: &mut dyn Sink, next: Next<'_>) -> Outcome {
+    search.in_sets(|request| next.run(request, sink))
 }
 
 #[cfg(test)]

@@ -1,0 +1,192 @@
+//! The description of one search: its query, purpose, output and position.
+
+mod derived;
+mod limits;
+pub mod position;
+
+use std::ops::Deref;
+
+use aeterna_index::search::{
+    CountMethod, FilePosition, Limits, SearchFailure, SearchRequest, new_query, results_per_page,
+};
+use aeterna_node_api::question::SearchMode;
+use aeterna_query::Query;
+
+pub use self::limits::{check_query, max_page_size, number_of, within};
+use self::position::Position;
+
+/// The reason for a search, which decides its limits, its cursors and its accounting.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    /// A client reads one page of results.
+    Page,
+    /// A client reads the lines format, whose pages may be larger.
+    Pipe,
+    /// A client gets one answer without a cursor, such as a CSV file.
+    Export,
+    /// The node adds up all results. They have no content, and may take the longest time.
+    Count,
+    /// The node tries another query for a client, which may ask for its next page.
+    Correction,
+    /// The node reads results of one kind for another search or a page.
+    Probe,
+}
+
+impl Purpose {
+    /// Returns whether metrics and usage statistics count the search.
+    pub fn is_counted(self) -> bool {
+        !matches!(self, Self::Correction | Self::Probe)
+    }
+
+    /// Returns whether a client gets the cursor, which must then be short and outlive snapshots.
+    pub fn is_paged(self) -> bool {
+        matches!(self, Self::Page | Self::Pipe | Self::Correction)
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Output {
+    Json,
+    /// Frames of the [lines format](aeterna_node_api::lines), or JSON for results that have none.
+    Lines,
+    /// Only the facets.
+    Counts(CountMethod),
+}
+
+impl Output {
+    pub fn new(takes_lines: bool, method: Option<CountMethod>) -> Self {
+        method.map_or(if takes_lines { Self::Lines } else { Self::Json }, Self::Counts)
+    }
+}
+
+/// One search. It never changes: methods return another request, which shares the parse of the query and the cancellation.
+#[derive(Clone, Debug)]
+pub struct Request {
+    engine: SearchRequest,
+    parsed: Query,
+    purpose: Purpose,
+    mode: SearchMode,
+    output: Output,
+    position: Position,
+    /// The [`Flag`]s that are set, as bits.
+    flags: u8,
+}
+
+/// Options for the stages before the engine. They do not affect the results of a shard.
+#[derive(Clone, Copy, Debug)]
+pub enum Flag {
+    /// The caller's default set does not apply. Sets that the query names still do.
+    Everywhere = 1,
+    /// The query is pasted text whose middle was left out, as it was too long.
+    Shortened = 2,
+    /// An expired cursor makes the search start again, which is better than a page that lacks shards.
+    CanRestart = 4,
+    /// This part of a search leaves copies that are behind to their owners.
+    MayDecline = 8,
+}
+
+impl Request {
+    /// Returns a probe with these options. `parsed` must have the text of their query.
+    pub fn with_parse(engine: SearchRequest, parsed: Query) -> Self {
+        let position = Position::decode(engine.cursor.as_deref(), &engine.query);
+        let (purpose, mode) = (Purpose::Probe, SearchMode::Exact);
+        Self { engine, parsed, purpose, mode, output: Output::Json, position, flags: 0 }
+    }
+
+    pub fn query(&self) -> Query {
+        self.parsed.clone()
+    }
+
+    pub fn purpose(&self) -> Purpose {
+        self.purpose
+    }
+
+    pub fn mode(&self) -> SearchMode {
+        self.mode
+    }
+
+    pub fn output(&self) -> Output {
+        self.output
+    }
+
+    pub fn position(&self) -> &Position {
+        &self.position
+    }
+
+    pub fn has(&self, flag: Flag) -> bool {
+        self.flags & flag as u8 != 0
+    }
+
+    pub fn is_first_page(&self) -> bool {
+        self.cursor.is_none()
+    }
+
+    /// Returns the position after which files are listed, or `None` for the rank order.
+    pub fn file_order(&self) -> Option<&FilePosition> {
+        if let Position::File(after) = &self.position { Some(after) } else { None }
+    }
+
+    /// Returns the number of results per page, or the error of an invalid query.
+    pub fn results_per_page(&self) -> Result<usize, SearchFailure> {
+        results_per_page(&self.engine, &self.parsed)
+    }
+
+    /// Returns the options on which a cached page depends, besides the query, the repositories and the shards. Returns `None`
+    /// for later pages, explanations, and queries of the time or the history, which the states of shards do not reflect.
+    pub fn cache_key(&self) -> Option<String> {
+        // The patterns have no `..`, so that a new field causes a compile error until it is added to the key or ignored.
+        let Self { engine, parsed, purpose: _, mode: _, output, position, flags: _ } = self;
+        let SearchRequest {
+            query: _,
+            visible: _,
+            unindexed: _,
+            page_size,
+            context_lines,
+            chunks,
+            facets,
+            facet_values,
+            require_complete,
+            explain,
+            shards: _,
+            share,
+            first,
+            cursor: _,
+            limits,
+            cancel: _,
+            caller: _,
+            weights,
+        } = engine;
+        // The deadline and the memory limit do not affect the content of a complete response.
+        let Limits {
+            deadline: _,
+            held_bytes: _,
+            bytes,
+            matches,
+            documents,
+            ranges_per_document,
+            line_bytes,
+        } = limits;
+        let is_later = !matches!(position, Position::Start);
+        if is_later || *explain || parsed.depends_on_time() || parsed.history_kind().is_some() {
+            return None;
+        }
+        let options = (page_size, context_lines, chunks, facets, facet_values, require_complete);
+        let budgets = (bytes, matches, documents, ranges_per_document, line_bytes);
+        Some(format!("{options:?} {output:?} {budgets:?} {share} {first:?} {weights:?}"))
+    }
+}
+
+impl From<SearchRequest> for Request {
+    fn from(engine: SearchRequest) -> Self {
+        let parsed = new_query(&engine.query);
+        Self::with_parse(engine, parsed)
+    }
+}
+
+impl Deref for Request {
+    type Target = SearchRequest;
+
+    fn deref(&self) -> &SearchRequest {
+        &self.engine
+    }
+}

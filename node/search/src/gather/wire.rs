@@ -1,0 +1,267 @@
+//! The requests, results and failures of a search as nodes exchange them. Earlier releases read the same bytes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use aeterna_access::Actor;
+use aeterna_index::search::{
+    CountMethod, FilePosition, Limits, Place, Progress, RankKey, Ranked, SearchRequest, SourceEnd,
+    Visible,
+};
+use aeterna_node_api::json;
+use aeterna_node_api::problem::Refusal;
+use aeterna_node_api::search::{MAX_LINE_BYTES, MAX_RANGES_PER_FILE};
+use aeterna_node_request::problem::Problem;
+use aeterna_node_request::search::{Flag, Output, Request, max_page_size, number_of};
+use aeterna_node_service::access::encode_caller;
+use aeterna_node_service::cluster::reason_of;
+use aeterna_node_service::config::Config;
+use aeterna_node_service::telemetry::request::current;
+use aeterna_proto::{self as proto, search_part};
+use tonic::metadata::{AsciiMetadataValue, BinaryMetadataValue, MetadataMap};
+use tonic::{Code, Status};
+use uuid::Uuid;
+
+use super::shards::UnservedShard;
+use super::{Begin, GatherFailure, NodeFailure, NodeMessage, ShardEpochs};
+
+/// Error text for a node that would ignore the caller's permissions.
+pub const WITHOUT_ACCESS: &str =
+    "it has no access control; upgrade it, or give it the settings of this node";
+/// Metadata of a search call with the maximum number of matches per result. Earlier releases return at most 1,000, and
+/// mark the results that have more.
+pub const RANGES_METADATA: &str = "aeterna-ranges-per-file";
+/// Metadata of a search call with the maximum length of a line that is returned whole. Earlier releases cut lines of
+/// more than 2,048 bytes, and mark their chunks.
+pub const LINE_BYTES_METADATA: &str = "aeterna-line-bytes";
+/// Metadata of a search call whose results may be frames of the lines format. Earlier releases send JSON regardless.
+pub const LINES_METADATA: &str = "aeterna-lines";
+/// Metadata of a search call that only counts, with the name of the method. Earlier releases count exactly, but not by folder.
+pub const COUNT_METADATA: &str = "aeterna-count";
+/// Metadata of a search call in file order, with the encoded position. Earlier releases answer in rank order.
+pub const AFTER_METADATA: &str = "aeterna-after-bin";
+/// Metadata of a search call in which a replica leaves the copies that are behind to their owners. Earlier releases ignore it.
+const DECLINE_METADATA: &str = "aeterna-may-decline";
+
+/// Options for which the message has no fields are sent as metadata.
+pub(super) fn encode_request(
+    caller: &Actor,
+    request: &Request,
+    shards: &ShardEpochs,
+    left: Duration,
+) -> tonic::Request<proto::SearchRequest> {
+    let deadline = request.limits.deadline.min(left);
+    let ids = current();
+    let mut call = tonic::Request::new(proto::SearchRequest {
+        request_id: ids.request,
+        trace_id: ids.trace,
+        tenant: caller.tenant.clone(),
+        caller: encode_caller(caller).into(),
+        query: request.query.clone(),
+        page_size: request.page_size as u64,
+        context_lines: request.context_lines as u64,
+        chunks: request.chunks,
+        facets: request.facets,
+        explain: request.explain,
+        require_complete: request.require_complete,
+        shards: shards.iter().map(|(&shard, &epoch)| proto::ShardAt { shard, epoch }).collect(),
+        cursor: request.cursor.clone().unwrap_or_default(),
+        deadline_ms: u64::try_from(deadline.as_millis()).unwrap_or(u64::MAX),
+        share: request.share,
+        max_results: request.limits.documents as u64,
+        held_bytes: request.limits.held_bytes as u64,
+        max_matches: request.limits.matches,
+        first: request.first.unwrap_or_default() as u64,
+        search: Uuid::new_v4().as_u64_pair().1,
+    });
+    let metadata = call.metadata_mut();
+    metadata.insert(RANGES_METADATA, (request.limits.ranges_per_document as u64).into());
+    metadata.insert(LINE_BYTES_METADATA, (request.limits.line_bytes as u64).into());
+    if request.output() == Output::Lines {
+        metadata.insert(LINES_METADATA, 1_u64.into());
+    }
+    if request.has(Flag::MayDecline) {
+        metadata.insert(DECLINE_METADATA, 1_u64.into());
+    }
+    if let Output::Counts(method) = request.output() {
+        metadata.insert(COUNT_METADATA, AsciiMetadataValue::from_static(method.as_str()));
+    }
+    if let Some(after) = request.file_order() {
+        metadata.insert_bin(AFTER_METADATA, BinaryMetadataValue::from_bytes(&after.encode()));
+    }
+    call
+}
+
+pub(super) fn decode_request(
+    config: &Config,
+    caller: &Actor,
+    metadata: &MetadataMap,
+    message: proto::SearchRequest,
+) -> Result<Request, Status> {
+    let text = |name: &'static str| metadata.get(name)?.to_str().ok();
+    let number = |name: &'static str| text(name)?.parse::<u32>().ok();
+    let ranges = number(RANGES_METADATA).map(|most| most.min(MAX_RANGES_PER_FILE) as usize);
+    let line_bytes = number(LINE_BYTES_METADATA).map(|most| most.clamp(1, MAX_LINE_BYTES) as usize);
+    let takes_lines = metadata.contains_key(LINES_METADATA);
+    let method = text(COUNT_METADATA).and_then(CountMethod::from_name);
+    let after = metadata.get_bin(AFTER_METADATA).map(|after| {
+        let after = after.to_bytes().ok().and_then(|bytes| FilePosition::decode(&bytes));
+        after.ok_or_else(|| Status::invalid_argument("the position is malformed"))
+    });
+    let size = |number: u64| usize::try_from(number).unwrap_or(usize::MAX);
+    let longest = Duration::from_secs(config.max_search_timeout_seconds);
+    let engine = SearchRequest {
+        // The calling node has applied its limits, but this node's limits may be lower.
+        page_size: size(message.page_size.min(max_page_size(config, takes_lines))),
+        context_lines: size(message.context_lines.min(config.max_context_lines)),
+        chunks: message.chunks,
+        facets: message.facets,
+        facet_values: usize::MAX,
+        require_complete: message.require_complete,
+        explain: message.explain,
+        cursor: (!message.cursor.is_empty()).then_some(message.cursor),
+        share: message.share.max(1),
+        first: (message.first > 0).then(|| size(message.first)),
+        caller: number_of(caller),
+        limits: Limits {
+            deadline: Duration::from_millis(message.deadline_ms).min(longest),
+            documents: size(message.max_results.min(config.max_results)),
+            held_bytes: size(message.held_bytes.min(config.held_bytes)),
+            matches: message.max_matches,
+            ranges_per_document: ranges.unwrap_or(Limits::default().ranges_per_document),
+            line_bytes: line_bytes.unwrap_or(Limits::default().line_bytes),
+            ..Limits::default()
+        },
+        // `part::start` replaces this set, once it has determined which shards are searched.
+        ..SearchRequest::new(message.query, Visible::Only(Arc::default()))
+    };
+    Ok(Request::from(engine)
+        .with_output(Output::new(takes_lines, method))
+        .with_file_order(after.transpose()?)
+        .with(Flag::MayDecline, metadata.contains_key(DECLINE_METADATA)))
+}
+
+/// Converts a problem to a gRPC status, from which the calling node decodes it again.
+pub fn refusal_status(problem: Problem) -> Status {
+    let refusal = problem.into_refusal();
+    let details = json(&refusal).into();
+    Status::with_details(Code::Aborted, refusal.body.detail, details)
+}
+
+pub(super) fn failure_status(failed: NodeFailure) -> Status {
+    match failed {
+        NodeFailure::Refused(error) => refusal_status(error.into()),
+        NodeFailure::Silent => Status::deadline_exceeded("no answer"),
+        NodeFailure::Broken(what) => Status::unavailable(what),
+    }
+}
+
+pub(super) fn failed(status: Status) -> NodeFailure {
+    if let Ok(refusal) = serde_json::from_slice::<Refusal>(status.details()) {
+        return NodeFailure::Refused(GatherFailure::Refused(refusal));
+    }
+    match status.code() {
+        Code::DeadlineExceeded | Code::Cancelled => NodeFailure::Silent,
+        _ => NodeFailure::Broken(reason_of(&status).to_owned()),
+    }
+}
+
+/// Decodes a message. Refuses a node without access control if the caller has signed in.
+pub(super) fn decoded(
+    part: proto::SearchPart,
+    has_signed_in: bool,
+) -> Result<NodeMessage, &'static str> {
+    const MALFORMED: &str = "it sent a malformed message";
+    // Nodes of a later version may send other messages, which count as keepalives.
+    let Some(part) = part.part else { return Ok(NodeMessage::Progress(None)) };
+    Ok(match part {
+        search_part::Part::Found(found) => NodeMessage::Ranked(ranked(found).ok_or(MALFORMED)?),
+        search_part::Part::InParts(found) => NodeMessage::InParts(ranked(found).ok_or(MALFORMED)?),
+        search_part::Part::Begin(begin) if has_signed_in && !begin.for_caller => {
+            return Err(WITHOUT_ACCESS);
+        }
+        search_part::Part::Begin(begin) => {
+            let away = begin.away.into_iter();
+            let away =
+                away.map(|away| UnservedShard { shard: away.shard, elsewhere: away.elsewhere });
+            let (map_version, pinned) = (begin.map_version, begin.pinned);
+            NodeMessage::Begin(Begin { map_version, away: away.collect(), pinned })
+        }
+        search_part::Part::Progress(progress) => {
+            NodeMessage::Progress(progress.known.then_some(Progress {
+                verified: progress.verified,
+                candidates: progress.candidates,
+            }))
+        }
+        search_part::Part::End(end) => NodeMessage::End(Box::new(ending(end).ok_or(MALFORMED)?)),
+        search_part::Part::Paused(end) => {
+            NodeMessage::Paused(Box::new(ending(end).ok_or(MALFORMED)?))
+        }
+    })
+}
+
+fn ranked(found: proto::Found) -> Option<Vec<Ranked>> {
+    let ranked = found.ranked.into_iter().map(|one| {
+        let key = RankKey::decode(&one.key)?;
+        let results = one.results.into_iter().map(|result| result.to_vec()).collect();
+        Some(Ranked { key, results, window: one.window, within: one.within })
+    });
+    ranked.collect()
+}
+
+fn encoded_ranked(ranked: Vec<Ranked>) -> proto::Found {
+    let ranked = ranked.into_iter().map(|one| proto::Ranked {
+        key: one.key.encode().into(),
+        results: one.results.into_iter().map(Into::into).collect(),
+        window: one.window,
+        within: one.within,
+    });
+    proto::Found { ranked: ranked.collect() }
+}
+
+fn ending(end: proto::End) -> Option<SourceEnd> {
+    let next = end.more.then_some(Place { window: end.window, within: end.within });
+    Some(SourceEnd::new(serde_json::from_slice(&end.summary).ok()?, end.pinned, next))
+}
+
+fn encoded_ending(end: &SourceEnd) -> proto::End {
+    let place = end.next.unwrap_or_default();
+    proto::End {
+        summary: json(&end.summary).into(),
+        pinned: end.pinned.clone(),
+        more: end.next.is_some(),
+        window: place.window,
+        within: place.within,
+    }
+}
+
+/// Encodes a message. `for_caller` states whether this node has access control.
+pub(crate) fn encode_message(
+    part: NodeMessage,
+    for_caller: bool,
+) -> Result<proto::SearchPart, NodeFailure> {
+    let part = match part {
+        NodeMessage::Ranked(ranked) => search_part::Part::Found(encoded_ranked(ranked)),
+        NodeMessage::InParts(ranked) => search_part::Part::InParts(encoded_ranked(ranked)),
+        NodeMessage::Begin(Begin { map_version, away, pinned }) => {
+            let away = away.into_iter();
+            let away =
+                away.map(|away| proto::Away { shard: away.shard, elsewhere: away.elsewhere });
+            let away = away.collect();
+            search_part::Part::Begin(proto::Begin { map_version, away, pinned, for_caller })
+        }
+        NodeMessage::Progress(None) => search_part::Part::Progress(proto::Progress::default()),
+        NodeMessage::Progress(Some(progress)) => search_part::Part::Progress(proto::Progress {
+            known: true,
+            verified: progress.verified,
+            candidates: progress.candidates,
+        }),
+        NodeMessage::Paused(end) => search_part::Part::Paused(encoded_ending(&end)),
+        NodeMessage::End(end) => search_part::Part::End(encoded_ending(&end)),
+        NodeMessage::Failed(failed) => return Err(failed),
+    };
+    Ok(proto::SearchPart { part: Some(part) })
+}
+
+#[cfg(test)]
+mod tests;
