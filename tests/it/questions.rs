@@ -400,7 +400,7 @@ fn every_node_of_a_cluster_answers_questions() {
 }
 
 #[test]
-fn a_sentence_returns_few_matches_of_each_file_unless_more_are_asked_for() {
+fn a_sentence_returns_all_matches_of_each_file_unless_fewer_are_asked_for() {
     let text = "the wheel is a timer\n".repeat(50);
     let (git, server) =
         (Git::with_files("long", &[("long.txt", text.as_bytes())]), Server::start());
@@ -415,8 +415,8 @@ fn a_sentence_returns_few_matches_of_each_file_unless_more_are_asked_for() {
         ranges
     };
     let sentence = "is the timer a wheel";
-    assert_eq!(ranges(sentence, ""), 16);
-    for parameters in ["&rangesPerFile=1000", "&mode=exact"] {
+    assert_eq!(ranges(sentence, "&rangesPerFile=16"), 16);
+    for parameters in ["", "&rangesPerFile=1000", "&mode=exact"] {
         assert_eq!(ranges(sentence, parameters), 250, "{parameters}");
     }
     assert_eq!(ranges(&format!("{sentence} count:all"), ""), 250);

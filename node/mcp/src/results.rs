@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use aeterna_index::search::Intent;
+use aeterna_index::search::{Intent, reads_as_sentence};
 use aeterna_node_api::pasted::{PastedKind, may_be_pasted};
 use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::search::{
@@ -17,6 +17,8 @@ use super::query::{lists_files, restricted, selects};
 
 /// Maximum number of files that are shown for a pasted message.
 const MAX_MESSAGES: usize = 3;
+/// Matches per file for a sentence, whose short words match thousands of times.
+const SENTENCE_RANGES: i64 = 16;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Content {
@@ -114,9 +116,10 @@ pub async fn pasted(api: &impl Api, query: &Query, content: Content) -> Option<(
         return None;
     }
     let mode = Some(SearchMode::Auto);
+    let ranges_per_file = reads_as_sentence(query).then_some(SENTENCE_RANGES);
+    let asked = SearchParameters { mode, ranges_per_file, ..parameters(query, content) };
     // The exact search that follows reports errors.
-    let found =
-        search(api, query, SearchParameters { mode, ..parameters(query, content) }).await.ok()?;
+    let found = search(api, query, asked).await.ok()?;
     let kind = PastedKind::in_answer(&found)?;
     Some((Page { query: query.clone(), content, found }, kind))
 }
