@@ -486,6 +486,11 @@ pub(crate) fn attribute_code(entry: &FileEntry) -> u8 {
     digits.iter().fold(named, |code, digit| code * 3 + digit)
 }
 
+/// Returns whether an [`attribute_code`] says that the repository sets the language.
+pub(super) fn states_language(code: u8) -> bool {
+    code >= 3_u8.pow(4)
+}
+
 pub(super) fn describe(document: &NewDocument, text: &[u8]) -> StoredFacts {
     if let Some(known) = document.known {
         return known;

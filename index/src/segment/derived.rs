@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering;
 use super::codec::{Decoder, Encoder};
 use super::file::SectionWriter;
 use super::tables::{Blob, Document, Layout, Meta, Piece, Table, Unit, section};
-use super::{Segment, commits, sketch, summary, unit_documents};
+use super::{Segment, commits, path_sets, sketch, summary, unit_documents};
 use crate::IndexError;
 
 #[cfg(test)]
@@ -44,6 +44,8 @@ pub(super) const UNIT_DOCUMENTS: Derived =
 pub(super) const WIDE: Derived = Derived { section: section::WIDE, encode: encode_wide };
 pub(super) const LANGUAGES: Derived =
     Derived { section: section::LANGUAGES, encode: encode_languages };
+pub(super) const PATH_SETS: Derived =
+    Derived { section: section::PATH_SETS, encode: path_sets::encode };
 pub(super) const SKETCH: Derived = Derived { section: section::SKETCH, encode: sketch::encode };
 pub(super) const COMMITS: Derived = Derived { section: section::COMMITS, encode: commits::encode };
 
@@ -84,6 +86,7 @@ impl<'a> Tables<'a> {
             Some(UNIT_DOCUMENTS),
             Some(WIDE),
             Some(LANGUAGES),
+            Some(PATH_SETS),
             has_sketch.then_some(SKETCH),
             (self.meta.layout == Layout::History).then_some(COMMITS),
             Some(SUMMARY),

@@ -19,6 +19,7 @@ mod lz4_encoder;
 mod mailmaps;
 mod outline;
 mod paged;
+mod path_sets;
 pub(crate) mod postings;
 pub(crate) mod prefetch;
 pub(crate) mod read_symbols;
@@ -88,6 +89,7 @@ pub(crate) struct Segment {
     /// Derived sections that the file lacks.
     unit_documents: OnceLock<Box<[u8]>>,
     language_sets: OnceLock<Box<[u8]>>,
+    path_sets: OnceLock<path_sets::PathSets>,
     document_hashes: OnceLock<Vec<u32>>,
     sketch: OnceLock<Sketch>,
     tickets: OnceLock<Tickets>,
@@ -131,6 +133,7 @@ impl Segment {
             outline: OnceLock::new(),
             unit_documents: OnceLock::new(),
             language_sets: OnceLock::new(),
+            path_sets: OnceLock::new(),
             document_hashes: OnceLock::new(),
             sketch: OnceLock::new(),
             tickets: OnceLock::new(),

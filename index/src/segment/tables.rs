@@ -56,6 +56,8 @@ pub(crate) mod section {
     pub(crate) const SKETCH: u32 = 34;
     /// The commits and people of a segment of the history.
     pub(crate) const COMMITS: u32 = 35;
+    /// The tests, and the documents that belong to further languages.
+    pub(crate) const PATH_SETS: u32 = 36;
 }
 
 pub(crate) const CONTENT_LISTS: ListSections =

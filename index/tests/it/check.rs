@@ -294,6 +294,9 @@ fn check_facets(query: &str, expected: &BTreeMap<Key, (&Doc, Expected)>, respons
             *languages.entry(language.name().to_owned()).or_default() += 1;
         }
     }
+    for language in expected.values().flat_map(|(doc, _)| &doc.further_languages) {
+        languages.entry(language.name().to_owned()).and_modify(|count| *count += 1);
+    }
     for (facet, wanted) in [(&facets.language, languages), (&facets.repository, repositories)] {
         let ordered = facet.windows(2).all(|pair| {
             (std::cmp::Reverse(pair[0].count), &pair[0].value)

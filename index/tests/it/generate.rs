@@ -474,6 +474,7 @@ impl Queries<'_> {
             "archived:only",
             "fork:no",
             "fork:only",
+            "is:test",
             "is:vendored",
             "is:generated",
             "is:public",

@@ -21,15 +21,53 @@ fn a_language_includes_those_that_are_counted_under_it() {
     }
 }
 
+const GUESSED: [(&str, &[u8]); 11] = [
+    ("1.sql", b"CREATE TABLE needle (id int);\n"),
+    ("2.sql", b"BEGIN;\nALTER TABLE needle ADD paid bool;\nCOMMIT;\n"),
+    ("3.sql", b"SELECT * FROM [dbo].[needle]\nGO\n"),
+    ("a.c", b"int needle;\n"),
+    ("a.h", b"int a = needle(1);\n"),
+    ("b.h", b"#include <vector>\nint b = needle(2);\n"),
+    ("build.gradle.kts", b"needle()\n"),
+    ("build.xml", b"<needle/>\n"),
+    ("cli.ts", b"#!/usr/bin/env node\nneedle();\n"),
+    ("latest.ts", b"let needle;\n"),
+    ("view.test.tsx", b"let needle = <a />;\n"),
+];
+
 #[test]
-fn a_facet_has_the_exact_language() {
-    let (_folder, set) = indexed(&[("a.ts", b"let a;\n"), ("b.tsx", b"let a;\n")]);
-    let mut request = crate::support::request("lang:typescript let");
+fn a_guess_hides_no_file() {
+    let (_folder, set) = indexed(&GUESSED);
+    for (query, wanted) in [
+        ("lang:sql", "1.sql 2.sql 3.sql"),
+        ("path:sql -lang:sql", ""),
+        ("lang:kotlin", "build.gradle.kts"),
+        ("lang:xml", "build.xml"),
+        ("lang:c", "a.c a.h b.h"),
+        ("lang:c++", "a.h b.h"),
+        ("lang:c -lang:c++", "a.c a.h"),
+        ("lang:c++ patterntype:ast needle($A)", "a.h b.h"),
+        ("lang:typescript -is:test", "cli.ts latest.ts"),
+        ("is:test", "view.test.tsx"),
+    ] {
+        let found = all(&set, query);
+        assert_eq!(paths(&found).join(" "), wanted, "{query}");
+        assert!(found.complete, "{query}");
+    }
+}
+
+#[test]
+fn a_facet_lists_detected_languages_and_counts_what_their_filters_find() {
+    let (_folder, set) = indexed(&GUESSED);
+    let mut request = crate::support::request("needle");
     request.facets = true;
-    let found = crate::support::search(&set, &request).unwrap();
-    let facets = found.facets.unwrap();
-    let languages: Vec<_> = facets.language.iter().map(|value| &*value.value).collect();
-    assert_eq!(languages, ["TSX", "TypeScript"]);
+    let languages = crate::support::search(&set, &request).unwrap().facets.unwrap().language;
+    for one in &languages {
+        let found = all(&set, &format!("needle lang:\"{}\"", one.value));
+        assert_eq!(one.count, found.results.len() as u64, "{}", one.value);
+    }
+    let is_listed = |name: &str| languages.iter().any(|one| one.value == name);
+    assert_eq!(["TSX", "TypeScript", "Objective-C"].map(is_listed), [true, true, false]);
 }
 
 #[test]

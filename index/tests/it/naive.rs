@@ -109,7 +109,7 @@ impl Naive {
 
     /// Returns the expected matches if the document satisfies the query.
     pub fn expect(&self, doc: &Doc) -> Option<Expected> {
-        self.holds(&self.root, doc).then(|| {
+        self.holds(&self.root, doc, true).then(|| {
             let (mut hits, mut path) = (Vec::new(), Vec::new());
             for atom in self.shown.iter().filter(|atom| atom.positive) {
                 let ranges =
@@ -128,13 +128,16 @@ impl Naive {
         })
     }
 
-    fn holds(&self, node: &Node, doc: &Doc) -> bool {
+    fn holds(&self, node: &Node, doc: &Doc, positive: bool) -> bool {
         match node {
             Node::All => true,
             Node::Nothing => false,
-            Node::And(children) => children.iter().all(|child| self.holds(child, doc)),
-            Node::Or(children) => children.iter().any(|child| self.holds(child, doc)),
-            Node::Not(child) => !self.holds(child, doc),
+            Node::And(children) => children.iter().all(|child| self.holds(child, doc, positive)),
+            Node::Or(children) => children.iter().any(|child| self.holds(child, doc, positive)),
+            Node::Not(child) => !self.holds(child, doc, !positive),
+            Node::Filter(Filter::Language(name)) if positive => {
+                doc.language.iter().chain(&doc.further_languages).any(|one| one.name() == *name)
+            }
             Node::Pattern(pattern) => self.matches(pattern, doc),
             Node::Filter(filter) => passes(self, filter, doc),
         }
@@ -212,7 +215,8 @@ fn passes(naive: &Naive, filter: &Filter, doc: &Doc) -> bool {
         }),
         Filter::Language(name) => doc
             .language
-            .is_some_and(|language| language.name() == *name || language.group().name() == *name),
+            .is_some_and(|language| Language::from_name(name).unwrap().includes(language)),
+        Filter::Test => aeterna_index::languages::is_test(&doc.path),
         Filter::Archived(inclusion) => including(inclusion, doc.info.archived),
         Filter::Fork(inclusion) => including(inclusion, doc.info.fork),
         Filter::Vendored => doc.vendored,

@@ -47,6 +47,7 @@ pub struct Doc {
     pub places: Option<Vec<(usize, usize)>>,
     pub file: Vec<u8>,
     pub language: Option<Language>,
+    pub further_languages: Vec<Language>,
     pub vendored: bool,
     pub generated: bool,
 }
@@ -146,10 +147,13 @@ impl World {
         let seen = text.as_deref().unwrap_or_default();
         let path = entry.path.clone();
         let says = &entry.attributes;
+        let language = says.language.or_else(|| languages::detect(&path, seen));
+        let guessed_path = says.language.is_none().then_some(&path[..]);
         Doc {
             info: repo.info.clone(),
             texts: repo.texts.clone(),
-            language: says.language.or_else(|| languages::detect(&path, seen)),
+            language,
+            further_languages: languages::further_languages(language, guessed_path),
             vendored: says.vendored.unwrap_or_else(|| languages::is_vendored(&path)),
             generated: says.generated.unwrap_or_else(|| languages::is_generated(&path, seen)),
             path,

@@ -61,7 +61,7 @@ pub fn detect(path: &[u8], content: &[u8]) -> Option<Language> {
         return Some(language);
     }
     let (extension, languages) = by_extension(name);
-    if !GENERIC.lines().any(|generic| generic == extension) {
+    if !is_generic(&extension) {
         candidates.narrow(languages);
     }
     match candidates.languages() {
@@ -99,7 +99,11 @@ impl Candidates {
     }
 }
 
-fn by_file_name(name: &[u8]) -> &'static [Language] {
+pub(super) fn is_generic(extension: &str) -> bool {
+    GENERIC.lines().any(|generic| generic == extension)
+}
+
+pub(super) fn by_file_name(name: &[u8]) -> &'static [Language] {
     std::str::from_utf8(name)
         .ok()
         .and_then(|name| TABLE.by_file_name.get(name))

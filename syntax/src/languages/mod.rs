@@ -8,12 +8,15 @@ mod detect;
 mod generated;
 mod heuristics;
 mod modeline;
+mod overlap;
 mod paths;
 mod shebang;
 mod table;
 
 pub use detect::detect;
 pub use generated::is_generated;
+#[doc(hidden)]
+pub use overlap::further_languages;
 pub use paths::{is_documentation, is_example, is_test, is_vendored};
 
 use table::{Entry, TABLE};
@@ -80,11 +83,11 @@ impl Language {
             .unwrap_or(self)
     }
 
-    /// Returns whether a search for this language finds files in `other`: the same language, or one that linguist
-    /// counts under it. TypeScript includes TSX, but not the other way round.
+    /// Returns whether a search for this language finds files in `other`: the same language, or one of its
+    /// dialects. TypeScript includes TSX, but not the other way round.
     #[must_use]
     pub fn includes(self, other: Self) -> bool {
-        self == other || self == other.group()
+        self == other || overlap::parents(other).contains(&self)
     }
 
     #[inline]

@@ -42,8 +42,8 @@ const TEST_FOLDERS: [&[u8]; 16] = [
     b"test",
     b"tests",
     b"__tests__",
-    b"spec",
-    b"specs",
+    b"testfixtures",
+    b"__fixtures__",
     b"testing",
     b"testsuite",
     b"testsuites",
@@ -68,20 +68,16 @@ const TEST_FOLDER_ENDS: [&[u8]; 8] = [
     b".integrationtests",
 ];
 /// Endings of the names of test files without their extension, in lower case.
-const TEST_ENDS: [&[u8]; 10] = [
-    b"_test",
-    b"_tests",
-    b"-test",
-    b"-tests",
-    b".test",
-    b".tests",
-    b"_spec",
-    b".spec",
-    b"-spec",
-    b"_unittest",
+const TEST_ENDS: [&[u8]; 7] =
+    [b"_test", b"_tests", b"-test", b"-tests", b".test", b".tests", b"_unittest"];
+/// Extensions of the languages whose tests are called specs. Elsewhere, `pod_spec.go` or `spec/api.md` is a
+/// specification.
+const SPEC_EXTENSIONS: [&[u8]; 16] = [
+    b"cjs", b"clj", b"coffee", b"cr", b"cts", b"exs", b"groovy", b"js", b"jsx", b"lua", b"mjs",
+    b"mts", b"rb", b"scala", b"ts", b"tsx",
 ];
 /// Endings of the names of test classes, for languages that name a file after its class.
-const TEST_CLASS_ENDS: [&[u8]; 5] = [b"Test", b"Tests", b"TestCase", b"Spec", b"IT"];
+const TEST_CLASS_ENDS: [&[u8]; 4] = [b"Test", b"Tests", b"TestCase", b"IT"];
 /// Extensions of the languages that name a file after its class.
 const CLASS_EXTENSIONS: [&[u8]; 9] =
     [b"java", b"kt", b"kts", b"scala", b"groovy", b"cs", b"swift", b"php", b"vb"];
@@ -123,19 +119,42 @@ pub fn is_example(path: &[u8]) -> bool {
 pub fn is_test(path: &[u8]) -> bool {
     let name = base_name(path);
     let folders = &path[..path.len() - name.len()];
-    folders.split(|&byte| byte == b'/').any(is_test_folder) || is_test_name(name)
+    let (stem, extension) = match memchr::memrchr(b'.', name) {
+        Some(dot) => (&name[..dot], &name[dot + 1..]),
+        None => (name, &b""[..]),
+    };
+    let has_specs = SPEC_EXTENSIONS.contains(&extension);
+    let mut parent: &[u8] = b"";
+    for folder in folders.split(|&byte| byte == b'/') {
+        match (parent, folder) {
+            // Maven and Gradle keep tests apart, so the names of packages and classes do not matter.
+            (b"main", b"java" | b"kotlin" | b"scala" | b"groovy") => return false,
+            (b"src", _) if folder.ends_with(b"Test") && folder[0].is_ascii_lowercase() => {
+                return true;
+            }
+            (_, b"spec" | b"specs") if has_specs || stem.ends_with(b"Spec") => return true,
+            (b"spec", b"fixtures" | b"support" | b"dummy") => return true,
+            _ if is_test_folder(folder) => return true,
+            _ => parent = folder,
+        }
+    }
+    is_test_name(stem, extension) || has_specs && is_spec_name(stem, extension)
+}
+
+fn is_spec_name(stem: &[u8], extension: &[u8]) -> bool {
+    match CLASS_EXTENSIONS.contains(&extension) {
+        true => stem.ends_with(b"Spec"),
+        false => [b"_spec", b".spec", b"-spec"].iter().any(|end| ends_with(stem, *end)),
+    }
 }
 
 fn is_test_folder(folder: &[u8]) -> bool {
     TEST_FOLDERS.iter().any(|known| folder.eq_ignore_ascii_case(known))
         || TEST_FOLDER_ENDS.iter().any(|end| ends_with(folder, end))
+        || folder.ends_with(b"Tests")
 }
 
-fn is_test_name(name: &[u8]) -> bool {
-    let (stem, extension) = match memchr::memrchr(b'.', name) {
-        Some(dot) => (&name[..dot], &name[dot + 1..]),
-        None => (name, &b""[..]),
-    };
+fn is_test_name(stem: &[u8], extension: &[u8]) -> bool {
     if extension.is_empty() || stem.is_empty() {
         return false;
     }
@@ -144,7 +163,7 @@ fn is_test_name(name: &[u8]) -> bool {
     }
     match extension {
         b"py" => matches!(stem, b"conftest" | b"tests" | b"test"),
-        b"rs" => matches!(stem, b"tests" | b"test"),
+        b"rs" | b"js" | b"ts" | b"c" | b"cpp" => matches!(stem, b"tests" | b"test"),
         b"t" => true,
         _ if CLASS_EXTENSIONS.contains(&extension) => is_test_class(stem),
         _ => false,
@@ -235,6 +254,10 @@ mod tests {
             "FooIT.java",
             "src/parser/tests.rs",
             "CartSpec.scala",
+            "app/src/androidTest/kotlin/Rule.kt",
+            "ShopUITests/Launch.swift",
+            "spec/fixtures/users.yml",
+            "src/test/resources/app/src/main/java/A.java",
         ] {
             assert!(is_test(path.as_bytes()), "{path}");
         }
@@ -248,6 +271,12 @@ mod tests {
             "test.c.md",
             "Audit.java",
             "EXIT.java",
+            "src/ByteString.java",
+            "src/ConnectionSpec.kt",
+            "api/pod_spec.go",
+            "spec/openapi.yaml",
+            "src/main/java/org/junit/TestRunner.java",
+            "src/SpeedTest/Meter.cs",
         ] {
             assert!(!is_test(path.as_bytes()), "{path}");
         }

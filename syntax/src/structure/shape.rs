@@ -19,6 +19,7 @@ pub struct Shape {
     matchers: Vec<Matcher>,
     literals: Vec<String>,
     variables: BTreeSet<String>,
+    is_for_all_languages: bool,
 }
 
 /// A pattern that cannot be searched for.
@@ -79,7 +80,7 @@ impl Shape {
         let texts = |one| BTreeSet::from_iter(Matcher::literals(one).iter().map(String::as_str));
         let literals = shared(&Vec::from_iter(matchers.iter().map(texts)));
         let variables = matchers.iter().flat_map(|one| one.variables.iter().cloned()).collect();
-        Ok(Self { matchers, literals, variables })
+        Ok(Self { matchers, literals, variables, is_for_all_languages: languages.is_empty() })
     }
 
     /// Returns texts that every match contains, the longest first.
@@ -114,6 +115,13 @@ impl Shape {
     ) -> Result<ShapeMatches, Unparsed> {
         let grammar = language.and_then(grammars::for_language).ok_or(Unparsed::UnknownLanguage)?;
         let matcher = self.matchers.iter().find(|one| one.grammar == grammar);
+        // A search for one language also finds the files that were taken for its relative, such as headers.
+        let is_relative = |one: &&Matcher| {
+            let names = (grammar.name(), one.grammar.name());
+            !self.is_for_all_languages
+                && matches!(names, ("C", "C++") | ("C++", "C") | ("JavaScript", "TypeScript"))
+        };
+        let matcher = matcher.or_else(|| self.matchers.iter().find(is_relative));
         matcher.ok_or(Unparsed::OtherLanguage)?.find(text, variables, stop)
     }
 }

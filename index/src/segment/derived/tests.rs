@@ -15,7 +15,7 @@ use crate::segment::tables::flag;
 use crate::shard::{Maintenance, ShardSet};
 
 const FILES: u32 = 1_200;
-const STORED: [Derived; 5] = [SUMMARY, UNIT_DOCUMENTS, WIDE, LANGUAGES, SKETCH];
+const STORED: [Derived; 6] = [SUMMARY, UNIT_DOCUMENTS, WIDE, LANGUAGES, PATH_SETS, SKETCH];
 
 /// Makes each content from the number in its id.
 struct Numbered;
@@ -143,6 +143,8 @@ fn assert_agrees_with_tables(view: &View) {
     assert_eq!(view.empty_documents(), scan(&|_, one| is_empty(blob(one))));
     let vendored = scan(&|_, one| one.flags & flag::VENDORED != 0);
     assert_eq!(view.documents_with_flag(flag::VENDORED), vendored);
+    let tests = scan(&|one, _| view.path(one).starts_with(b"tests/"));
+    assert_eq!(view.path_sets().unwrap().tests, tests);
     assert_eq!(segment.base_priors(view).last(), Some(&(12, scan(&|_, one| one.flags == 0))));
     let missing = scan(&|number, one| {
         blob(one).omitted == OmitReason::Missing as u8 && !view.path(number).ends_with(b".png")
