@@ -147,6 +147,9 @@ fn follows_gitlab(path: &str, lines: &[&str]) -> bool {
 /// Returns each owner as the file first spells it. `spellings` has these by their lower case.
 fn owners_in(text: &str, spellings: &mut HashMap<String, String>) -> Vec<String> {
     let words = text.split_whitespace().take_while(|word| !word.starts_with('#'));
+    let is_separator = |c: char| ",;|()[]<>\"`".contains(c);
+    let words = words.flat_map(|word| word.split(is_separator));
+    let words = words.map(|word| word.trim_matches(['.', ':', '\'']));
     let spelled = |word: &str| {
         spellings.entry(word.to_ascii_lowercase()).or_insert_with(|| word.to_owned()).clone()
     };
@@ -233,6 +236,15 @@ mod tests {
             let of = |file: &str| Vec::from_iter(owners.of(file.as_bytes())).join(" ");
             assert_eq!(["web/a", "app/[id]/a"].map(of), expected, "{path}: {text}");
         }
+    }
+
+    #[test]
+    fn punctuation_is_no_part_of_an_owner() {
+        let text = "/a @web, @ops,@a/b.c;\n/b (@web) and Ann <ann@example.com>, @@developer.";
+        assert_owners(
+            text,
+            &[("a", "@a/b.c @ops @web"), ("b", "@@developer @web ann@example.com")],
+        );
     }
 
     #[test]
