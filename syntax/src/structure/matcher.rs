@@ -181,11 +181,11 @@ impl Matcher {
             };
             !range.is_empty() && places.as_ref().is_none_or(has)
         };
-        let mut spelling = self
-            .matches_spelling()
-            .then(|| Spelling::new(&self.text, self.is_incomplete(), text, stop));
-        // The variables of a call stand for arguments, not for parameters.
-        let is_call = !self.text.variables.is_empty() && self.readings.iter().any(Reading::is_call);
+        let mut spelling = self.matches_spelling().then(|| {
+            Spelling::new(self.grammar.name(), &self.text, self.is_incomplete(), text, stop)
+        });
+        // A call matches the head of a function only if that has exactly its text.
+        let is_call = self.readings.iter().any(Reading::is_call);
         let (mut pending, mut matches, mut visited) = (vec![root], Vec::new(), 0_usize);
         while let Some(node) = pending.pop() {
             if visited.is_multiple_of(NODES_PER_CHECK) && stop() {
@@ -201,8 +201,8 @@ impl Matcher {
                 matches.push(ShapeMatch { range, variables });
             } else if let Some(spelling) = &mut spelling
                 && visited > 1
-                && spelling.matches(node.get_inner_node())?
-                && !(is_call && is_signature(&node.kind()))
+                && spelling.matches(node.get_inner_node(), self.has_reading(node.kind_id()))?
+                && !(is_call && is_signature(&node.kind()) && node.text() != self.text.code)
                 && self.has_literals(text.get(range.clone()).unwrap_or_default())
             {
                 let values = variables.iter().map(|name| spelling.value(name).unwrap_or(0..0));
@@ -230,6 +230,10 @@ impl Matcher {
             ends.map_or(0..0, |(first, last)| first.range().start..last.range().end)
         };
         Some(variables.iter().map(range_of).collect())
+    }
+
+    fn has_reading(&self, kind: u16) -> bool {
+        self.readings.iter().any(|one| one.kind.is_some_and(|(other, _)| other == kind))
     }
 
     fn has_literals(&self, text: &[u8]) -> bool {

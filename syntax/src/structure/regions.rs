@@ -2,7 +2,7 @@
 //!
 //! The most common languages have a [scanner](super::scanner), which is many times faster than a parser. Other
 //! languages with a grammar are parsed, and the rest follow their colours. Code within a string, and a tag of a
-//! [template](super::templates), are code.
+//! [template](super::templates), are code. So is text about which there is doubt.
 
 use std::ops::Range;
 
@@ -10,6 +10,7 @@ pub use aeterna_query::Region;
 use tree_sitter::Node;
 
 use super::parse::{parse, walk};
+use super::quoted_names::is_quoted_name;
 use super::scanner::is_word;
 use super::templates::{Template, ends_with_code_attribute};
 use super::{Unparsed, scanner};
@@ -116,6 +117,22 @@ impl Regions {
         changed
     }
 
+    /// Lets the lexer decide about the comments and strings of a tree with syntax errors, except in the ascending
+    /// `trusted` ranges. A parser that skips one quote takes the code between all later strings for strings.
+    fn checked_by(&self, lexer: &Self, trusted: &[Range<usize>]) -> Self {
+        let mut offsets =
+            Vec::from_iter(self.starts.iter().chain(&lexer.starts).map(|(at, _)| *at));
+        offsets.extend(trusted.iter().flat_map(|range| [range.start, range.end]));
+        offsets.sort_unstable();
+        let mut checked = Self::default();
+        for at in offsets {
+            let next = trusted.get(trusted.partition_point(|range| range.end <= at));
+            let stays = self.at(at) == Region::Code || next.is_some_and(|range| range.start <= at);
+            checked.begin(at, if stays { self.at(at) } else { lexer.at(at) });
+        }
+        checked
+    }
+
     fn of_colours(language: Language, text: &[u8]) -> Result<Self, Unparsed> {
         if !highlight::has_colours(language.name()) {
             return Err(Unparsed::UnknownLanguage);
@@ -124,24 +141,25 @@ impl Regions {
             return Err(Unparsed::TooComplex);
         }
         let Some(template) = Template::for_language(language.name()) else {
-            return Ok(Self::of_lexer(language, text, false));
+            return Ok(Self::of_lexer(language.name(), text, false));
         };
         // The quotes within a tag do not end a string around it.
         let (mut tags, mut around) = (template.tags(text)?, text.to_vec());
         for tag in &tags {
             around[tag.clone()].iter_mut().filter(|it| **it != b'\n').for_each(|it| *it = b'_');
         }
-        let regions = Self::of_lexer(language, &around, template.has_attributes);
+        let regions = Self::of_lexer(language.name(), &around, template.has_attributes);
         tags.retain(|tag| template.runs_in_comments || regions.at(tag.start) != Region::Comment);
         Ok(regions.with_code(tags, text.len()))
     }
 
-    fn of_lexer(language: Language, text: &[u8], has_attributes: bool) -> Self {
+    fn of_lexer(language: &str, text: &[u8], has_attributes: bool) -> Self {
         let mut regions = Self::default();
-        for (range, style) in highlight::region_colours(language.name(), text) {
+        for (range, style) in highlight::region_colours(language, text) {
             // A string that is a key, as in JSON, has the colour of functions.
             let is_quoted = matches!(text.get(range.start), Some(b'"' | b'\''));
             match style {
+                Style::String if is_quoted_name(language, text, &range) => {}
                 Style::Comment => regions.add(range, Region::Comment),
                 Style::String
                     if has_attributes && ends_with_code_attribute(&text[..range.start]) => {}
@@ -165,7 +183,10 @@ impl Regions {
         };
         // The grammars of Kotlin and Shell take some code for text.
         let (mut code, mut heredocs, mut is_quoted) = (Vec::new(), Vec::new(), false);
+        // The lexer knows neither here-documents nor all strings of several lines.
+        let (mut trusted, mut is_after_error) = (Vec::<Range<usize>>::new(), false);
         walk(tree.root_node(), |node, _| {
+            is_after_error |= node.is_error() || node.is_missing();
             let (kind, range) = (node.kind(), node.byte_range());
             close(&mut regions, &mut open, range.start);
             let is_in_string = matches!(open.last(), Some((_, Region::String)));
@@ -189,11 +210,19 @@ impl Regions {
                 _ => {}
             }
             let Some(region) = region else { return true };
+            let is_closed_heredoc =
+                kind.ends_with("doc_body") && !text[range.end..].trim_ascii().is_empty();
+            if open.is_empty() && !node.has_error() && (!is_after_error || is_closed_heredoc) {
+                trusted.push(range.clone());
+            }
             regions.begin(range.start, region);
             open.push((range.end, region));
             region != Region::Comment
         });
         close(&mut regions, &mut open, usize::MAX);
+        if tree.root_node().has_error() {
+            regions = regions.checked_by(&Self::of_lexer(grammar.name(), text, false), &trusted);
+        }
         for body in heredocs {
             let tags = Template::HEREDOC.tags(text.get(body.clone()).unwrap_or_default())?;
             code.extend(tags.into_iter().map(|tag| body.start + tag.start..body.start + tag.end));

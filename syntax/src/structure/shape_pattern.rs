@@ -19,8 +19,13 @@ use crate::grammars::children;
 /// Matching recurses into the pattern.
 const MAX_DEPTH: usize = 100;
 /// The heads of functions that are spelled like calls.
-const SIGNATURES: [&str; 4] =
-    ["function_declarator", "constructor_declaration", "method_signature", "method_elem"];
+const SIGNATURES: [&str; 5] = [
+    "abstract_method_signature",
+    "function_declarator",
+    "constructor_declaration",
+    "method_signature",
+    "method_elem",
+];
 
 /// The reason why a text is no pattern, and its place.
 type Fault = (String, Range<usize>);

@@ -2,15 +2,16 @@
 //!
 //! A grammar gives the same tokens different trees at different places, and no list of [contexts](super::contexts) has
 //! them all. Here the file's own tree decides where tokens and nodes end, so code is always found by its own text.
+//! The node may also have [`optional`] parts that the pattern lacks.
 
 use std::ops::Range;
 
 use ast_grep_core::meta_var::MetaVariable;
 use tree_sitter::{Node, TreeCursor};
 
-use super::Unparsed;
 use super::scanner::is_word;
 use super::variables::{PatternText, Variable, stands_for_several};
+use super::{Unparsed, optional};
 
 /// Limit on the steps for one node. Each `$$$` multiplies the ways in which a pattern may match.
 const MAX_STEPS: usize = 1 << 20;
@@ -34,9 +35,12 @@ pub(super) fn is_text(kind: &str) -> bool {
 }
 
 pub(super) struct Spelling<'a> {
+    grammar: &'a str,
     pattern: &'a PatternText,
     /// Whether a node may go on after the pattern, as a class does after `class $A`.
     is_incomplete: bool,
+    /// Whether the current node has the kind of a reading. As in ast-grep, it may then have further children.
+    has_same_kind: bool,
     text: &'a [u8],
     stop: &'a dyn Fn() -> bool,
     values: Vec<(&'a str, Range<usize>)>,
@@ -51,56 +55,87 @@ struct Place<'t> {
     /// At the next node to match, unless `is_done`.
     cursor: TreeCursor<'t>,
     is_done: bool,
-    depth: usize,
-    /// Number of the root's children that have matched.
+    /// The nodes around the cursor, from the root on.
+    parents: Vec<Node<'t>>,
+    /// Number of the root's children that have matched a part of the pattern.
     children: usize,
+    /// The value of `in_pattern` at the start of the root's current child.
+    before_child: usize,
     in_pattern: usize,
     in_text: usize,
     /// The end of the root.
     end: usize,
+    has_skipped: bool,
+    /// The last optional node that was not skipped, and `in_pattern` at its start. It must match a part of the pattern.
+    entered: Option<(Node<'t>, usize)>,
+    /// The value of `in_pattern` after the last `$$$NAME`.
+    after_list: Option<usize>,
 }
 
 impl Place<'_> {
+    fn depth(&self) -> usize {
+        self.parents.len()
+    }
+
     /// Moves behind the current node, and returns whether a sibling follows it.
     fn pass(&mut self) -> bool {
-        let depth = self.depth;
+        let depth = self.depth();
         self.in_text = self.cursor.node().end_byte();
-        while !self.cursor.goto_next_sibling() {
-            if !self.cursor.goto_parent() {
-                self.is_done = true;
-                return false;
-            }
-            self.depth -= 1;
+        while !self.is_done && !self.cursor.goto_next_sibling() {
+            self.is_done = !self.cursor.goto_parent();
+            self.parents.pop();
         }
-        self.children += usize::from(self.depth == 1);
-        self.depth == depth
+        if self.depth() <= 1 {
+            self.children += usize::from(self.in_pattern > self.before_child);
+            self.before_child = self.in_pattern;
+        }
+        !self.is_done && self.depth() == depth
     }
 }
 
 impl<'a> Spelling<'a> {
     pub(super) fn new(
+        grammar: &'a str,
         pattern: &'a PatternText,
         is_incomplete: bool,
         text: &'a [u8],
         stop: &'a dyn Fn() -> bool,
     ) -> Self {
-        Self { pattern, is_incomplete, text, stop, values: Vec::new(), steps: 0, last_step: 0 }
+        Self {
+            grammar,
+            pattern,
+            is_incomplete,
+            has_same_kind: false,
+            text,
+            stop,
+            values: Vec::new(),
+            steps: 0,
+            last_step: 0,
+        }
     }
 
-    pub(super) fn matches(&mut self, node: Node<'_>) -> Result<bool, Unparsed> {
-        if !node.is_named() || !self.has_same_ends(node) || is_text(node.kind()) {
+    pub(super) fn matches(
+        &mut self,
+        node: Node<'_>,
+        has_same_kind: bool,
+    ) -> Result<bool, Unparsed> {
+        if !node.is_named() || !self.may_match(node) || is_text(node.kind()) {
             return Ok(false);
         }
         self.values.clear();
-        self.last_step = self.steps + MAX_STEPS;
+        (self.has_same_kind, self.last_step) = (has_same_kind, self.steps + MAX_STEPS);
         self.match_rest(Place {
             cursor: node.walk(),
             is_done: false,
-            depth: 0,
+            parents: Vec::new(),
             children: 0,
+            before_child: 0,
             in_pattern: 0,
             in_text: node.start_byte(),
             end: node.end_byte(),
+            has_skipped: false,
+            entered: None,
+            after_list: None,
         })
     }
 
@@ -117,17 +152,20 @@ impl<'a> Spelling<'a> {
         self.pattern.code.as_bytes().get(place.in_pattern..).unwrap_or_default()
     }
 
-    /// Rules out most nodes by their first and last byte.
-    fn has_same_ends(&self, node: Node<'_>) -> bool {
+    /// Rules out most nodes by their start, or by their end if the pattern starts with a variable.
+    fn may_match(&self, node: Node<'_>) -> bool {
         let (code, text) =
             (self.pattern.code.as_bytes(), self.text(node.byte_range()).trim_ascii());
+        if !matches!(code, [b'$' | b'\\', ..]) {
+            let is_optional = |first| optional::length(self.grammar, &[node], first, None) > 0;
+            return code.first() == text.first() || node.child(0).is_some_and(is_optional);
+        }
         let ends_with_variable =
             self.pattern.variables.last().is_some_and(|last| last.range.end == code.len());
-        (matches!(code, [b'$' | b'\\', ..]) || code.first() == text.first())
-            && (self.is_incomplete
-                || ends_with_variable
-                || code.last() == text.last()
-                || text.ends_with(b";"))
+        self.is_incomplete
+            || ends_with_variable
+            || code.last() == text.last()
+            || text.ends_with(b";")
     }
 
     fn step(&mut self) -> Result<(), Unparsed> {
@@ -149,11 +187,18 @@ impl<'a> Spelling<'a> {
             }
             place.in_text = next;
             let rest = self.rest(&place).trim_ascii_start();
+            if place
+                .entered
+                .is_some_and(|(one, at)| at == place.in_pattern && one.end_byte() <= next)
+            {
+                return Ok(false);
+            }
             if place.is_done {
-                return Ok(rest.is_empty());
+                // If only one child is left after skipping, that child is the match.
+                return Ok(rest.is_empty() && (!place.has_skipped || place.children > 1));
             }
             let (text, end) = (self.text(node.byte_range()), node.end_byte());
-            let is_comment = place.depth > 0 && node.is_extra() && !node.is_error();
+            let is_comment = place.depth() > 0 && node.is_extra() && !node.is_error();
             if is_comment || text.is_empty() || !node.is_named() && text.trim_ascii().is_empty() {
                 // A comment that the pattern lacks is skipped, except around the match: that is then an inner node.
                 let is_around = place.in_pattern == 0 || rest.is_empty() && !self.is_incomplete;
@@ -163,9 +208,23 @@ impl<'a> Spelling<'a> {
                 place.pass();
                 continue;
             }
+            let may_end = self.is_incomplete
+                || self.has_same_kind && place.has_skipped
+                || text == b";" && end == place.end;
+            if rest.is_empty() && may_end && place.depth() == 1 && place.children > 1 {
+                return Ok(true);
+            }
+            let skipped = self.optional_nodes(&place);
+            if skipped > 0 {
+                let entered = Some((node, place.in_pattern));
+                if !rest.is_empty() && self.match_rest(Place { entered, ..place.clone() })? {
+                    return Ok(true);
+                }
+                self.skip(skipped, &mut place);
+                continue;
+            }
             if rest.is_empty() {
-                let may_end = self.is_incomplete || text == b";" && end == place.end;
-                return Ok(may_end && place.depth == 1 && place.children > 1);
+                return Ok(false);
             }
             let pattern = self.pattern;
             if let Some(variable) = pattern.variable_at(pattern.code.len() - rest.len())
@@ -174,7 +233,7 @@ impl<'a> Spelling<'a> {
                 return Ok(true);
             }
             if place.cursor.goto_first_child() {
-                place.depth += 1;
+                place.parents.push(node);
                 continue;
             }
             // White space is a part of the text in a string, unless the pattern ends with it.
@@ -183,6 +242,43 @@ impl<'a> Spelling<'a> {
                 return Ok(false);
             }
             place.pass();
+        }
+    }
+
+    /// Returns the number of nodes, from the current one on, that the pattern may lack.
+    fn optional_nodes(&self, place: &Place<'_>) -> usize {
+        let node = place.cursor.node();
+        let is_entered = place.entered == Some((node, place.in_pattern));
+        if is_entered || self.rest(place).trim_ascii_start().starts_with(b"$$$") {
+            return 0;
+        }
+        let is_last_comma = |list: &Node<'_>| {
+            node.kind() == ","
+                && (list.kind().contains("parameter") || list.kind().contains("argument"))
+                && self.text(node.end_byte()..list.end_byte()).trim_ascii_start().len() == 1
+        };
+        match place.parents.last().is_some_and(is_last_comma) {
+            true => 1,
+            false => {
+                optional::length(self.grammar, &place.parents, node, place.cursor.field_name())
+            }
+        }
+    }
+
+    /// Moves behind optional nodes. Directly after `$$$NAME`, they are a part of its value.
+    fn skip(&mut self, nodes: usize, place: &mut Place<'_>) {
+        let start = place.in_text;
+        for _ in 0..nodes {
+            if !place.pass() {
+                break;
+            }
+        }
+        place.has_skipped = true;
+        if place.after_list == Some(place.in_pattern)
+            && let Some((_, value)) = self.values.last_mut()
+        {
+            let start = if value.start == value.end { start } else { value.start };
+            *value = start..place.in_text;
         }
     }
 
@@ -218,6 +314,8 @@ impl<'a> Spelling<'a> {
             return Ok((is_any || first.is_named())
                 && self.match_with(meaning, first.byte_range(), place)?);
         }
+        place.after_list =
+            matches!(meaning, MetaVariable::MultiCapture(_)).then_some(place.in_pattern);
         let (mut value, mut has_more) = (0..0, true);
         while !self.match_with(meaning, value.clone(), place.clone())? {
             if !has_more {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use ast_grep_core::matcher::PatternNode;
 use memchr::memmem::Finder;
 
+use super::optional;
 use super::scanner::is_word;
 use super::shape_pattern::is_for_several;
 use crate::grammar::Grammar;
@@ -22,7 +23,7 @@ pub(super) struct Tokens {
     keywords: BTreeSet<&'static [u8]>,
 }
 
-/// Tokens between which the matcher skips only comments, punctuation and keywords.
+/// Tokens between which the matcher skips only comments, punctuation, keywords and [`optional`] parts.
 struct Run {
     first: Finder<'static>,
     tokens: Vec<Token>,
@@ -56,6 +57,9 @@ impl Tokens {
         for reading in readings {
             let (mut lists, mut runs) = (vec![Vec::new()], Vec::new());
             collect(grammar, reading, true, &mut lists);
+            if optional::may_have_supertypes(grammar.name(), code) {
+                lists = lists.into_iter().flatten().map(|token| vec![token]).collect();
+            }
             for tokens in lists {
                 let Some(first) = tokens.first() else { continue };
                 let run = Run { first: Finder::new(&first.text).into_owned(), tokens };
@@ -94,6 +98,9 @@ impl Tokens {
             if let Some(rest) = rest.filter(|rest| !token.is_whole_word || !goes_on(rest)) {
                 (text, place, skipped) = (rest, place + 1, 0);
                 continue;
+            }
+            if place > 0 && optional::may_start(text) {
+                return true;
             }
             let word = text.iter().take(MAX_SKIPPED).take_while(|it| goes_on(&[**it])).count();
             if place == 0 || text.is_empty() || word > 0 && !self.keywords.contains(&text[..word]) {

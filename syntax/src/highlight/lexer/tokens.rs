@@ -121,7 +121,7 @@ impl Lexer<'_> {
         }
         match span.style {
             _ if !span.crosses_lines => None,
-            Style::Comment => Some(self.text.len()),
+            Style::Comment if !self.finds_code => Some(self.text.len()),
             // Colour only the rest of the line: in a snippet, this delimiter may close a string that began above.
             _ => Some(line_end(self.text, self.at + span.open.len())),
         }

@@ -46,6 +46,19 @@ const INTERPOLATIONS: [(&str, &str); 30] = [
     ("Dockerfile", "run X \"S $X $(X) S\""),
 ];
 
+const DOUBTS: [(&str, &str); 7] = [
+    (
+        "Shell",
+        "function a {\n [[ -n \"$1\" && \"$1\" == (j|[Jj]([Aa]|)|[Oo]([Kk]|)) ]]\n}\nX \"$2\"\nX # C\nX \"$a\"\nX \"$b\"\n",
+    ),
+    ("Shell", "X 'S\nS'\nX ${(f)a} )\nX \"S\" # C\nX\n"),
+    ("SQL", "X \"X\".\"X's\" = 'S \"S\"', `X` -- C \"C\""),
+    ("SQL", "X a/*\nX"),
+    ("Erlang", "'X':f(\"S\")."),
+    ("Zig", "const @\"X\" = \"S\";"),
+    ("HCL", "X \"X\" \"X\" {\n  X = \"S\"\n  X = [\"S\", \"S\"]\n}"),
+];
+
 /// In each sample, `C`, `S` and `X` stand in a comment, in a string and in code.
 #[test]
 fn each_letter_is_in_its_region() {
@@ -78,6 +91,7 @@ fn each_letter_is_in_its_region() {
     .into_iter()
     .chain(DIVISIONS.map(|text| ("TypeScript", text)))
     .chain(INTERPOLATIONS)
+    .chain(DOUBTS)
     {
         let found = regions(language, text.as_bytes()).unwrap();
         for (at, letter) in text.match_indices(['C', 'S', 'X']) {

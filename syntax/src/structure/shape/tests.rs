@@ -45,7 +45,7 @@ fn text_that_is_not_parsed_has_no_matches() {
         ("C", c, "$A = $A->next;", 2),
         ("Rust", rust, "g(r#\"a\"#)", 1),
         ("Rust", rust, "g(a)", 1),
-        ("Rust", rust, "fn $A() { $$$ }", 2),
+        ("Rust", rust, "fn $A() { $$$ }", 3),
         ("Python", "f(a, \\\n  b) # c\nf(a,  # d\n b)", "f(a, b)", 2),
     ] {
         let shape = shape(language, code).unwrap();
@@ -59,11 +59,9 @@ fn text_that_is_not_parsed_has_no_matches() {
     }
 }
 
-/// Each sample has the matches of its pattern between `«` and `»`.
 #[test]
 fn every_reading_of_a_pattern_matches() {
-    let mut wrong = Vec::new();
-    for (language, code, marked) in [
+    assert_matches(&[
         ("Go", "a.B", "package p\nvar v «a.B» = f(«a.B», a.Bc)\n"),
         ("Go", "Name: $A", "package p\nvar v = T{«Name: f(1)», Other: 2}\n"),
         (
@@ -99,7 +97,55 @@ fn every_reading_of_a_pattern_matches() {
         ("PHP", "$A = f()", "<?php «$a = f()»; «$b->c = f()»;"),
         ("Shell", "cd \\$HOME", "«cd $HOME»\ncd $HOMES\ncd a\n"),
         ("C", "f($A)", "int g() {\nout:\n#ifndef A\n  «f(b)»;\n#endif\n  return «f(c)»;\n}\n"),
-    ] {
+    ]);
+}
+
+#[test]
+fn parts_that_a_pattern_does_not_name_do_not_prevent_a_match() {
+    let subclass = "class $A extends B { $$$ }";
+    assert_matches(&[
+        ("Java", subclass, "«@S(1) public class A<T> extends B<T> implements I { int a; }»"),
+        ("Java", subclass, "class A extends C<B> {} class D implements B {} class B {}"),
+        ("Java", "class A implements I { $$$ }", "«class A extends B implements H, I, J {}»"),
+        (
+            "Java",
+            "@T void $A() { $$$ }",
+            "class A { «@U @T public void f() throws E {}» @U void g() {} }",
+        ),
+        ("Java", "void f(int $A) { $$$ }", "class A { «static <T> void f(@N final int a) {}» }"),
+        ("Java", "new L()", "class A { L<B> a = «new L<B>()», b = new L<>(1); }"),
+        ("Java", "L", "class A { «L»<B> a; }"),
+        ("Java", "L<C>", "class A { L<B> a; L b; «L<C>» c; }"),
+        ("C#", "class $A : B { $$$ }", "«[S] public class A<T> : B<T>, I where T : C { }»"),
+        ("C#", "F($A)", "class A { void G() { «F<int>(1)»; } }"),
+        ("C", "int f(char *$A) { $$$ }", "«static inline int f(const char *a) { return 1; }»\n"),
+        ("C++", "class $A : B { $$$ }", "«class A final : public B<int>, C { int a; }»;\n"),
+        ("Go", "func F($$$) { $$$ }", "package p\n«func F[T any](a T) error { return nil }»\n"),
+        ("JavaScript", "function $A() { $$$ }", "export «async function f() {}»"),
+        ("TypeScript", subclass, "export «abstract class A<T> extends B<T> implements I {}»"),
+        ("TypeScript", "f()", "interface A { f(): B }\n«f<B>()»;"),
+        ("Kotlin", "class $A : B", "«open class A(a: C) : B<C>(a), I {\n  val b = 1\n}»\n"),
+        ("Kotlin", "fun $A() { $$$ }", "«private fun <T> f(): B {\n  g()\n}»\n"),
+        ("PHP", subclass, "<?php «#[S] final class A extends B implements I { }»"),
+        ("Python", "class $A(B): $$$", "@d\n«class A(C, B[T]):\n  pass»\nclass D(C[B]):\n  pass\n"),
+        ("Python", "def f(a): $$$", "«async def f(a: B) -> C:\n  pass»\ndef f(a, b):\n  pass\n"),
+        ("Rust", "fn f($A) { $$$ }", "#[a]\n«pub async fn f<T>(a: T,) -> T where T: B { a }»\n"),
+        ("Rust", "impl B for $A { $$$ }", "«unsafe impl<T> B<T> for A<T> {}»\nimpl C for B {}\n"),
+        ("Rust", "$A.sum()", "fn f() { «a.sum::<u8>()»; }"),
+        ("Rust", "g(&a)", "fn f() { g(&mut a); }"),
+        ("Scala", subclass, "«final case class A[T](a: T) extends B[T](a) with C { val b = 1 }»"),
+        ("Swift", "func $A() { $$$ }", "«@a public func f<T>() async throws -> T { g() }»\n"),
+        ("Swift", "class $A: B { $$$ }", "«final class A: B, C {\n  var a = 1\n}»\n"),
+    ]);
+    let text = "public class C implements H, I {}";
+    let found = find("Java", "class C implements $$$A { }", text.as_bytes()).unwrap().matches;
+    assert_eq!(&text[found[0].variables[0].clone()], "H, I");
+}
+
+/// Each sample has the matches of its pattern between `«` and `»`.
+fn assert_matches(samples: &[(&str, &str, &str)]) {
+    let mut wrong = Vec::new();
+    for &(language, code, marked) in samples {
         let text = marked.replace(['«', '»'], "");
         let expected = Vec::from_iter(marked.split(['«', '»']).skip(1).step_by(2));
         let found = shape(language, code).map(|shape| {
