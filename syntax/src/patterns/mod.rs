@@ -7,6 +7,7 @@
 mod code;
 pub(crate) mod comments;
 mod data;
+mod extents;
 mod functional;
 mod script;
 
@@ -18,6 +19,7 @@ use regex::bytes::{Captures, Regex, RegexBuilder, RegexSet, RegexSetBuilder};
 use crate::languages::Language;
 use crate::symbols::{Symbol, SymbolKind, SymbolList};
 use comments::{Comments, Lines};
+use extents::Extents;
 
 /// Number of bytes of a line that are matched. Declarations are shorter.
 const MAX_LINE: usize = 1024;
@@ -234,22 +236,27 @@ impl Patterns {
             owners: HashMap::new(),
         };
         let mut lines = Lines::new(content, self.syntax.comments);
+        let mut extents = Extents::new(self.syntax, content);
         while let Some((start, line)) = lines.next(MAX_LINE) {
             if collector.found.truncated {
                 break;
             }
-            self.read(start, line, &mut collector);
+            let known = collector.found.symbols.len();
+            let declaration = self.read(start, line, &mut collector);
+            let symbols = &mut collector.found.symbols;
+            extents.read((start, line), declaration, known..symbols.len(), symbols);
         }
+        extents.finish(&mut collector.found.symbols);
         collector.found
     }
 
-    /// Adds the symbols that a line declares. Comments in `line` are already blanked.
-    fn read(&self, start: usize, line: &[u8], collector: &mut Collector<'_>) {
+    /// Adds the symbols that a line declares, and returns the position of its declaration. Comments in `line` are already blanked.
+    fn read(&self, start: usize, line: &[u8], collector: &mut Collector<'_>) -> Option<Position> {
         let indent = line.iter().take_while(|byte| matches!(byte, b' ' | b'\t')).count();
         let text = line[indent..].trim_ascii_end();
         let may_declare = |text| self.any.is_match(text);
         if text.is_empty() || !(may_declare(text) || indent > 0 && may_declare(line)) {
-            return;
+            return None;
         }
         let declarations = self.syntax.declarations.iter().zip(&self.each).zip(&self.extra);
         for ((declaration, regex), extra) in declarations {
@@ -260,8 +267,14 @@ impl Patterns {
             let Some(captures) = regex.captures(text) else { continue };
             let column = column(&line[..indent]);
             match declaration.position {
-                Position::End => return collector.close(column),
-                Position::List => return collector.open_list(column),
+                Position::End => {
+                    collector.close(column);
+                    return Some(Position::End);
+                }
+                Position::List => {
+                    collector.open_list(column);
+                    return Some(Position::List);
+                }
                 Position::Item if collector.list.is_none_or(|list| column <= list) => continue,
                 _ => {}
             }
@@ -281,9 +294,10 @@ impl Patterns {
                 for (kind, regex) in extra {
                     collector.declare_extra(*kind, regex, text, &line);
                 }
-                return;
+                return Some(declaration.position);
             }
         }
+        None
     }
 }
 
