@@ -71,6 +71,7 @@ impl fmt::Display for Filter {
             Self::Language(name) => write!(f, "(language = {name:?})"),
             Self::Archived(inclusion) => write!(f, "(archived {inclusion})"),
             Self::Fork(inclusion) => write!(f, "(fork {inclusion})"),
+            Self::Test => f.write_str("(test)"),
             Self::Vendored => f.write_str("(vendored)"),
             Self::Generated => f.write_str("(generated)"),
             Self::Visibility(Visibility::Public) => f.write_str("(public)"),

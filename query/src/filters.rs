@@ -19,7 +19,7 @@ use crate::ticket::TicketAttribute as Attribute;
 
 /// States of issues and pull requests, which are also valid values of `is:`.
 const STATES: [&str; 4] = ["open", "closed", "merged", "draft"];
-const IS: &str = "`archived`, `fork`, `vendored`, `generated`, `public` or `private`; for issues and pull \
+const IS: &str = "`archived`, `fork`, `test`, `vendored`, `generated`, `public` or `private`; for issues and pull \
      requests `open`, `closed`, `merged` or `draft`";
 
 impl Interpreter<'_> {
@@ -273,6 +273,7 @@ impl Interpreter<'_> {
         Ok(match term.value.text.to_ascii_lowercase().as_str() {
             "archived" => Filter::Archived(Inclusion::Only),
             "fork" => Filter::Fork(Inclusion::Only),
+            "test" | "tests" => Filter::Test,
             "vendored" => Filter::Vendored,
             "generated" => Filter::Generated,
             "public" => Filter::Visibility(Visibility::Public),

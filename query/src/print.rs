@@ -234,6 +234,7 @@ fn print_filter(filter: &Filter) -> Option<String> {
         Filter::Language(name) => quoted("lang", name),
         Filter::Archived(inclusion) => format!("archived:{inclusion}"),
         Filter::Fork(inclusion) => format!("fork:{inclusion}"),
+        Filter::Test => "is:test".to_owned(),
         Filter::Vendored => "is:vendored".to_owned(),
         Filter::Generated => "is:generated".to_owned(),
         Filter::Visibility(Visibility::Public) => "is:public".to_owned(),

@@ -191,6 +191,8 @@ pub enum Filter {
     Predicate(Predicate),
     /// An attribute of an issue, a pull request or a wiki page.
     Ticket(TicketFilter),
+    /// The document is a test, by the conventions for paths in its language.
+    Test,
 }
 
 impl Filter {

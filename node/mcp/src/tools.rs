@@ -92,7 +92,7 @@ pub const TOOLS: [ToolSpec; 8] = [
                 Words are case-insensitive substrings, all in one file; if lines have them as a phrase, only those are \
                 shown (`a AND b` avoids that). Also: `\"exact phrase\"`, `/regex/` (`/` inside needs no escape), \
                 `-excluded`, `a OR b`, `(…)`. Filters: `repo:` (`owner/name` or any part of a name), `set:NAME`, \
-                `path:src/**/*.rs`, `lang:go`, `case:yes`, `type:path` (file names), `type:issue`, `rev:` (any commit or date; default: indexed branches and tags), \
+                `path:src/**/*.rs`, `lang:go`, `-is:test`, `case:yes`, `type:path` (file names), `type:issue`, `rev:` (any commit or date; default: indexed branches and tags), \
                 `in:code`, `in:comment`, `patterntype:ast f($A, $$$)`, `file:has.owner(@team)`. \
                 History: `type:diff` (`added:`, `removed:`), `type:commit`, with `author:`, `after:`. \
                 Paste a log message or stack trace to get its lines, or ask in English for passages (`patterntype:question`: more). \

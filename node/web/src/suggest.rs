@@ -57,7 +57,7 @@ const QUALIFIERS: &[(Qualifier, &str)] = &[
     (Qualifier::Updated, "files by their last change, such as <30d"),
     (Qualifier::Type, "file, path, repo, symbol, diff, commit, issue, pr or wiki"),
     (Qualifier::Select, "repo, file, content or symbol"),
-    (Qualifier::Is, "vendored, generated, archived, fork, public or private"),
+    (Qualifier::Is, "test, vendored, generated, archived, fork, public or private"),
     (Qualifier::Case, "yes to tell upper from lower case"),
     (
         Qualifier::PatternType,
@@ -91,7 +91,7 @@ const VALUES: &[(Qualifier, &[&str])] = &[
     (Qualifier::Type, &["file", "path", "repo", "symbol", "diff", "commit", "issue", "pr", "wiki"]),
     (Qualifier::State, &["open", "closed", "merged", "draft"]),
     (Qualifier::Select, &["repo", "file", "content", "symbol", "symbol.function", "symbol.class"]),
-    (Qualifier::Is, &["vendored", "generated", "archived", "fork", "public", "private"]),
+    (Qualifier::Is, &["test", "vendored", "generated", "archived", "fork", "public", "private"]),
     (Qualifier::Case, &["yes", "no", "auto"]),
     (Qualifier::Archived, &["yes", "no", "only"]),
     (Qualifier::Fork, &["yes", "no", "only"]),

@@ -29,8 +29,8 @@ pub fn switches(query: &Query) -> Vec<Switch> {
     if query.about() != About::Code || Intent::from(query) == Intent::Question {
         return Vec::new();
     }
-    let tests = Switch::new("No tests", query.without_negated(Qualifier::Path, "test"), || {
-        Some(query.excluding(&Qualifier::Path.with("test")))
+    let tests = Switch::new("No tests", query.without_negated(Qualifier::Is, "test"), || {
+        Some(query.excluding(&Qualifier::Is.with("test")))
     });
     let history =
         Switch::new("History", query.without(Qualifier::Type, "diff"), || in_history(query));

@@ -37,6 +37,7 @@ const OF_FILES: &[&str] = &[
     "rev:v1~2",
     "rev:0123abc",
     "rev:at.time(2 weeks ago, main)",
+    "is:test",
     "is:vendored",
     "is:generated",
     "license:MIT",

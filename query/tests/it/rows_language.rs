@@ -205,6 +205,7 @@ pub const SECTIONS: &[Section] = &[
         ("select:commit a", "error invalid-value at 7..13"),
         ("is:archived", "(archived only)"),
         ("is:fork", "(fork only)"),
+        ("is:test", "(test)"),
         ("is:vendored", "(vendored)"),
         ("is:generated", "(generated)"),
         ("is:public", "(public)"),

@@ -73,6 +73,9 @@ impl Finder<'_, '_> {
             CompiledFilter::Ticket(test) => {
                 self.loaded.segment.tickets(self.view).passing(test, self.documents())
             }
+            CompiledFilter::ExcludedLanguage(name) => {
+                self.query.of_files(self.view, self.detected_as(name))
+            }
             CompiledFilter::Other(filter) => self.other_filter(filter)?,
         })
     }
@@ -88,10 +91,12 @@ impl Finder<'_, '_> {
                 info_passes(filter, &state.info, &state.texts).unwrap_or(false)
             }),
             Filter::Language(name) => {
-                let wanted = Language::from_name(name);
-                let is_wanted = |language| wanted.is_some_and(|wanted| wanted.includes(language));
-                self.query.of_files(self.view, self.view.documents_in_languages(is_wanted))
+                let mut files = self.detected_as(name);
+                let further = self.view.path_sets()?.further_languages.iter();
+                further.filter(|(one, _)| one.name() == *name).for_each(|(_, set)| files.or(set));
+                self.query.of_files(self.view, files)
             }
+            Filter::Test => self.query.of_files(self.view, self.view.path_sets()?.tests.clone()),
             Filter::Vendored => self.with_flag(flag::VENDORED),
             Filter::Generated => self.with_flag(flag::GENERATED),
             Filter::Author(part) => return self.by_author(part),
@@ -137,6 +142,12 @@ impl Finder<'_, '_> {
             }
         }
         Ok(set)
+    }
+
+    /// Returns the documents that were detected as a language or one of its dialects.
+    fn detected_as(&self, name: &str) -> Bits {
+        let wanted = Language::from_name(name);
+        self.view.documents_in_languages(|one| wanted.is_some_and(|wanted| wanted.includes(one)))
     }
 
     fn with_flag(&self, flag: u8) -> Bits {

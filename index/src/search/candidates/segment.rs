@@ -349,10 +349,14 @@ impl Finder<'_, '_> {
 
     /// Requests the attributes of all documents that the filters and [`Self::languages`] read.
     fn fetch_attributes(&self) -> Pause {
-        let is_language =
-            |filter: &CompiledFilter| matches!(filter, CompiledFilter::Other(Filter::Language(_)));
-        match self.query.asks_for_definitions() || self.query.filters.iter().any(is_language) {
-            true => self.view.fetch_section(section::LANGUAGES),
+        use CompiledFilter::{ExcludedLanguage, Other};
+        let reads_sets = |filter: &CompiledFilter| {
+            matches!(filter, Other(Filter::Language(_) | Filter::Test) | ExcludedLanguage(_))
+        };
+        let fetch = |number| self.view.fetch_section(number);
+        match self.query.filters.iter().any(reads_sets) {
+            true => fetch(section::LANGUAGES) | fetch(section::PATH_SETS),
+            false if self.query.asks_for_definitions() => fetch(section::LANGUAGES),
             false => Pause(false),
         }
     }

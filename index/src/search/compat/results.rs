@@ -188,6 +188,7 @@ impl From<SearchResponse> for SearchOutcome {
         Self {
             content_elsewhere: content_elsewhere(&from.alerts),
             folders: Vec::new(),
+            unlisted_languages: Vec::new(),
             is_estimate: false,
             results: convert_all(from.results),
             counts: from.counts,

@@ -287,6 +287,7 @@ impl From<Summary> for SourceSummary {
             archived: summary.archived,
             facets: summary.facets,
             folders: Vec::new(),
+            unlisted_languages: Vec::new(),
             is_estimate: false,
             explain: summary.explain,
             steps: summary.steps,
@@ -334,6 +335,8 @@ struct SentSummary {
     content_elsewhere: Option<u64>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     folders: Vec<FacetValue>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    unlisted_languages: Vec<FacetValue>,
     /// Released nodes never ask for estimates.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_estimate: bool,
@@ -360,6 +363,7 @@ impl Serialize for SourceSummary {
             finer_reasons: Some(finer_reasons.collect()),
             content_elsewhere: Some(self.content_elsewhere),
             folders: self.folders.clone(),
+            unlisted_languages: self.unlisted_languages.clone(),
             is_estimate: self.is_estimate,
         };
         sent.serialize(serializer)
@@ -382,6 +386,7 @@ impl<'de> Deserialize<'de> for SourceSummary {
             parts: sent.parts,
         });
         (summary.folders, summary.is_estimate) = (sent.folders, sent.is_estimate);
+        summary.unlisted_languages = sent.unlisted_languages;
         let Some(finer_reasons) = sent.finer_reasons else { return Ok(summary) };
         summary.skipped.iter_mut().for_each(|gap| gap.reason = gap.reason.broad());
         for (place, name) in finer_reasons {

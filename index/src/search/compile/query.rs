@@ -156,6 +156,8 @@ pub(crate) enum CompiledFilter {
     Revision(NameMatcher, String),
     /// Tests an attribute of issues, pull requests and wiki pages.
     Ticket(Test),
+    /// A language under a NOT. It excludes no file that only may be in this language.
+    ExcludedLanguage(&'static str),
     Other(Filter),
 }
 
@@ -321,7 +323,7 @@ impl Compiled {
             Node::Not(child) => Expr::Not(Box::new(self.lower(*child, !positive)?)),
             Node::Pattern(pattern) => self.lower_pattern(pattern, positive)?,
             Node::Filter(filter) => {
-                self.filters.push(compile_filter(filter)?);
+                self.filters.push(compile_filter(filter, positive)?);
                 Expr::Filter(self.filters.len() - 1)
             }
         })
@@ -494,7 +496,7 @@ fn in_content(pattern: &Pattern, text: &str) -> Pattern {
     Pattern::new(matcher, pattern.case, Scope::Content, pattern.position.clone())
 }
 
-fn compile_filter(filter: Filter) -> Result<CompiledFilter, SearchFailure> {
+fn compile_filter(filter: Filter, positive: bool) -> Result<CompiledFilter, SearchFailure> {
     if let Some(matcher) = filter.repository_matcher() {
         return Ok(CompiledFilter::Repository(matcher?));
     }
@@ -508,6 +510,7 @@ fn compile_filter(filter: Filter) -> Result<CompiledFilter, SearchFailure> {
     }
     Ok(match filter {
         Filter::Ticket(attribute) => CompiledFilter::Ticket(Test::new(&attribute)),
+        Filter::Language(name) if !positive => CompiledFilter::ExcludedLanguage(name),
         other => CompiledFilter::Other(other),
     })
 }

@@ -103,6 +103,7 @@ pub(crate) fn may_match(
             // Known only after the repository was fetched.
             CompiledFilter::Revision(..)
             | CompiledFilter::Ticket(_)
+            | CompiledFilter::ExcludedLanguage(_)
             | CompiledFilter::Other(Filter::License(_)) => None,
             CompiledFilter::Other(filter) => info_passes(filter, info, texts),
         },

@@ -75,6 +75,8 @@ fn depends_on_changes(query: &Compiled) -> bool {
         matches!(
             filter,
             CompiledFilter::Other(Filter::Language(_) | Filter::Generated | Filter::Vendored)
+                | CompiledFilter::Other(Filter::Test)
+                | CompiledFilter::ExcludedLanguage(_)
         )
     };
     query.history == Some(HistoryKind::Diff)

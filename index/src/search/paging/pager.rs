@@ -253,6 +253,7 @@ impl Pager {
             counts,
             facets: request.facets.then(|| self.collector.facets(running, all_verified)),
             folders: mem::take(&mut self.collector.folders),
+            unlisted_languages: self.collector.unlisted_languages(),
             is_estimate: self.collector.is_estimate,
             results: mem::take(&mut self.matches),
             complete: !stopped && skipped.is_empty(),

@@ -22,6 +22,8 @@ pub(crate) struct Collector {
     lines: u64,
     documents: u64,
     languages: HashMap<&'static str, u64>,
+    /// Documents by the languages that they belong to besides the detected one.
+    further_languages: HashMap<&'static str, u64>,
     authors: HashMap<String, u64>,
     /// Documents by the day of their last change. Computing the month of every document would take longer.
     days: HashMap<i64, u64>,
@@ -83,7 +85,7 @@ impl Collector {
             let Some(read) = found.read().filter(|_| running.pace().go_on()) else { break };
             let (snapshot, segment, view) = (found.snapshot, &found.loaded.segment, &found.view);
             if view.may_be_cold() {
-                view.prefetch_tables(&[section::DOCUMENTS]);
+                view.prefetch_tables(&[section::DOCUMENTS, section::PATH_SETS]);
             }
             let (changes, mailmaps) = (snapshot.changes(found.loaded, view)?, snapshot.mailmaps()?);
             let mut by_language = vec![0; segment.languages.len()];
@@ -108,6 +110,10 @@ impl Collector {
                 {
                     self.count_author(&mailmaps.apply(*id, author), count);
                 }
+            }
+            for (language, set) in &view.path_sets()?.further_languages {
+                let count = set.iter().filter(|document| read.may.contains(*document)).count();
+                *self.further_languages.entry(language.name()).or_default() += count as u64;
             }
             for (language, count) in segment.languages.iter().zip(by_language) {
                 if let Some(language) = language.filter(|_| count > 0) {
@@ -144,6 +150,11 @@ impl Collector {
             *self.languages.entry(language).or_default() += weight;
         }
         let segment = &running.segments[verified.segment as usize];
+        for (language, set) in &segment.view.path_sets()?.further_languages {
+            if set.contains(verified.document) {
+                *self.further_languages.entry(language.name()).or_default() += weight;
+            }
+        }
         let mailmaps = segment.snapshot.mailmaps()?;
         if running.query.history.is_some() {
             let commits = segment.view.commits();
@@ -193,9 +204,17 @@ impl Collector {
         }
     }
 
+    pub(crate) fn unlisted_languages(&self) -> Vec<FacetValue> {
+        let all = self.further_languages.iter();
+        let all = all.filter(|(name, count)| **count > 0 && !self.languages.contains_key(**name));
+        most_frequent(all.map(|(name, count)| ((*name).to_owned(), *count)), usize::MAX)
+    }
+
     pub(crate) fn facets(&self, running: Running, exact: bool) -> Facets {
         let most = running.request.facet_values;
-        let languages = self.languages.iter().map(|(name, count)| ((*name).to_owned(), *count));
+        let languages = self.languages.iter().map(|(name, count)| {
+            ((*name).to_owned(), count + self.further_languages.get(name).unwrap_or(&0))
+        });
         let repositories =
             self.repositories.iter().map(|(id, count)| (running.name(*id).to_owned(), *count));
         let authors = self.authors.iter().map(|(author, count)| (author.clone(), *count));

@@ -174,7 +174,7 @@ fn passes(filter: &CompiledFilter, state: &RepositoryState) -> bool {
                 name.is_match(revision) || default == Some(revision) && name.is_match("HEAD")
             })
         }
-        CompiledFilter::Ticket(_) => false,
+        CompiledFilter::Ticket(_) | CompiledFilter::ExcludedLanguage(_) => false,
         CompiledFilter::Other(filter) => {
             info_passes(filter, &state.info, &state.texts).unwrap_or(false)
         }

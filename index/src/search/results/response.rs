@@ -388,6 +388,9 @@ pub struct SearchOutcome {
     /// For a search of code that only [counts](crate::search::SearchRun::counting): the documents by the subfolders of their
     /// deepest common folder, each with a final `/`. That folder itself is listed if it has such documents of its own.
     pub folders: Vec<FacetValue>,
+    /// Counts of the languages that `facets` leaves out, because no document was detected as one of them. They are added
+    /// if another node lists the language.
+    pub(crate) unlisted_languages: Vec<FacetValue>,
     /// Whether the numbers of documents in `counts`, `facets` and `folders` are estimates. Only a
     /// [`CountMethod`](crate::search::CountMethod) asks for those.
     pub is_estimate: bool,
@@ -423,6 +426,7 @@ impl Default for SearchOutcome {
             content_elsewhere: 0,
             facets: None,
             folders: Vec::new(),
+            unlisted_languages: Vec::new(),
             is_estimate: false,
             next: None,
             pinned: String::new(),

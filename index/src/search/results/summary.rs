@@ -37,6 +37,7 @@ pub struct SourceSummary {
     pub facets: Option<Facets>,
     /// See [`SearchOutcome::folders`].
     pub folders: Vec<FacetValue>,
+    pub(crate) unlisted_languages: Vec<FacetValue>,
     /// See [`SearchOutcome::is_estimate`].
     pub is_estimate: bool,
     /// Explanation of how the results were found, if requested.
@@ -62,6 +63,7 @@ impl From<SearchOutcome> for SourceSummary {
             content_elsewhere: response.content_elsewhere,
             facets: response.facets,
             folders: response.folders,
+            unlisted_languages: response.unlisted_languages,
             is_estimate: response.is_estimate,
             explain: response.explain,
             steps: steps.map(|step| (step.step.to_owned(), microseconds(step.elapsed))).collect(),
@@ -85,6 +87,7 @@ impl SourceSummary {
             content_elsewhere: self.content_elsewhere,
             facets: self.facets,
             folders: self.folders,
+            unlisted_languages: self.unlisted_languages,
             is_estimate: self.is_estimate,
             next: None,
             pinned: String::new(),
@@ -112,6 +115,7 @@ pub(crate) struct Together {
     archived: Vec<String>,
     facets: Option<AllFacets>,
     folders: Vec<FacetValue>,
+    unlisted_languages: Vec<FacetValue>,
     is_estimate: bool,
     explain: Option<Explain>,
     steps: [Option<Duration>; STEPS.len()],
@@ -132,6 +136,7 @@ impl Default for Together {
             archived: Vec::new(),
             facets: None,
             folders: Vec::new(),
+            unlisted_languages: Vec::new(),
             is_estimate: false,
             explain: None,
             steps: [None; STEPS.len()],
@@ -145,6 +150,7 @@ impl Together {
         let SourceSummary { counts, complete, skipped, alerts, content_elsewhere, .. } = summary;
         let SourceSummary { archived, facets, explain, steps, parts, .. } = summary;
         self.folders.extend(summary.folders);
+        self.unlisted_languages.extend(summary.unlisted_languages);
         self.is_estimate |= summary.is_estimate;
         self.parts.extend(parts);
         self.archived.extend(archived);
@@ -235,6 +241,13 @@ impl Together {
         if self.skipped.iter().any(Gap::hides_documents) {
             self.mark_incomplete();
         }
+        if let Some(facets) = &mut self.facets {
+            self.unlisted_languages.retain(|one| {
+                let Some(count) = facets.language.get_mut(&one.value) else { return true };
+                *count = count.saturating_add(one.count);
+                false
+            });
+        }
         // An alert about an unknown attribute is wrong if one source has a repository with the attribute.
         let is_for_all = |(alert, times): &(Alert, usize)| {
             *times >= self.summaries || alert.code != AlertCode::UnknownAttribute.as_str()
@@ -254,6 +267,7 @@ impl Together {
             content_elsewhere: self.elsewhere,
             facets: self.facets.and_then(AllFacets::listed),
             folders: by_subfolder(&folders),
+            unlisted_languages: self.unlisted_languages,
             is_estimate: self.is_estimate,
             next: None,
             pinned: String::new(),
