@@ -13,7 +13,7 @@ use super::partitions::AUDIT;
 use super::rows::from_row;
 use super::tokens::MAX_CLOCK_SKEW;
 use super::usage::day_of;
-use super::{Catalog, CatalogError, Pool, in_transaction, millis, now, on, read, time_of};
+use super::{Catalog, CatalogError, in_transaction, millis, now, on, read, time_of};
 
 /// Number of records deleted per transaction. Appends wait for that transaction.
 const EXPIRY_BATCH: i64 = 2_000;
@@ -400,12 +400,11 @@ impl Catalog {
     /// Records that were deleted before a failure stay deleted.
     pub async fn expire_audit(&self, before: OffsetDateTime) -> Result<u64, CatalogError> {
         let chains = self.audit_chains().await?;
-        match &self.pool {
-            Pool::Postgres(_) => self.drop_partitions(AUDIT, day_of(millis(before))).await?,
-            Pool::Sqlite(_) => {
-                for tenant in chains.keys() {
-                    self.expire_audit_of(tenant, before).await?;
-                }
+        if self.may_change_partitions().await? {
+            self.drop_partitions(AUDIT, day_of(millis(before))).await?;
+        } else {
+            for tenant in chains.keys() {
+                self.expire_audit_of(tenant, before).await?;
             }
         }
         let expired = |chains: &BTreeMap<String, Chain>| -> u64 {

@@ -3,8 +3,10 @@
 //! They are listed here because `sqlx::migrate!` would compile the database drivers, including
 //! SQLite, a second time for use by the compiler.
 
-use sqlx::SqlSafeStr;
+use std::ops::Range;
+
 use sqlx::migrate::{AppliedMigration, Migrate, MigrateError, Migration, MigrationType, Migrator};
+use sqlx::{SqlSafeStr, SqliteConnection};
 
 macro_rules! migrations {
     ($($name:literal,)*) => {
@@ -75,26 +77,42 @@ migrations! {
     "20270101000060_history_archives",
     "20270101000061_history_jobs",
     "20270101000070_upkeep",
+    "20270102000020_one_ledger",
+    "20270102000021_import",
 }
 
-const FIRST_RELEASE: i64 = 20_261_122_000_012;
-/// Table that records the migrations up to `FIRST_RELEASE`. Nodes of the first release do not start
-/// if it contains others.
-const FIRST_LEDGER: &str = "_sqlx_migrations";
-/// Table that records later migrations. Nodes ignore unknown entries in it, so that nodes of the previous release can
-/// still restart during an upgrade. Migrations must therefore stay compatible with that release.
-const LEDGER: &str = "codesearch_migrations";
+/// The table in which `sqlx migrate run` records migrations too. Nodes ignore unknown entries in it, so that nodes of
+/// the previous release can still restart during an upgrade. Migrations must therefore stay compatible with that release.
+const LEDGER: &str = "_sqlx_migrations";
+/// The table in which releases up to 0.3.0 look for the migrations of [`IN_FORMER_LEDGER`].
+const FORMER_LEDGER: &str = "codesearch_migrations";
+/// The migration at the end of this range copies each ledger into the other.
+const IN_FORMER_LEDGER: Range<i64> = 20_261_218_000_001..20_270_102_000_020;
+/// A migration is applied if either table records it.
+pub(super) const LEDGERS: [&str; 2] = [LEDGER, FORMER_LEDGER];
 /// This migration and all later ones run in separate transactions, so that each releases its locks before the next
 /// begins.
 const FIRST_UNBATCHED: i64 = 20_261_222_000_011;
 
-/// Returns the migrators for SQLite in order, each with the table that records its migrations.
-pub(super) fn sqlite() -> Vec<(&'static str, Migrator)> {
-    migrators(|(_, sqlite, _)| sqlite)
+pub(super) async fn migrate_sqlite(connection: &mut SqliteConnection) -> Result<(), MigrateError> {
+    let mut applied = Vec::new();
+    for ledger in LEDGERS {
+        connection.ensure_migrations_table(ledger).await?;
+        applied.extend(connection.list_applied_migrations(ledger).await?);
+    }
+    for migrator in sqlite(&applied) {
+        apply(&migrator, &mut *connection).await?;
+    }
+    Ok(())
 }
 
-pub(super) fn postgres() -> Vec<(&'static str, Migrator)> {
-    migrators(|(_, _, postgres)| postgres)
+fn sqlite(applied: &[AppliedMigration]) -> Vec<Migrator> {
+    migrators(|(_, sqlite, _)| sqlite, applied)
+}
+
+/// Returns the migrators for the missing migrations, in order.
+pub(super) fn postgres(applied: &[AppliedMigration]) -> Vec<Migrator> {
+    migrators(|(_, _, postgres)| postgres, applied)
 }
 
 /// Applies the missing migrations. Replaces `Migrator::run`, whose future the compiler does not accept as `Send`.
@@ -105,24 +123,36 @@ pub(super) async fn apply<C: Migrate>(
     migrator.run_direct(None, connection, false).await
 }
 
-pub(super) async fn are_applied<C: Migrate>(
-    connection: &mut C,
-    ledger: &str,
-    migrator: &Migrator,
-) -> bool {
-    // The table does not exist before the first start.
-    let applied = connection.list_applied_migrations(ledger).await.unwrap_or_default();
-    migrator.iter().all(|wanted| {
-        let is_same = |one: &AppliedMigration| {
-            (one.version, &one.checksum) == (wanted.version, &wanted.checksum)
-        };
-        applied.iter().any(is_same)
-    })
+pub(super) fn is_missing_table(error: &MigrateError) -> bool {
+    has_code(error, "42P01")
+}
+
+/// Adds advice to an error that PostgreSQL gives to a role with too few privileges.
+pub(super) fn explain(error: MigrateError) -> MigrateError {
+    if !has_code(&error, "42501") {
+        return error;
+    }
+    let message = format!(
+        "{error}; as the owner of the tables, run `sqlx migrate run --source migrations/postgres` with the files of \
+         this version, and grant this role access to all tables (`aeterna docs cluster`)"
+    );
+    MigrateError::Source(message.into())
+}
+
+fn has_code(error: &MigrateError, code: &str) -> bool {
+    let (MigrateError::Execute(error) | MigrateError::ExecuteMigration(error, _)) = error else {
+        return false;
+    };
+    error.as_database_error().and_then(|error| error.code()).is_some_and(|found| found == code)
+}
+
+fn ledger_of(migration: &Migration) -> &'static str {
+    if IN_FORMER_LEDGER.contains(&migration.version) { FORMER_LEDGER } else { LEDGER }
 }
 
 type Entry = (&'static str, &'static str, &'static str);
 
-fn migrators(statements: fn(Entry) -> &'static str) -> Vec<(&'static str, Migrator)> {
+fn migrators(statements: fn(Entry) -> &'static str, applied: &[AppliedMigration]) -> Vec<Migrator> {
     let migrations = MIGRATIONS.iter().filter_map(|entry| {
         let (version, description) = entry.0.split_once('_')?;
         Some(Migration::new(
@@ -133,21 +163,20 @@ fn migrators(statements: fn(Entry) -> &'static str) -> Vec<(&'static str, Migrat
             false,
         ))
     });
-    let migrations: Vec<Migration> = migrations.collect();
-    let groups = migrations.chunk_by(|one, next| {
-        next.version < FIRST_UNBATCHED
-            && (one.version <= FIRST_RELEASE) == (next.version <= FIRST_RELEASE)
-    });
+    let is_missing = |wanted: &Migration| {
+        !applied.iter().any(|one| one.version == wanted.version && one.checksum == wanted.checksum)
+    };
+    let migrations: Vec<Migration> = migrations.filter(is_missing).collect();
+    let groups = migrations
+        .chunk_by(|one, next| next.version < FIRST_UNBATCHED && ledger_of(one) == ledger_of(next));
     let migrator = |group: &[Migration]| {
-        let is_first = group.iter().all(|migration| migration.version <= FIRST_RELEASE);
-        let ledger = if is_first { FIRST_LEDGER } else { LEDGER };
         let mut migrator = Migrator::with_migrations(group.to_vec());
         migrator.set_ignore_missing(true);
         // sqlx's lock belongs to the session, and a pooler keeps the session open after an error. Instead, callers
         // ensure that only one node applies migrations at a time.
         migrator.set_locking(false);
-        migrator.dangerous_set_table_name(ledger);
-        (ledger, migrator)
+        migrator.dangerous_set_table_name(group.first().map_or(LEDGER, ledger_of));
+        migrator
     };
     groups.map(migrator).collect()
 }
@@ -158,7 +187,7 @@ mod tests {
 
     #[test]
     fn every_file_is_listed_and_has_a_version() {
-        for (folder, migrators) in [("sqlite", sqlite()), ("postgres", postgres())] {
+        for (folder, migrators) in [("sqlite", sqlite(&[])), ("postgres", postgres(&[]))] {
             let path = format!(
                 "{}/../../migrations/{folder}",
                 std::env::var("CARGO_MANIFEST_DIR").unwrap()
@@ -171,7 +200,7 @@ mod tests {
             let listed: Vec<String> =
                 MIGRATIONS.iter().map(|(name, _, _)| format!("{name}.sql")).collect();
             assert_eq!(listed, files, "{folder}");
-            let count: usize = migrators.iter().map(|(_, migrator)| migrator.iter().count()).sum();
+            let count: usize = migrators.iter().map(|migrator| migrator.iter().count()).sum();
             assert_eq!(count, files.len(), "{folder}");
         }
     }

@@ -2,7 +2,8 @@
 //!
 //! The column `day` decides which partition a row belongs to. Partitions are created ahead of time,
 //! and dropped when they expire. Rows of a month without a partition go to the default one, and
-//! move when the month gets its partition. SQLite has no partitions.
+//! move when the month gets its partition. SQLite has no partitions. There, and for a role that may not
+//! change the schema, rows expire one by one.
 
 use aeterna_repo_boxed::boxed;
 use sqlx::{AssertSqlSafe, Error, Executor, Postgres};
@@ -31,8 +32,11 @@ type Partition = (String, Option<i64>);
 #[boxed]
 impl Catalog {
     /// Creates the partitions for this month and the following months. Drops event and usage partitions that end before
-    /// the day `first`, in days since 1970. Does nothing in SQLite.
+    /// the day `first`, in days since 1970. Does nothing in SQLite, or if the role may not change the schema.
     pub async fn maintain_partitions(&self, first: i64) -> Result<(), CatalogError> {
+        if !self.may_change_partitions().await? {
+            return Ok(());
+        }
         for table in [EVENTS, AUDIT, USAGE] {
             let make = |existing: &[Partition]| {
                 let last = existing.iter().filter_map(|(_, end)| *end).max();
@@ -42,6 +46,16 @@ impl Catalog {
         }
         self.drop_partitions(EVENTS, first).await?;
         self.drop_partitions(USAGE, first).await
+    }
+
+    pub(super) async fn may_change_partitions(&self) -> Result<bool, CatalogError> {
+        let Pool::Postgres(pool) = &self.pool else { return Ok(false) };
+        let allowed = sqlx::query_scalar(
+            "SELECT PG_HAS_ROLE(relowner, 'USAGE') AND HAS_SCHEMA_PRIVILEGE(relnamespace, 'CREATE') \
+             FROM pg_class WHERE oid = TO_REGCLASS($1)",
+        );
+        let allowed = allowed.bind(AUDIT).fetch_one(pool).await;
+        allowed.map_err(CatalogError::database("reading the privileges of its role"))
     }
 
     pub(super) async fn drop_partitions(

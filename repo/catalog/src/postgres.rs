@@ -17,6 +17,7 @@ use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt, TryStreamExt};
 use parking_lot::Mutex;
 use sqlx::error::BoxDynError;
+use sqlx::migrate::{Migrate, MigrateError};
 use sqlx::postgres::{
     PgArguments, PgConnectOptions, PgConnection, PgQueryResult, PgRow, PgStatement, PgTypeInfo,
     Postgres,
@@ -122,26 +123,24 @@ impl Connections {
         const ACTION: &str = "bringing its tables up to date";
         let failed = || CatalogError::database(ACTION);
         let mut lease = self.lease().await.map_err(failed())?;
-        for (ledger, migrator) in migrations::postgres() {
-            // One transaction uses one session, with or without a pooler.
-            let (connection, _) = lease.pooled.start().map_err(failed())?;
-            let mut work = with_timeout(connection.begin()).await.map_err(failed())?;
-            if self.session == Session::Transaction {
-                with_timeout(work.execute(FORGET_STATEMENTS)).await.map_err(failed())?;
+        // Read without the migration lock, because a node that was paused during its startup may hold that lock.
+        let mut applied = Vec::new();
+        for ledger in migrations::LEDGERS {
+            let mut look = lease.begin_migration().await.map_err(failed())?;
+            let listed = timeout(ANSWER_TIMEOUT, look.list_applied_migrations(ledger)).await;
+            match listed.map_err(|_| failed()(timeout_error()))? {
+                Ok(listed) => applied.extend(listed),
+                Err(error) if migrations::is_missing_table(&error) => {}
+                Err(MigrateError::Execute(error)) => return Err(failed()(error)),
+                Err(error) => return Err(error.into()),
             }
-            // Check without the migration lock first, because a node that was paused during its startup may hold that
-            // lock.
-            let mut look = with_timeout(work.begin()).await.map_err(failed())?;
-            let applied = migrations::are_applied(&mut *look, ledger, &migrator);
-            let applied = timeout(ANSWER_TIMEOUT, applied).await;
-            let applied = applied.map_err(|_| failed()(timeout_error()))?;
             with_timeout(look.rollback()).await.map_err(failed())?;
-            if applied {
-                continue;
-            }
+        }
+        for migrator in migrations::postgres(&applied) {
+            let mut work = lease.begin_migration().await.map_err(failed())?;
             let migrated = async {
                 work.execute(LOCK_TABLES).await.map_err(failed())?;
-                migrations::apply(&migrator, &mut *work).await?;
+                migrations::apply(&migrator, &mut *work).await.map_err(migrations::explain)?;
                 work.commit().await.map_err(failed())
             };
             let migrated = timeout(MIGRATION_TIMEOUT, migrated).await;
@@ -221,6 +220,16 @@ impl Connections {
 }
 
 impl Lease {
+    /// Begins a transaction for sqlx's migrator. One transaction uses one session, with or without a pooler.
+    async fn begin_migration(&mut self) -> Result<Transaction<'_, Postgres>, Error> {
+        let (connection, _) = self.pooled.start()?;
+        let mut work = with_timeout(connection.begin()).await?;
+        if self.session == Session::Transaction {
+            with_timeout(work.execute(FORGET_STATEMENTS)).await?;
+        }
+        Ok(work)
+    }
+
     /// Returns the row of a short query. Closes the connection if there is no row in the time of a ping.
     pub(super) async fn fetch_or_close<T>(
         &mut self,

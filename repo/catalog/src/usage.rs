@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use super::compat::{USAGE_OF_NODES, usage_key};
 use super::text::{MAX_IDS_PER_STATEMENT, placeholders};
-use super::{Catalog, CatalogError, Pool, in_transaction, now, on, read, time_of};
+use super::{Catalog, CatalogError, in_transaction, now, on, read, time_of};
 
 pub(super) const DAY_MILLIS: i64 = 24 * 60 * 60 * 1000;
 
@@ -92,10 +92,10 @@ impl Catalog {
     pub async fn expire_usage(&self, first: i64) -> Result<(), CatalogError> {
         self.add_usage(today(), &[((USAGE_OF_NODES.to_owned(), None), UsageCounts::default())])
             .await?;
-        let statement = match &self.pool {
-            Pool::Sqlite(_) => "DELETE FROM codesearch_usage WHERE day < $1",
+        let statement = match self.may_change_partitions().await? {
+            false => "DELETE FROM codesearch_usage WHERE day < $1",
             // Monthly partitions are dropped whole by `maintain_partitions`.
-            Pool::Postgres(_) => "DELETE FROM codesearch_usage_default WHERE day < $1",
+            true => "DELETE FROM codesearch_usage_default WHERE day < $1",
         };
         let removed = on!(self, pool => sqlx::query(statement)
             .bind(first)

@@ -1,7 +1,5 @@
 //! Tests of the monthly partitions of events, audit records and usage in PostgreSQL.
 
-use std::fs;
-use std::path::Path;
 use std::time::Duration;
 
 use aeterna_access::audit::AuditEvent;
@@ -9,33 +7,18 @@ use aeterna_access::{Action, Actor};
 use aeterna_index::RepositoryId;
 use aeterna_repo::catalog::{Catalog, UsageCounts};
 use aeterna_repo::{DatabaseUrl, EventKind};
-use sqlx::migrate::Migrator;
 use sqlx::{Executor, PgConnection};
-use tempfile::TempDir;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
 use crate::catalog::{Databases, connect, inserted, new, postgres};
+use crate::releases::sqlx_migrate_run;
 
 /// The newest migration of the last release.
-const LAST_RELEASE: &str = "20261122000012";
+const LAST_RELEASE: i64 = 20_261_122_000_012;
 
 fn today() -> i64 {
     OffsetDateTime::now_utc().unix_timestamp() / 86_400
-}
-
-/// Migrates the tables as a node of the last release does when it starts.
-async fn start_last_release(connection: &mut PgConnection) {
-    let folder = TempDir::new().unwrap();
-    let all = Path::new(env!("CARGO_MANIFEST_DIR")).join("../migrations/postgres");
-    for file in fs::read_dir(all).unwrap() {
-        let file = file.unwrap();
-        let name = file.file_name().into_string().unwrap();
-        if &name[..LAST_RELEASE.len()] <= LAST_RELEASE {
-            fs::copy(file.path(), folder.path().join(name)).unwrap();
-        }
-    }
-    Migrator::new(folder.path()).await.unwrap().run(connection).await.unwrap();
 }
 
 /// Records an event with the statements of the last release, and keeps the two newest.
@@ -63,7 +46,7 @@ async fn count(url: &DatabaseUrl, table: &str) -> i64 {
 async fn nodes_of_the_last_release_go_on_recording_events() {
     let url = postgres().await;
     let mut last = connect(&url).await;
-    start_last_release(&mut last).await;
+    sqlx_migrate_run(&url, LAST_RELEASE).await;
     let id = Uuid::now_v7();
     let insert = "INSERT INTO codesearch_repositories \
          (id, tenant, name, url, url_key, branches, state, created_at, updated_at) \
@@ -80,7 +63,6 @@ async fn nodes_of_the_last_release_go_on_recording_events() {
     catalog.maintain_partitions(0).await.unwrap();
     record_as_last_release(&mut last, id, "5").await;
     assert_eq!(messages(&catalog, id).await, ["5", "4"]);
-    start_last_release(&mut last).await;
 
     last.execute("DELETE FROM codesearch_repositories").await.unwrap();
     assert!(messages(&catalog, id).await.is_empty());

@@ -22,7 +22,7 @@ async fn run(connection: &mut PgConnection, statements: String) {
 }
 
 /// Returns the URL of a database for a new user, who may only create tables.
-async fn for_user(url: &DatabaseUrl) -> DatabaseUrl {
+pub async fn for_user(url: &DatabaseUrl) -> DatabaseUrl {
     let (user, password) = (format!("user_{}", Uuid::new_v4().simple()), "hunter2");
     let mut server = connect(url).await;
     run(
@@ -116,9 +116,9 @@ async fn a_failed_migration_leaves_no_lock_in_a_pooled_session() {
     let mut server = connect(&pooled).await;
     run(
         &mut server,
-        "DELETE FROM codesearch_migrations WHERE version = (SELECT MAX(version) FROM codesearch_migrations); \
-         UPDATE codesearch_migrations SET success = FALSE \
-         WHERE version = (SELECT MIN(version) FROM codesearch_migrations)"
+        "DELETE FROM _sqlx_migrations WHERE version = (SELECT MAX(version) FROM _sqlx_migrations); \
+         UPDATE _sqlx_migrations SET success = FALSE \
+         WHERE version = (SELECT MIN(version) FROM _sqlx_migrations)"
             .to_owned(),
     )
     .await;

@@ -1,10 +1,61 @@
-//! Migrations must leave the catalog usable by nodes of the previous and the next release.
+//! Migrations must leave the catalog usable by nodes of the previous and the next release, and by `sqlx migrate run`.
 
-use aeterna_repo::DatabaseUrl;
+use std::path::Path;
+
+use aeterna_access::audit::AuditEvent;
+use aeterna_access::{Action, Actor};
 use aeterna_repo::catalog::Catalog;
-use sqlx::{Connection, SqliteConnection};
+use aeterna_repo::{DatabaseUrl, EventKind};
+use sqlx::migrate::{Migration, Migrator};
+use sqlx::{AssertSqlSafe, Connection, Executor, SqliteConnection};
+use time::OffsetDateTime;
 
-use crate::catalog::{Databases, connect, inserted, new};
+use crate::catalog::{Databases, connect, inserted, new, postgres};
+use crate::postgres::for_user;
+
+const FIRST_RELEASE: i64 = 20_261_122_000_012;
+const RELEASE_0_3: i64 = 20_261_231_000_040;
+const ALL: i64 = i64::MAX;
+
+async fn files_for(url: &DatabaseUrl, last: i64) -> Vec<Migration> {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../migrations").join(url.kind());
+    let all = Migrator::new(folder).await.unwrap();
+    all.iter().filter(|one| one.version <= last).cloned().collect()
+}
+
+async fn apply(url: &DatabaseUrl, migrator: &Migrator) {
+    if url.kind() == "sqlite" {
+        let creating = format!("{}?mode=rwc", url.expose());
+        migrator.run(&mut SqliteConnection::connect(&creating).await.unwrap()).await.unwrap();
+    } else {
+        migrator.run(&mut connect(url).await).await.unwrap();
+    }
+}
+
+/// Runs sqlx's migrator with its defaults, on the files up to the version `last`.
+pub async fn sqlx_migrate_run(url: &DatabaseUrl, last: i64) {
+    apply(url, &Migrator::with_migrations(files_for(url, last).await)).await;
+}
+
+/// Migrates the tables as a node of 0.3.0 does when it starts.
+async fn start_release_0_3(url: &DatabaseUrl) {
+    let all = files_for(url, RELEASE_0_3).await;
+    let (first, later): (Vec<_>, _) = all.into_iter().partition(|one| one.version <= FIRST_RELEASE);
+    for (ledger, migrations) in [("_sqlx_migrations", first), ("codesearch_migrations", later)] {
+        let mut migrator = Migrator::with_migrations(migrations);
+        migrator.set_ignore_missing(true).dangerous_set_table_name(ledger);
+        apply(url, &migrator).await;
+    }
+}
+
+/// Runs a block of SQL from the manual's section on migrations.
+async fn run_from_manual(url: &DatabaseUrl, start: &str, role: &str) {
+    let manual = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/cluster.md");
+    let manual = std::fs::read_to_string(manual).unwrap();
+    let block = manual.split("```sql\n").find(|block| block.starts_with(start)).unwrap();
+    let statements = block.split("```").next().unwrap().replace("aeterna", role);
+    connect(url).await.execute(sqlx::raw_sql(AssertSqlSafe(statements))).await.unwrap();
+}
 
 pub async fn run(url: &DatabaseUrl, sql: &'static str) -> Vec<i64> {
     let rows: Vec<(i64,)> = if url.expose().starts_with("sqlite") {
@@ -22,20 +73,11 @@ async fn nodes_of_the_release_before_and_after_start_on_the_same_tables() {
     let databases = Databases::new().await;
     for (url, catalog) in databases.urls.iter().zip(databases.open().await) {
         inserted(&catalog, &new("a/b", "u")).await;
-        // A node of the first release does not start if this table has other migrations.
-        let known = [
-            20_261_121_000_001,
-            20_261_122_000_001,
-            20_261_122_000_010,
-            20_261_122_000_011,
-            20_261_122_000_012,
-        ];
-        let applied = "SELECT version FROM _sqlx_migrations ORDER BY version";
-        assert_eq!(run(url, applied).await, known);
+        start_release_0_3(url).await;
 
-        let later = "INSERT INTO codesearch_migrations \
+        let later = "INSERT INTO _sqlx_migrations \
              SELECT 99991231000000, description, installed_on, success, checksum, execution_time \
-             FROM codesearch_migrations LIMIT 1 RETURNING version";
+             FROM _sqlx_migrations LIMIT 1 RETURNING version";
         assert_eq!(run(url, later).await, [99_991_231_000_000]);
         let again = Catalog::open(url, 1, 5).await.unwrap();
         assert_eq!(again.all_records().await.unwrap().len(), 1);
@@ -43,22 +85,50 @@ async fn nodes_of_the_release_before_and_after_start_on_the_same_tables() {
 }
 
 #[tokio::test]
-async fn migrations_recorded_in_another_ledger_are_accepted() {
-    let databases = Databases::new().await;
-    for (url, catalog) in databases.urls.iter().zip(databases.open().await) {
-        inserted(&catalog, &new("a/b", "u")).await;
-        catalog.close().await;
-        run(
-            url,
-            "INSERT INTO _sqlx_migrations SELECT * FROM codesearch_migrations \
-             WHERE version <= 20261218000002 RETURNING version",
-        )
-        .await;
-        // Keep the records of later migrations, because migrations that add columns cannot run twice.
-        let elsewhere =
-            "DELETE FROM codesearch_migrations WHERE version <= 20261218000002 RETURNING version";
-        assert_eq!(run(url, elsewhere).await.len(), 2);
-        let again = Catalog::open(url, 1, 5).await.unwrap();
-        assert_eq!(again.all_records().await.unwrap().len(), 1);
+async fn a_node_and_sqlx_continue_the_migrations_of_each_other() {
+    for last in [0, 20_261_221_000_010, ALL] {
+        for url in &Databases::new().await.urls {
+            sqlx_migrate_run(url, last).await;
+            let catalog = Catalog::open(url, 1, 5).await.unwrap();
+            inserted(&catalog, &new("a/b", "u")).await;
+            sqlx_migrate_run(url, ALL).await;
+            start_release_0_3(url).await;
+            assert_eq!(catalog.all_records().await.unwrap().len(), 1);
+            catalog.close().await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn sqlx_upgrades_the_tables_for_a_role_that_may_not_change_them() {
+    for is_made_by_node in [false, true] {
+        let url = postgres().await;
+        if is_made_by_node {
+            start_release_0_3(&url).await;
+            run_from_manual(&url, "INSERT", "").await;
+        } else {
+            sqlx_migrate_run(&url, RELEASE_0_3).await;
+        }
+        let user = for_user(&url).await;
+        let role = url::Url::parse(user.expose()).unwrap().username().to_owned();
+        let revoke = AssertSqlSafe(format!("REVOKE CREATE ON SCHEMA public FROM {role}"));
+        connect(&url).await.execute(revoke).await.unwrap();
+        run_from_manual(&url, "GRANT", &role).await;
+        let error = Catalog::open(&user, 1, 5).await.unwrap_err().to_string();
+        assert!(error.contains("sqlx migrate run"), "{error}");
+
+        sqlx_migrate_run(&url, ALL).await;
+        start_release_0_3(&url).await;
+        let catalog = Catalog::open(&user, 1, 5).await.unwrap();
+        let id = inserted(&catalog, &new("a/b", "u")).await.repository.id;
+        catalog.add_event(id, EventKind::Notice, "added").await.unwrap();
+        catalog.maintain_partitions(0).await.unwrap();
+        catalog.expire_usage(i64::MAX).await.unwrap();
+        assert_eq!(run(&url, "SELECT COUNT(*) FROM codesearch_usage").await, [0]);
+        let event = AuditEvent::new(&Actor::local(), Action::RemoveRepository, "a/b", false);
+        catalog.append_audit(&[event]).await.unwrap();
+        let later = OffsetDateTime::now_utc() + time::Duration::HOUR;
+        assert_eq!(catalog.expire_audit(later).await.unwrap(), 1);
+        catalog.verify_audit("default").await.unwrap();
     }
 }

@@ -1,0 +1,17 @@
+-- Releases up to 0.3.0 record most migrations in codesearch_migrations, and `sqlx migrate run` records all of them in
+-- _sqlx_migrations. Each table gets the rows of the other. Later migrations are recorded only in _sqlx_migrations.
+
+CREATE TABLE IF NOT EXISTS codesearch_migrations (
+    version        BIGINT PRIMARY KEY,
+    description    TEXT NOT NULL,
+    installed_on   TIMESTAMP NOT NULL DEFAULT CURRENT_TIMESTAMP,
+    success        BOOLEAN NOT NULL,
+    checksum       BLOB NOT NULL,
+    execution_time BIGINT NOT NULL
+);
+
+INSERT INTO _sqlx_migrations
+SELECT * FROM codesearch_migrations WHERE version NOT IN (SELECT version FROM _sqlx_migrations);
+
+INSERT INTO codesearch_migrations
+SELECT * FROM _sqlx_migrations WHERE version NOT IN (SELECT version FROM codesearch_migrations);
