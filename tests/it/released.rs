@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -17,15 +18,15 @@ const KEEP_AUDIT: &str = "access.audit_days=0";
 /// Number of shards that `cluster dev` gives a new cluster.
 const SHARDS: &str = "cluster.shards=32";
 
-struct Release {
-    name: String,
+pub struct Release {
+    pub name: String,
     folder: PathBuf,
     /// Recorded answer to each query.
     answers: BTreeMap<String, Value>,
 }
 
 impl Release {
-    fn all() -> Vec<Self> {
+    pub fn all() -> Vec<Self> {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("released");
         let folders = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
         let all: Vec<Self> = folders.filter(|path| path.is_dir()).map(Self::of).collect();
@@ -44,7 +45,7 @@ impl Release {
     }
 
     /// Unpacks a copy of the data folder `kind`, which is `single` or `cluster`.
-    fn unpack(&self, kind: &str) -> (TempDir, PathBuf) {
+    pub fn unpack(&self, kind: &str) -> (TempDir, PathBuf) {
         let copy = tempfile::tempdir().unwrap();
         let archive = File::open(self.folder.join(format!("{kind}.tar.zst"))).unwrap();
         tar::Archive::new(zstd::Decoder::new(archive).unwrap()).unpack(copy.path()).unwrap();
@@ -53,34 +54,58 @@ impl Release {
     }
 
     /// Reads a file beside the data, if it exists.
-    fn text(&self, name: &str) -> Option<String> {
+    pub fn text(&self, name: &str) -> Option<String> {
         let text = fs::read_to_string(self.folder.join(name)).ok()?;
         Some(text.trim().to_owned())
     }
 
     #[track_caller]
     fn compare(&self, search: impl Fn(&str) -> Reply) {
-        for (query, expected) in &self.answers {
+        assert_eq!(self.wrong_answer(search), None);
+    }
+
+    pub fn wrong_answer(&self, search: impl Fn(&str) -> Reply) -> Option<String> {
+        self.answers.iter().find_map(|(query, expected)| {
             let reply = search(&format!("/api/v1/search?pageSize=1000&q={}", escape(query)));
-            assert_eq!(reply.status, 200, "{}: {query}: {}", self.name, reply.text());
-            assert_eq!(answer(&reply), *expected, "{}: {query}: {}", self.name, reply.text());
-        }
+            (reply.status != 200 || answer(&reply) != *expected)
+                .then(|| format!("{}: {query}: not {expected}: {}", self.name, reply.text()))
+        })
+    }
+
+    /// Checks the audit log and the credentials.
+    pub fn check_administration(&self, token: &str, command: impl Fn(&[&str]) -> Command) {
+        let cli = |arguments: &[&str]| {
+            let ran = run(command(arguments).env("AETERNA_TOKEN", token));
+            assert_eq!(ran.code, 0, "{}: {ran:?}", self.name);
+            ran.stdout
+        };
+        let audit = self.text("audit").unwrap();
+        assert_eq!(cli(&["audit", "verify"]).trim(), audit);
+        assert!(cli(&["credential", "list"]).contains("git.example.com"));
+        // New audit records continue the existing hash chain.
+        cli(&["token", "create", "for a test"]);
+        let verified = cli(&["audit", "verify"]);
+        let records: u32 = audit.split(' ').nth(3).unwrap().parse().unwrap();
+        let intact = format!("records 1 to {} are intact", records + 1);
+        assert!(verified.starts_with(&intact), "{verified}");
     }
 
     /// Compares the fields of `routes.json`, if the release has that file.
     #[track_caller]
     fn compare_routes(&self, get: impl Fn(&str) -> Reply) {
-        let Some(routes) = self.text("routes.json") else { return };
+        assert_eq!(self.wrong_route(get), None);
+    }
+
+    pub fn wrong_route(&self, get: impl Fn(&str) -> Reply) -> Option<String> {
         let routes: BTreeMap<String, BTreeMap<String, Value>> =
-            serde_json::from_str(&routes).unwrap();
-        for (target, fields) in routes {
-            let reply = get(&target);
-            let answer = reply.json();
-            for (pointer, expected) in fields {
-                let found = answer.pointer(&pointer);
-                assert_eq!(found, Some(&expected), "{}: {target}: {}", self.name, reply.text());
-            }
-        }
+            serde_json::from_str(&self.text("routes.json")?).unwrap();
+        routes.iter().find_map(|(target, fields)| {
+            let answer = get(target).json();
+            let (pointer, expected) = fields
+                .iter()
+                .find(|(pointer, expected)| answer.pointer(pointer) != Some(*expected))?;
+            Some(format!("{}: {target}: {pointer} is not {expected}: {answer}", self.name))
+        })
     }
 }
 
@@ -106,6 +131,14 @@ fn sort_paths(answer: &mut Value) {
     paths.sort_by(|a, b| a.as_str().cmp(&b.as_str()));
 }
 
+/// Writes the administrator token into a folder, and returns the variable that names the file.
+pub fn token_variable(folder: &Path, token: &str) -> (String, String) {
+    let file = folder.join("token");
+    fs::write(&file, token).unwrap();
+    fs::set_permissions(&file, Permissions::from_mode(0o600)).unwrap();
+    ("AETERNA_ADMIN_TOKEN_FILE".to_owned(), file.display().to_string())
+}
+
 #[test]
 fn servers_open_the_data_of_released_versions() {
     for release in Release::all() {
@@ -117,11 +150,7 @@ fn servers_open_the_data_of_released_versions() {
             release.compare(|target| server.get(target));
             continue;
         };
-        let file = copy.path().join("token");
-        fs::write(&file, &administrator).unwrap();
-        fs::set_permissions(&file, Permissions::from_mode(0o600)).unwrap();
-        let file = ("AETERNA_ADMIN_TOKEN_FILE".to_owned(), file.display().to_string());
-        options.environment.push(file);
+        options.environment.push(token_variable(copy.path(), &administrator));
         let server = Server::start_in(&data, &options);
         let ann = release.text("token-of-ann").unwrap();
         let get = |target: &str| signed("GET", target, &ann).send(server.address);
@@ -135,20 +164,7 @@ fn servers_open_the_data_of_released_versions() {
             release.compare_routes(get);
         }
 
-        let cli = |arguments: &[&str]| {
-            let ran = run(server.command(arguments).env("AETERNA_TOKEN", &administrator));
-            assert_eq!(ran.code, 0, "{}: {ran:?}", release.name);
-            ran.stdout
-        };
-        let audit = release.text("audit").unwrap();
-        assert_eq!(cli(&["audit", "verify"]).trim(), audit);
-        assert!(cli(&["credential", "list"]).contains("git.example.com"));
-        // New audit records continue the existing hash chain.
-        cli(&["token", "create", "for a test"]);
-        let verified = cli(&["audit", "verify"]);
-        let records: u32 = audit.split(' ').nth(3).unwrap().parse().unwrap();
-        let intact = format!("records 1 to {} are intact", records + 1);
-        assert!(verified.starts_with(&intact), "{verified}");
+        release.check_administration(&administrator, |arguments| server.command(arguments));
     }
 }
 

@@ -153,6 +153,22 @@ impl IdentityStore {
         Ok(found)
     }
 
+    /// Returns the credentials of all tenants, for [`Self::import`].
+    #[doc(hidden)]
+    pub async fn export(&self) -> Result<Vec<Credential>, CredentialError> {
+        Ok(self.newest().await?.credentials.clone())
+    }
+
+    /// Replaces the credentials of all tenants.
+    #[doc(hidden)]
+    pub async fn import(&self, all: &[Credential]) -> Result<(), CredentialError> {
+        self.change(|credentials| {
+            all.clone_into(credentials);
+            Ok(())
+        })
+        .await
+    }
+
     /// Adds a credential, unless the tenant has one for the same remotes.
     pub async fn add(
         &self,

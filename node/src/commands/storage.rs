@@ -1,21 +1,17 @@
 //! `aeterna storage verify`: checks cold storage for missing and damaged files, without a server.
 
-use std::io::{self, IsTerminal, Write};
-use std::time::{Duration, Instant};
+use std::io::{self, Write};
 
 use aeterna_node_cli::terminal::printable;
 use aeterna_node_cli::{CommandError, Exit};
 use aeterna_node_service::{cluster, config};
 use aeterna_repo::cold_storage::{Audit, AuditProgress, ColdStorage, ColdStorageConfig, Depth};
-use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
-use parking_lot::Mutex;
+use indicatif::HumanBytes;
 use serde::Serialize;
 
 use super::args::ConfigArgs;
 use super::cluster_args::{StorageArgs, StorageCommand};
-
-/// Interval of progress lines if there is no terminal.
-const LINE_EVERY: Duration = Duration::from_secs(10);
+use super::progress::Progress;
 
 /// The output of `--json`.
 #[derive(Debug, Serialize)]
@@ -31,9 +27,14 @@ pub async fn run(args: &StorageArgs) -> Result<Exit, CommandError> {
     let StorageCommand::Verify(args) = &args.command;
     let cold = open(&args.config)?;
     let depth = if args.full { Depth::Contents } else { Depth::Sizes };
-    let shown = VerifyProgress::new(args.full);
-    let audit = cold.audit(depth, &|now| shown.update(now)).await;
-    shown.end();
+    let progress = Progress::new("shards and mirrors");
+    let show = |now: AuditProgress| {
+        let read =
+            if args.full { format!("{} read, ", HumanBytes(now.read)) } else { String::new() };
+        progress.update(now.done, now.total, format!("{read}{} problems", now.problems));
+    };
+    let audit = cold.audit(depth, &show).await;
+    drop(progress);
     let failed = |error: &dyn std::fmt::Display| CommandError::Other(error.to_string());
     let audit = audit.map_err(|error| failed(&error))?.ok_or_else(|| {
         failed(&format!(
@@ -72,50 +73,6 @@ pub(super) fn open(args: &ConfigArgs) -> Result<ColdStorage, CommandError> {
         return Err(CommandError::Other(text));
     }
     ColdStorage::open_with(place, loaded.config.cold_limits()).map_err(|error| failed(&error))
-}
-
-/// Shows the progress of the verification: a bar on a terminal, an occasional line elsewhere.
-struct VerifyProgress {
-    bar: Option<ProgressBar>,
-    line: Mutex<Instant>,
-    full: bool,
-}
-
-impl VerifyProgress {
-    fn new(full: bool) -> Self {
-        let bar = io::stderr().is_terminal().then(|| {
-            let template = "{spinner} {msg} [{bar:20}] {pos} of {len} shards and mirrors";
-            let style = ProgressStyle::with_template(template)
-                .unwrap_or_else(|_| ProgressStyle::default_spinner());
-            ProgressBar::new(0).with_style(style.progress_chars("=> "))
-        });
-        Self { bar, line: Mutex::new(Instant::now()), full }
-    }
-
-    fn update(&self, now: AuditProgress) {
-        let mut message = String::new();
-        if self.full {
-            message = format!("{} read, ", HumanBytes(now.read));
-        }
-        message.push_str(&format!("{} problems", now.problems));
-        if let Some(bar) = &self.bar {
-            bar.set_length(now.total);
-            bar.set_position(now.done);
-            bar.set_message(message);
-            return;
-        }
-        let mut last = self.line.lock();
-        if last.elapsed() >= LINE_EVERY {
-            *last = Instant::now();
-            eprintln!("{} of {} shards and mirrors; {message}", now.done, now.total);
-        }
-    }
-
-    fn end(&self) {
-        if let Some(bar) = &self.bar {
-            bar.finish_and_clear();
-        }
-    }
 }
 
 fn table(place: &str, audit: &Audit, full: bool) -> String {

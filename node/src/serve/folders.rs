@@ -358,7 +358,7 @@ impl Folder {
 }
 
 /// Returns whether a path, which need not exist, is an entry or lies below it.
-fn leads_to(entry: &Path, path: &Path) -> bool {
+pub fn leads_to(entry: &Path, path: &Path) -> bool {
     let existing = path.ancestors().find_map(|above| above.canonicalize().ok());
     existing.zip(entry.canonicalize().ok()).is_some_and(|(path, entry)| path.starts_with(entry))
 }
@@ -374,7 +374,7 @@ fn is_output(path: &Path) -> bool {
 }
 
 /// Tries to lock for up to [`LOCK_WAIT`]; returns whether it succeeded.
-fn lock(attempt: impl Fn() -> Result<(), TryLockError>, path: &Path) -> bool {
+pub fn lock(attempt: impl Fn() -> Result<(), TryLockError>, path: &Path) -> bool {
     let until = Instant::now() + LOCK_WAIT;
     loop {
         match attempt() {

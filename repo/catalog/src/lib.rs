@@ -60,6 +60,8 @@ mod fair_order;
 mod forge_repositories;
 mod github_people;
 mod history_archives;
+#[doc(hidden)]
+pub mod import;
 mod issue_notifications;
 mod jobs;
 mod memory;
@@ -411,9 +413,7 @@ impl Catalog {
             .map_err(CatalogError::database("opening the database"))?;
         let connection = pool.acquire().await;
         let mut connection = connection.map_err(CatalogError::database("opening the database"))?;
-        for (_, migrator) in migrations::sqlite() {
-            migrations::apply(&migrator, &mut *connection).await?;
-        }
+        migrations::migrate_sqlite(&mut connection).await?;
         drop(connection);
         Ok(Pool::Sqlite(pool))
     }

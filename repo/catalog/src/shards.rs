@@ -125,14 +125,15 @@ impl Catalog {
         self.assign_shards(number_of).await
     }
 
-    /// Assigns shards to the repositories that were added before the catalog belonged to a cluster.
+    /// Assigns shards to the repositories that were added before the catalog belonged to a cluster. Nodes that start
+    /// together lock the rows in the same order.
     async fn assign_shards(
         &self,
         number_of: impl Fn(RepositoryId) -> u32,
     ) -> Result<(), CatalogError> {
         loop {
             let ids: Result<Vec<(Uuid,)>, _> = on!(self, pool => sqlx::query_as(
-                "SELECT id FROM codesearch_repositories WHERE shard IS NULL LIMIT $1",
+                "SELECT id FROM codesearch_repositories WHERE shard IS NULL ORDER BY id LIMIT $1",
             )
             .bind(ASSIGN_BATCH)
             .fetch_all(pool)

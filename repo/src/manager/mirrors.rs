@@ -11,6 +11,7 @@ mod backup;
 mod compaction;
 mod download;
 mod erasure;
+mod import;
 mod inventory;
 mod leftovers;
 mod marks;
@@ -31,6 +32,7 @@ use tracing::field::Empty;
 pub(super) use self::backup::{
     MirrorBackup, copy_metadata_files, discard_archive, files_of, refs_with_objects,
 };
+pub use self::import::import_mirror;
 pub(super) use self::leftovers::spare_files;
 pub(super) use self::marks::{is_damaged, set_fetched};
 use self::pass::Pass;

@@ -65,17 +65,24 @@ impl ColdStorage {
             }
             about.files.insert(local.name, file);
         }
-        let text = serde_json::to_vec_pretty(&about).map_err(|error| ColdError::Damaged {
-            key: folder.clone(),
-            detail: error.to_string(),
-        })?;
+        self.write_archive_manifest(&folder, &about).await?;
+        let bundle = about.bundle().map(|file| (file.key.clone(), file.bytes));
+        Ok(bundle.unwrap_or_default())
+    }
+
+    pub(super) async fn write_archive_manifest(
+        &self,
+        folder: &str,
+        about: &ArchiveManifest,
+    ) -> Result<(), ColdError> {
         let key = format!("{folder}/{ARCHIVE_MANIFEST}");
+        let text = serde_json::to_vec_pretty(about)
+            .map_err(|error| ColdError::Damaged { key: key.clone(), detail: error.to_string() })?;
         if !self.calls.create(&key, Bytes::from(text)).await? {
             let detail = "it holds other bytes than were sent".to_owned();
             return Err(ColdError::Damaged { key, detail });
         }
-        let bundle = about.bundle().map(|file| (file.key.clone(), file.bytes));
-        Ok(bundle.unwrap_or_default())
+        Ok(())
     }
 
     #[doc(hidden)]

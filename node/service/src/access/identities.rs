@@ -17,6 +17,9 @@ use url::Url;
 use super::AccessError;
 use crate::config::Config;
 
+/// The folder of a single server's credentials, in its data folder.
+#[doc(hidden)]
+pub const CREDENTIALS_FOLDER: &str = "credentials";
 /// The token of a Kubernetes pod's service account.
 const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
 /// Interval at which a node of a cluster looks for changes of the credentials. This needs no statement of its own.
@@ -30,18 +33,16 @@ pub fn remotes(
     issues: Arc<dyn DocumentSource>,
     observer: RemoteObserver,
 ) -> Result<RemoteAccess, AccessError> {
-    let named = config.credentials_key_file.0.as_ref();
-    let named = named.or(config.cluster_key_file.0.as_ref().filter(|_| cold.is_some()));
-    let keys = match named {
-        Some(path) => KeyFile::existing(PathBuf::from(path)),
-        // A generated key would differ between nodes.
-        None if cold.is_some() => KeyFile::existing(config.data.join("credentials.key")),
-        None => KeyFile::created_if_missing(config.data.join("credentials.key")),
+    let path = key_path(config, cold.is_some());
+    // A generated key would differ between nodes.
+    let keys = match cold.is_some() || config.credentials_key_file.0.is_some() {
+        true => KeyFile::existing(path),
+        false => KeyFile::created_if_missing(path),
     };
     let copy = cold.is_some().then(|| config.data.join("credentials.sealed"));
     let documents: Box<dyn SealedDocuments> = match cold {
         Some(cold) => Box::new(ColdCredentials::new(cold)),
-        None => Box::new(FolderDocuments::new(config.data.join("credentials"))),
+        None => Box::new(FolderDocuments::new(config.data.join(CREDENTIALS_FOLDER))),
     };
     let mut remotes = RemoteAccess::default();
     let places = SecretStores::new(vault(config)?);
@@ -55,6 +56,14 @@ pub fn remotes(
     remotes.observer = observer;
     remotes.quiet_interval = Some(Duration::from_secs(config.quiet_sync_interval_seconds));
     Ok(remotes)
+}
+
+/// Returns the file with the keys that encrypt credentials.
+#[doc(hidden)]
+pub fn key_path(config: &Config, is_in_cluster: bool) -> PathBuf {
+    let named = config.credentials_key_file.0.as_ref();
+    let named = named.or(config.cluster_key_file.0.as_ref().filter(|_| is_in_cluster));
+    named.map_or_else(|| config.data.join("credentials.key"), PathBuf::from)
 }
 
 fn vault(config: &Config) -> Result<Option<VaultSettings>, AccessError> {

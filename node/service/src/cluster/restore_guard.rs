@@ -1,5 +1,6 @@
 //! Keeps a new cluster from claiming an empty cold storage if the database already belongs to a
 //! cluster. In that case cold storage was lost, and a new claim would prevent restoring its backup.
+//! A new cluster also waits for an unfinished import, which needs both to be unclaimed.
 
 use aeterna_cluster::name::NodeName;
 use aeterna_repo::catalog::{Catalog, CatalogError};
@@ -25,7 +26,7 @@ pub async fn wait_for_restore(
 ) -> Result<(), StartError> {
     let (mut known, mut cold_answers) = (None, false);
     loop {
-        let lacks = missing_cluster(cold, config, &mut known).await;
+        let lacks = missing_data(cold, config, &mut known).await;
         let answered = !matches!(lacks, Err(StartError::Cold(_)));
         if answered && !cold_answers {
             starting.stop_waiting();
@@ -36,10 +37,7 @@ pub async fn wait_for_restore(
                 starting.stop_waiting();
                 return Ok(());
             }
-            Ok(Some(cluster)) => format!(
-                "the data of cluster {cluster} in cold storage, which is empty: restore its backup; without one, run \
-                 `aeterna cluster recover` on one node"
-            ),
+            Ok(Some(missing)) => missing,
             Err(StartError::Cold(error @ ColdError::Unavailable { .. })) => {
                 format!("cold storage, to read the cluster id: {error}")
             }
@@ -53,28 +51,37 @@ pub async fn wait_for_restore(
     }
 }
 
-/// Returns the cluster that the database names, if cold storage is empty. `known` caches the answer
-/// of the database.
-async fn missing_cluster(
+/// Describes the data that an unclaimed cold storage must get first. `known` caches the cluster that the database names.
+async fn missing_data(
     cold: &ColdStorage,
     config: &Config,
     known: &mut Option<Uuid>,
-) -> Result<Option<Uuid>, StartError> {
+) -> Result<Option<String>, StartError> {
     if known.is_none() && cold.read_claim().await?.is_none() {
-        *known = of_database(config).await?.map(|(cluster, _)| cluster);
+        let catalog = open_catalog(config).await?;
+        let (cluster, import) = tokio::join!(catalog.cluster(), catalog.unfinished_import());
+        catalog.close().await;
+        if let Some(folder) = import? {
+            return Ok(Some(format!(
+                "the import of {folder}; if it was interrupted, run `aeterna cluster import` again"
+            )));
+        }
+        *known = cluster?.map(|(cluster, _)| cluster);
     }
     let Some(cluster) = *known else { return Ok(None) };
     // Read the claim again: if a new cluster was created meanwhile, its founder has claimed cold
     // storage before the database.
-    Ok(cold.read_claim().await?.is_none().then_some(cluster))
+    Ok(cold.read_claim().await?.is_none().then(|| {
+        format!(
+            "the data of cluster {cluster} in cold storage, which is empty: restore its backup; without one, run \
+             `aeterna cluster recover` on one node"
+        )
+    }))
 }
 
-async fn of_database(config: &Config) -> Result<Option<(Uuid, u32)>, CatalogError> {
+async fn open_catalog(config: &Config) -> Result<Catalog, CatalogError> {
     let (connections, events) = CATALOG;
-    let catalog = Catalog::open(&config.database(), connections, events).await?;
-    let cluster = catalog.cluster().await;
-    catalog.close().await;
-    cluster
+    Catalog::open(&config.database(), connections, events).await
 }
 
 /// Returns a claim for the cluster that the database names, for the node that recovers it.
@@ -87,7 +94,10 @@ pub async fn claim_of_database(
     name: &NodeName,
     token: u64,
 ) -> Result<Option<ClusterClaim>, StartError> {
-    let Some((cluster, shards)) = of_database(config).await? else { return Ok(None) };
+    let catalog = open_catalog(config).await?;
+    let cluster = catalog.cluster().await;
+    catalog.close().await;
+    let Some((cluster, shards)) = cluster? else { return Ok(None) };
     let claim = ClusterClaim {
         cluster,
         shards,

@@ -87,40 +87,27 @@ impl MirrorBackup<'_> {
         epoch: u64,
         before: Option<&ColdManifest>,
     ) -> Result<Stored, ManagerError> {
-        copy_metadata_files(mirror, folder)?;
-        let refs = refs_with_objects(mirror)?;
-        // A fetch in between would leave refs that the bundle does not cover.
-        let read = |folder: &Path| fs::read(folder.join("packed-refs")).ok();
-        if read(folder) != read(mirror.path()) {
-            return Err(GitError::Cancelled.into());
-        }
-        let mut tips: Vec<ObjectId> = refs.iter().map(|(_, id)| *id).collect();
-        tips.sort();
-        tips.dedup();
-        let text: String = tips.iter().map(|id| format!("{id}\n")).collect();
-        let path = folder.join(TIPS_FILE);
-        fs::write(&path, text).map_err(GitError::io("cannot write", path))?;
+        let (full, tips) = write_metadata(mirror, folder)?;
         if let Some(before) = before.filter(|before| is_same(folder, before)) {
             return Ok(Stored::of(before));
         }
         // After a forced push, the overwritten commits are read until the push is indexed.
         let (mut indexed, objects) = (self.inner.indexed_commits(repository), mirror.objects(1)?);
         indexed.retain(|commit| tips.binary_search(commit).is_err() && objects.has(commit));
-        let named = |id: ObjectId| (BString::from(format!("refs/aeterna/indexed/{id}")), id);
         let BundlePlan { mut kept, without } = self.plan(mirror, folder, before)?;
-        let all = refs.iter().cloned().chain(indexed.into_iter().map(named));
+        let all = full.refs.iter().cloned().chain(indexed.into_iter().map(indexed_ref));
         let new = all.filter(|(_, id)| without.binary_search(id).is_err()).collect();
         let without = without_old_tips(mirror, without, &tips);
         let create = |number: usize, contents: BundleContents| {
             marks::add_bundled(mirror.path(), contents.refs.iter().map(|(_, id)| *id))?;
-            let into = folder.join(format!("{number:06}.bundle"));
+            let into = folder.join(bundle_name(number));
             self.with_git(|git| git.create_bundle(mirror, &contents, &into))
         };
         match create(bundles(&kept).count(), BundleContents { refs: new, without }) {
             // The mirror may lack objects of former commits. A full bundle of its refs needs none of them.
             Err(GitError::Bundle { .. }) => {
                 kept.clear();
-                create(0, BundleContents { refs, without: Vec::new() })?;
+                create(0, full)?;
             }
             made => drop(made?),
         }
@@ -200,6 +187,36 @@ impl MirrorBackup<'_> {
     }
 }
 
+/// Writes the files of an upload other than bundles. Returns the contents of a full bundle, and its sorted tips.
+pub(super) fn write_metadata(
+    mirror: &Mirror,
+    folder: &Path,
+) -> Result<(BundleContents, Vec<ObjectId>), ManagerError> {
+    copy_metadata_files(mirror, folder)?;
+    let refs = refs_with_objects(mirror)?;
+    // A fetch in between would leave refs that the bundle does not cover.
+    let read = |folder: &Path| fs::read(folder.join("packed-refs")).ok();
+    if read(folder) != read(mirror.path()) {
+        return Err(GitError::Cancelled.into());
+    }
+    let mut tips: Vec<ObjectId> = refs.iter().map(|(_, id)| *id).collect();
+    tips.sort();
+    tips.dedup();
+    let text: String = tips.iter().map(|id| format!("{id}\n")).collect();
+    let path = folder.join(TIPS_FILE);
+    fs::write(&path, text).map_err(GitError::io("cannot write", path))?;
+    Ok((BundleContents { refs, without: Vec::new() }, tips))
+}
+
+pub(super) fn bundle_name(number: usize) -> String {
+    format!("{number:06}.bundle")
+}
+
+/// Names an indexed commit that no ref of the mirror points to.
+pub(super) fn indexed_ref(id: ObjectId) -> (BString, ObjectId) {
+    (BString::from(format!("refs/aeterna/indexed/{id}")), id)
+}
+
 /// Drops the oldest of the stored tips that are still in the sorted `current`. `git` would read each of them, though new
 /// commits rarely build on them; a bundle that does repeats some objects.
 fn without_old_tips(mirror: &Mirror, stored: Vec<ObjectId>, current: &[ObjectId]) -> Vec<ObjectId> {
@@ -217,7 +234,7 @@ fn without_old_tips(mirror: &Mirror, stored: Vec<ObjectId>, current: &[ObjectId]
 }
 
 /// Whether cold storage already has the state that the metadata files in `folder` describe.
-fn is_same(folder: &Path, before: &ColdManifest) -> bool {
+pub(super) fn is_same(folder: &Path, before: &ColdManifest) -> bool {
     let Some(files) = &before.files else { return false };
     METADATA_FILES.iter().chain([&TIPS_FILE]).all(|name| match files.get(*name) {
         Some(file) => file.is_at(&folder.join(name)),
