@@ -45,6 +45,7 @@ pub static PAGES: &[Page] = pages![
     Some("Running a cluster") => [
         "cluster"
         "three-machines"
+        "server-to-cluster"
         "kubernetes"
         "storage"
         "recovery"

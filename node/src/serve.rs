@@ -1,7 +1,7 @@
 //! The server: opens its components, runs them and shuts them down.
 
 mod database;
-mod folders;
+pub mod folders;
 pub mod local;
 mod ports;
 mod server_file;

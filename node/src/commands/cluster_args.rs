@@ -7,6 +7,7 @@ use aeterna_node_cli::server_args::ServerArgs;
 use clap::{Args, Subcommand};
 
 use super::args::ConfigArgs;
+use super::import::ClusterImportArgs;
 
 #[derive(Debug, Args)]
 pub struct ClusterArgs {
@@ -20,6 +21,8 @@ pub enum ClusterCommand {
     Dev(ClusterDevArgs),
     /// Show cluster status. Exit status: 0 healthy, 1 degraded, 2 unavailable.
     Status(ClusterStatusArgs),
+    /// Move a stopped single server into a new cluster.
+    Import(ClusterImportArgs),
     /// Recover the Raft group after the permanent loss of most voters.
     Recover(ClusterRecoverArgs),
 }

@@ -8,6 +8,8 @@ mod data_folder;
 mod dev;
 mod docs;
 mod first_index;
+mod import;
+mod progress;
 mod query_words;
 mod recover;
 mod storage;
@@ -81,6 +83,7 @@ fn run(cli: Cli) -> Result<Exit, CommandError> {
         Command::Cluster(args) => match args.command {
             ClusterCommand::Dev(args) => block_on(dev::run(&args)),
             ClusterCommand::Status(args) => block_on(cluster::status(&args)),
+            ClusterCommand::Import(args) => import::run(&args),
             ClusterCommand::Recover(args) => block_on(recover::run(&args)),
         },
         Command::Storage(args) => block_on(storage::run(&args)),

@@ -115,6 +115,10 @@ pub use crate::shards::{
 #[doc(hidden)]
 pub use crate::compat::manager::*;
 
+// For `aeterna cluster import` only.
+#[doc(hidden)]
+pub use self::{mirrors::import_mirror, running::attempts::SET_ASIDE};
+
 const HEALTH_CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(20);
 

@@ -10,6 +10,7 @@ mod forwards;
 mod green;
 mod idle;
 mod impaired;
+mod import;
 mod operations;
 mod outage;
 mod pages;

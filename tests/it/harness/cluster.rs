@@ -35,6 +35,7 @@ pub struct Cluster {
     folder: Option<TempDir>,
     path: PathBuf,
     settings: Vec<String>,
+    pub environment: Vec<(String, String)>,
 }
 
 impl Cluster {
@@ -46,6 +47,13 @@ impl Cluster {
     }
 
     pub fn start_in(path: PathBuf, nodes: usize, settings: &[&str]) -> Self {
+        let mut cluster = Self::prepare(path, nodes, settings);
+        cluster.start_all();
+        cluster
+    }
+
+    /// Returns a cluster whose nodes do not run yet.
+    pub fn prepare(path: PathBuf, nodes: usize, settings: &[&str]) -> Self {
         std::fs::create_dir_all(&path).unwrap();
         create_key(&path.join(KEY_FILE));
         let node = |number| ClusterNode {
@@ -54,16 +62,19 @@ impl Cluster {
             http: ([127, 0, 0, 1], 0).into(),
             gossip: free_address(),
         };
-        let mut cluster = Self {
+        Self {
             processes: Vec::new(),
             nodes: (1..=nodes).map(node).collect(),
             folder: None,
             path,
             settings: settings.iter().map(|setting| (*setting).to_owned()).collect(),
-        };
-        (0..nodes).for_each(|node| cluster.begin_again(node, "127.0.0.1:0"));
-        (0..nodes).for_each(|node| cluster.opened(node));
-        cluster
+            environment: Vec::new(),
+        }
+    }
+
+    pub fn start_all(&mut self) {
+        (0..self.nodes.len()).for_each(|node| self.begin_again(node, "127.0.0.1:0"));
+        (0..self.nodes.len()).for_each(|node| self.opened(node));
     }
 
     pub fn data(&self, node: usize) -> PathBuf {
@@ -78,6 +89,7 @@ impl Cluster {
         own.push("listen=127.0.0.1:0".to_owned());
         own.push(format!("cluster.key_file={}", self.path.join(KEY_FILE).display()));
         let mut command = aeterna(arguments);
+        command.envs(self.environment.iter().cloned());
         configure(&mut command, &self.data(node), own.iter().chain(&self.settings));
         command
     }

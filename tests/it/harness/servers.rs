@@ -138,6 +138,13 @@ impl Database {
         self.url.replace(&format!("@{server}/"), &format!("@{}/", proxy.address))
     }
 
+    /// Does what `sqlx migrate run` does.
+    pub fn migrate(&self) {
+        let files = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../migrations/postgres");
+        let migrator = self.runtime.block_on(sqlx::migrate::Migrator::new(files)).unwrap();
+        self.runtime.block_on(migrator.run(&mut self.session().connection)).unwrap();
+    }
+
     pub fn session(&self) -> Session<'_> {
         let connection = self.runtime.block_on(PgConnection::connect(&self.url)).unwrap();
         Session { runtime: &self.runtime, connection }

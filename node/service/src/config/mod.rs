@@ -125,7 +125,8 @@ pub fn node_defaults_with(flags: &[FlagValue]) -> Result<Loaded<NodeConfig>, Con
     load_from(None, &[], flags)
 }
 
-fn load_from(
+#[doc(hidden)]
+pub fn load_from(
     file: Option<&Path>,
     environment: &[(OsString, OsString)],
     flags: &[FlagValue],

@@ -35,7 +35,7 @@ use crate::manager::commit_index::has_history;
 use crate::manager::inner::Inner;
 
 /// The error code of a repository that is set aside.
-pub(crate) const SET_ASIDE: &str = "set-aside";
+pub const SET_ASIDE: &str = "set-aside";
 /// The error code of a repository whose work waits after a kill.
 pub(crate) const POSTPONED: &str = "postponed";
 /// The attempts of steps 1 and 2, which count towards the limit of attempts.
