@@ -44,7 +44,7 @@ use self::parse::{Count, PatternType, parse};
 use self::tally::Tally;
 use self::types::{Filter, Found, LeftOut, Progress, SourcegraphAlert, is_of_same_diff};
 use super::translated;
-use super::zoekt::{Missing, replace_repositories};
+use super::zoekt::{Missing, refused, replace_repositories};
 
 /// Default number of matches, without `count:` and `display`.
 const MATCHES: u64 = 500;
@@ -184,10 +184,6 @@ async fn plan(
     missing.alerts.extend(repeated.map(Into::into));
     let request = translated::request(state, caller, tree, SearchParameters::default())?;
     Ok(Plan { request, matches, missing })
-}
-
-fn refused(detail: impl Into<String>) -> Problem {
-    Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail)
 }
 
 fn event(name: &str, data: &impl Serialize) -> Event {

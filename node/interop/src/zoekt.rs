@@ -211,7 +211,7 @@ pub async fn replace_repositories(
     Ok(missing)
 }
 
-fn refused(detail: impl Into<String>) -> Problem {
+pub fn refused(detail: impl Into<String>) -> Problem {
     Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail)
 }
 

@@ -4,9 +4,29 @@
 
 #![allow(deprecated)]
 
-use aeterna_index::search::{ParsedQuery, SearchError};
+pub mod request;
 
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use aeterna_access::{Actor, AsActor, Caller, any_actor};
+use aeterna_index::search::{
+    Alert, CountMethod, ParsedQuery, SearchError, SearchEvent, SearchOutcome, SearchResponse,
+    new_query,
+};
+use aeterna_node_api::facets::FacetCounts;
+use aeterna_node_api::question::SearchMode;
+use aeterna_node_api::search::{SearchAnswer, SearchParameters};
+use aeterna_node_request::problem::Problem;
+use aeterna_node_request::search::Purpose::{Export, Page};
+use aeterna_query::Query;
+use aeterna_repo::catalog::saved::SavedKind;
+
+use crate::execute::RunningSearch;
 use crate::parsed::ParsedRequest;
+use crate::run::Search;
+use crate::sink::Sink;
+use crate::state::ServerState;
 
 impl ParsedRequest {
     #[deprecated(note = "use `query`")]
@@ -20,17 +40,95 @@ impl ParsedRequest {
     }
 }
 
+pub mod entry {
+    use super::*;
+
+    /// Builds the request for [`answer`]. A log that is longer than a query may be loses its middle.
+    pub fn request(
+        state: &ServerState,
+        caller: &Actor,
+        query: Query,
+        parameters: SearchParameters,
+    ) -> Result<ParsedRequest, Problem> {
+        Ok(ParsedRequest::from_request(&state.request(caller, Page, query, parameters)?))
+    }
+
+    /// Sends the matches to the sink, and returns the remaining fields of the answer, with advice and related results.
+    pub fn answer(
+        state: &Arc<ServerState>,
+        caller: &Actor,
+        request: &ParsedRequest,
+        mode: SearchMode,
+        sink: &mut dyn Sink,
+    ) -> Result<SearchAnswer, Problem> {
+        let request = request.to_request().with_purpose(Page).with_mode(mode);
+        Search::new(state, caller, &request).answer(sink).map(|report| report.answer)
+    }
+
+    /// Returns the places of the frames in a query, or the lines that print it, if there are any. Blocks.
+    pub fn pasted(
+        state: &Arc<ServerState>,
+        caller: &Actor,
+        request: &ParsedRequest,
+    ) -> Option<SearchAnswer> {
+        Search::new(state, caller, &request.to_request()).pasted().map(|report| report.answer)
+    }
+}
+
 pub mod execute {
-    use std::sync::Arc;
+    use super::*;
 
-    use aeterna_access::{Actor, AsActor, Caller};
-    use aeterna_index::search::SearchResponse;
-    use aeterna_node_request::problem::Problem;
+    /// Like [`request_for`], for the query in the parameters.
+    pub fn request_of(
+        state: &ServerState,
+        caller: &any_actor!(),
+        parameters: SearchParameters,
+    ) -> Result<ParsedRequest, Problem> {
+        request_for(state, &caller.to_actor(), new_query(&parameters.q), parameters)
+    }
 
-    use crate::execute::{RunningSearch, find, find_one_kind, spawn};
-    use crate::parsed::ParsedRequest;
-    use crate::sink::Sink;
-    use crate::state::ServerState;
+    /// Builds a request, and checks every number against its limit. `query` replaces `parameters.q`.
+    pub fn request_for(
+        state: &ServerState,
+        caller: &Actor,
+        query: Query,
+        parameters: SearchParameters,
+    ) -> Result<ParsedRequest, Problem> {
+        Ok(ParsedRequest::from_request(&state.request(caller, Export, query, parameters)?))
+    }
+
+    /// Runs a search on a blocking thread as soon as a slot is free.
+    pub fn spawn<T: Send + 'static>(
+        state: &Arc<ServerState>,
+        caller: Arc<Actor>,
+        request: ParsedRequest,
+        run: impl FnOnce(&Arc<ServerState>, &Actor, &ParsedRequest) -> Result<T, Problem>
+        + Send
+        + 'static,
+    ) -> Result<RunningSearch<T>, Problem> {
+        let (shared, current) = (Arc::clone(state), request.to_request());
+        Search::spawn(state, caller, current, move |search| run(&shared, search.caller, &request))
+    }
+
+    /// Searches documents of one kind, without counting the search in metrics or usage.
+    pub fn find_one_kind(
+        state: &Arc<ServerState>,
+        caller: &Actor,
+        request: &ParsedRequest,
+        sink: &mut dyn Sink,
+    ) -> Result<SearchOutcome, Problem> {
+        Search::new(state, caller, &request.to_request()).run(sink)
+    }
+
+    /// Sends the results to the sink, and counts the search. The cursor is too long for a URL.
+    pub fn find(
+        state: &Arc<ServerState>,
+        caller: &Actor,
+        request: &ParsedRequest,
+        sink: &mut dyn Sink,
+    ) -> Result<SearchOutcome, Problem> {
+        Search::new(state, caller, &request.to_request().with_purpose(Export)).run(sink)
+    }
 
     #[deprecated(note = "use `spawn`")]
     pub fn start<T: Send + 'static>(
@@ -67,14 +165,34 @@ pub mod execute {
     }
 }
 
-pub mod first_pages {
-    use std::borrow::Cow;
-
-    use aeterna_index::search::{SearchError, SearchEvent, SearchResponse};
-
+pub mod facets {
+    use super::*;
     use crate::first_pages::{FirstPages, LocalRun, Reader};
-    use crate::parsed::ParsedRequest;
-    use crate::sink::Sink;
+    use crate::saved::items::{Content, ItemView, SavedItems};
+    use crate::saved::resolve_sets;
+
+    /// Builds the request for [`count`].
+    pub fn request(
+        state: &ServerState,
+        caller: &Actor,
+        query: Query,
+        method: CountMethod,
+    ) -> Result<ParsedRequest, Problem> {
+        Ok(ParsedRequest::from_request(&state.facet_request(caller, query, method)?))
+    }
+
+    /// Counts the documents of a query by attribute. Blocks.
+    pub fn count(
+        state: &Arc<ServerState>,
+        caller: &Actor,
+        request: &ParsedRequest,
+    ) -> Result<FacetCounts, Problem> {
+        Search::new(state, caller, &request.to_request().with_purpose(Export)).facets()
+    }
+}
+
+pub mod first_pages {
+    use super::*;
 
     impl FirstPages {
         #[deprecated(note = "use `execute::find`")]
@@ -118,12 +236,7 @@ pub mod first_pages {
 }
 
 pub mod items {
-    use aeterna_access::{Actor, Caller};
-    use aeterna_node_request::problem::Problem;
-    use aeterna_repo::catalog::saved::SavedKind;
-
-    use crate::saved::items::{Content, ItemView, SavedItems};
-    use crate::state::ServerState;
+    use super::*;
 
     #[deprecated(note = "use `SavedItems`")]
     pub struct Items<'a> {
@@ -162,21 +275,17 @@ pub mod items {
     }
 }
 
-pub mod predicates {
-    pub use aeterna_query::file_conditions;
-}
-
 pub mod related {
-    use std::sync::Arc;
+    use super::*;
 
-    use aeterna_access::{Actor, Caller};
-    use aeterna_node_api::question::SearchMode;
-    use aeterna_node_api::search::SearchAnswer;
-    use aeterna_node_request::problem::Problem;
-
-    use crate::parsed::ParsedRequest;
-    use crate::sink::Sink;
-    use crate::state::ServerState;
+    /// Returns whether a query is a sentence that no file has as a phrase. Blocks.
+    pub fn is_typed_question(
+        state: &Arc<ServerState>,
+        caller: &any_actor!(),
+        request: &ParsedRequest,
+    ) -> bool {
+        Search::new(state, &caller.to_actor(), &request.to_request()).is_typed_question()
+    }
 
     #[deprecated(note = "use `entry::answer`")]
     pub fn answer(
@@ -191,7 +300,7 @@ pub mod related {
 }
 
 pub mod restricted {
-    use aeterna_index::search::SearchResponse;
+    use super::*;
 
     #[deprecated(note = "`execute::find` hides the statistics")]
     pub fn restrict(response: &mut SearchResponse) {
@@ -200,14 +309,16 @@ pub mod restricted {
 }
 
 pub mod saved {
-    use aeterna_access::{Actor, Caller};
-    use aeterna_index::search::{ParsedQuery, SearchOutcome, SearchResponse, new_query};
-    use aeterna_node_request::problem::Problem;
+    use super::*;
 
-    use crate::parsed::ParsedRequest;
-    use crate::run::Search;
-    use crate::saved::resolve_sets;
-    use crate::state::ServerState;
+    /// Returns the alert that names the default set, if one applies to the query. Blocks.
+    pub fn default_alert(
+        state: &ServerState,
+        caller: &any_actor!(),
+        request: &ParsedRequest,
+    ) -> Option<Alert> {
+        Search::new(state, &caller.to_actor(), &request.to_request()).default_alert()
+    }
 
     #[deprecated(note = "use `resolve_sets`")]
     pub async fn resolve(
@@ -240,213 +351,5 @@ pub mod saved {
             search(&ParsedRequest::from_request(request)).map(SearchOutcome::from)
         });
         Ok(outcome?.into())
-    }
-}
-
-/// The former paths of the items of `aeterna-node-request`.
-pub mod request {
-    pub mod access {
-        use std::sync::Arc;
-
-        use aeterna_access::audit::Object;
-        use aeterna_access::policy::Resource;
-        use aeterna_access::{Action, Actor, Caller, Scope};
-        use aeterna_node_request::access as current;
-        pub use aeterna_node_request::access::{
-            Uncounted, forbidden, listed, object_of, refused, resource_of,
-        };
-        use aeterna_node_request::checked::CheckedRepository;
-        pub use aeterna_node_request::compat::{Forwarded, SignedIn};
-        use aeterna_node_request::problem::Problem;
-        use aeterna_node_service::access::{Access, SignInFailure};
-        use axum::extract::{FromRequestParts, Request, State};
-        use axum::http::HeaderMap;
-        use axum::http::request::Parts;
-        use axum::middleware::Next;
-        use axum::response::Response;
-
-        use crate::state::ServerState;
-
-        #[deprecated(note = "use `aeterna_node_request::access::Authorized`")]
-        #[derive(Clone, Debug)]
-        pub struct Authorized {
-            pub caller: Arc<Caller>,
-            current: current::Authorized,
-        }
-
-        impl<S: Send + Sync> FromRequestParts<S> for Authorized {
-            type Rejection = Problem;
-
-            async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Problem> {
-                let current = current::Authorized::from_request_parts(parts, state).await?;
-                Ok(Self { caller: Arc::new(Caller::from(&*current.caller)), current })
-            }
-        }
-
-        impl Authorized {
-            /// The field `caller` may have been changed.
-            fn for_caller(&self) -> current::Authorized {
-                let mut current = self.current.clone();
-                current.caller = Arc::new(Actor::from(&*self.caller));
-                current
-            }
-
-            pub async fn check(
-                &self,
-                access: &Access,
-                action: Action,
-                resource: &Resource<'_>,
-                object: &Object,
-            ) -> Result<(), Problem> {
-                self.for_caller().check(access, action, resource, object).await
-            }
-
-            pub async fn record(
-                &self,
-                access: &Access,
-                action: Action,
-                object: &Object,
-                is_allowed: bool,
-            ) -> Result<(), Problem> {
-                self.for_caller().record(access, action, object, is_allowed).await
-            }
-
-            pub async fn repository(
-                &self,
-                state: &Arc<ServerState>,
-                what: &str,
-            ) -> Result<CheckedRepository, Problem> {
-                self.for_caller().repository(state, what).await
-            }
-        }
-
-        #[deprecated(note = "use `aeterna_node_request::access::admit`")]
-        pub async fn admit(
-            State(state): State<Arc<ServerState>>,
-            request: Request,
-            next: Next,
-        ) -> Response {
-            current::admit(State(state), request, next).await
-        }
-
-        #[deprecated(note = "use `aeterna_node_request::access::authenticate`")]
-        pub async fn sign_in(
-            access: &Access,
-            headers: &HeaderMap,
-        ) -> Result<Arc<Caller>, SignInFailure> {
-            Ok(Arc::new(Caller::from(&*current::authenticate(access, headers).await?)))
-        }
-
-        #[deprecated(note = "use `aeterna_node_request::access::check_scope`")]
-        pub fn check_scope(caller: &Caller, scope: Scope) -> Result<(), Problem> {
-            current::check_scope(&Actor::from(caller), scope)
-        }
-    }
-
-    pub mod blocking {
-        pub use aeterna_node_request::blocking::run;
-    }
-
-    pub mod checked {
-        pub use aeterna_node_request::checked::CheckedRepository;
-    }
-
-    pub mod extract {
-        pub use aeterna_node_request::extract::{JsonBody, Parameters, unread};
-    }
-
-    pub mod in_process {
-        pub use aeterna_node_request::in_process::{InProcess, Routes, WithoutDefaultSet};
-    }
-
-    pub mod limits {
-        pub use aeterna_node_request::limits::{counted, holding};
-    }
-
-    pub mod objects {
-        use std::collections::BTreeSet;
-
-        use aeterna_access::audit::Object;
-        use aeterna_access::{Actor, Caller};
-        use aeterna_node_request::objects as current;
-        pub use aeterna_node_request::objects::{Names, operation, stored_token as of_token};
-        use aeterna_node_request::problem::Problem;
-        use axum::extract::Request;
-        use uuid::Uuid;
-
-        use crate::state::ServerState;
-
-        #[deprecated(note = "use `aeterna_node_request::objects::names`")]
-        pub async fn names(_: &ServerState, request: Request) -> (Request, Result<Names, Problem>) {
-            current::names(request).await
-        }
-
-        #[deprecated(note = "use `aeterna_node_request::objects::object`")]
-        pub async fn object(
-            state: &ServerState,
-            caller: &Caller,
-            request: &mut Request,
-            names: Names,
-        ) -> Object {
-            current::object(state, &Actor::from(caller), request, names).await
-        }
-
-        #[deprecated(note = "use `aeterna_node_request::objects::sign_out`")]
-        pub fn sign_out((tenant, principal): (&str, &str)) -> Object {
-            current::sign_out(tenant, principal)
-        }
-
-        #[deprecated(note = "use `aeterna_node_request::objects::token`")]
-        pub fn token(
-            id: Option<Uuid>,
-            (tenant, principal): (&str, &str),
-            roles: &BTreeSet<String>,
-        ) -> Object {
-            current::token(id, tenant, principal, roles)
-        }
-    }
-
-    pub mod parsed {
-        pub use crate::parsed::ParsedRequest;
-    }
-
-    pub mod problem {
-        pub use aeterna_node_request::problem::{
-            ForwardingErrors, Problem, finish, invalid_policies,
-        };
-    }
-
-    pub mod visible {
-        use aeterna_access::{Actor, Caller};
-        use aeterna_node_request::problem::Problem;
-        use aeterna_node_request::visible as current;
-        use aeterna_repo::{ListFilter, Repository, Stage};
-
-        use crate::state::ServerState;
-
-        #[deprecated(note = "use `aeterna_node_request::visible::visible_repositories`")]
-        pub async fn visible_repositories(
-            state: &ServerState,
-            caller: &Caller,
-            filter: ListFilter,
-        ) -> Result<Vec<Repository>, Problem> {
-            current::visible_repositories(state, &Actor::from(caller), filter).await
-        }
-
-        #[deprecated(note = "use `aeterna_node_request::visible::visible_repositories_in`")]
-        pub async fn visible_repositories_in(
-            state: &ServerState,
-            caller: &Caller,
-            filter: ListFilter,
-            stage: Option<Stage>,
-        ) -> Result<Vec<Repository>, Problem> {
-            current::visible_repositories_in(state, &Actor::from(caller), filter, stage).await
-        }
-
-        #[deprecated(note = "use `aeterna_node_request::visible::may_find`")]
-        pub fn may_find(state: &ServerState, caller: &Caller) -> impl Fn(&Repository) -> bool {
-            let caller = Actor::from(caller);
-            move |repository| state.access.may_find(&caller, repository)
-        }
     }
 }

@@ -16,7 +16,7 @@ use aeterna_query::Query;
 
 use crate::advice::{advise, explain_question};
 use crate::answer::Collected;
-pub use crate::parsed::adapters::{answer, pasted, request};
+pub use crate::compat::entry::*;
 use crate::pasted::{Pasted, recognise, shortened, shortened_alert};
 use crate::related::{alert, explain_older_node};
 use crate::resolved::to_typed;

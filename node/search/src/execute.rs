@@ -17,7 +17,6 @@ use tokio::task::{JoinError, JoinHandle, spawn_blocking};
 use tokio::time::timeout;
 
 pub use crate::compat::execute::*;
-pub use crate::parsed::adapters::{find, find_one_kind, request_for, request_of, spawn};
 use crate::restricted::{Restricted, finds_everything, hide_statistics};
 use crate::run::{Next, Outcome, Search};
 use crate::sink::Sink;

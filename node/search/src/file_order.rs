@@ -1,7 +1,8 @@
 //! Pages in the order of repositories and paths, for clients that read all results.
 //!
 //! Their cursor is a [`FilePosition`], which names no node and no snapshot. Each page is a new search that begins after
-//! it, with the caller's current permissions, on whichever nodes hold the shards then.
+//! it, with the caller's current permissions, on whichever nodes hold the shards then. The position has the commits
+//! of its repository, which is listed to its end at these commits, or the answer says so.
 
 use aeterna_index::search::{FilePosition, RankKey, Ranked};
 use aeterna_node_api::lines::FILE_ORDER;

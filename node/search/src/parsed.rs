@@ -1,7 +1,5 @@
 //! The released form of a request, which the program no longer uses.
 
-pub(crate) mod adapters;
-
 use std::ops::{Deref, DerefMut};
 
 use aeterna_index::search::{

@@ -1,9 +1,11 @@
 //! Replaces Sourcegraph's `repo:has.file(…)` with the repositories that have such a file, on the node that was asked.
+//! Only repositories whose files were searched are selected.
 
 use std::ops::ControlFlow;
 
 use aeterna_index::search::{Alert, Gap, GapReason, Ranked, SearchOutcome, new_query};
 use aeterna_node_request::problem::{INCOMPLETE, Problem};
+pub use aeterna_query::file_conditions;
 use aeterna_query::tree::{Filter, Node};
 use aeterna_query::{
     About, ErrorCode, MAX_LIST_BYTES, Predicate, Query, RepositoryNames, simplify,
@@ -11,7 +13,6 @@ use aeterna_query::{
 use axum::http::StatusCode;
 
 use crate::answer::read_results;
-pub use crate::compat::predicates::*;
 use crate::gather::ShardLists;
 use crate::resolved::{search_resolved, without_position};
 use crate::run::{Next, Outcome, Search};

@@ -23,7 +23,6 @@ use tokio::runtime::Handle;
 use uuid::Uuid;
 
 pub use crate::compat::related::*;
-pub use crate::parsed::adapters::is_typed_question;
 use crate::pasted::Pasted;
 use crate::run::Search;
 use crate::sink::{Inspected, Sink};

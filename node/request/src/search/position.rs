@@ -155,7 +155,7 @@ pub enum InKind {
     End,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterCursor {
     /// Hash of the request, to detect a cursor that is sent with a different request.
     pub request: u64,

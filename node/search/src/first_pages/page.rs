@@ -1,11 +1,7 @@
 //! The encoding of a cached first page.
 
-use std::time::Duration;
-
-use aeterna_index::RepositoryId;
 use aeterna_index::search::{RankKey, Ranked, SearchOutcome, SourceEnd};
 use aeterna_node_api::json;
-use uuid::Uuid;
 use wincode::{SchemaRead, SchemaWrite};
 
 /// The messages of a search up to its end or its first pause.
@@ -33,15 +29,6 @@ pub struct StoredResult {
     within: u64,
 }
 
-pub struct DecodedPage {
-    pub begin: String,
-    pub in_parts: Vec<Ranked>,
-    pub ranked: Vec<Ranked>,
-    pub found: Vec<(String, RepositoryId)>,
-    pub response: SearchOutcome,
-    pub has_paused: bool,
-}
-
 impl Page {
     pub fn end(&mut self, response: &SearchOutcome, has_paused: bool) {
         // The durations belong to the search that filled the cache.
@@ -49,23 +36,6 @@ impl Page {
         response.steps.clear();
         self.ending = json(&SourceEnd::from(response));
         self.has_paused = has_paused;
-    }
-
-    /// Decodes the page; `None` if it is invalid.
-    pub fn read(self, elapsed: Duration) -> Option<DecodedPage> {
-        let ending: SourceEnd = serde_json::from_slice(&self.ending).ok()?;
-        let ranked = |found: Vec<StoredResult>| {
-            found.into_iter().map(StoredResult::read).collect::<Option<_>>()
-        };
-        let found = self.found.into_iter();
-        Some(DecodedPage {
-            begin: self.begin,
-            in_parts: ranked(self.in_parts)?,
-            ranked: ranked(self.ranked)?,
-            found: found.map(|(tenant, id)| (tenant, RepositoryId(Uuid::from_u128(id)))).collect(),
-            response: ending.into_response(elapsed),
-            has_paused: self.has_paused,
-        })
     }
 }
 
@@ -76,7 +46,7 @@ impl StoredResult {
         size_of::<Self>() + self.key.len() + results.sum::<usize>()
     }
 
-    fn read(self) -> Option<Ranked> {
+    pub fn read(self) -> Option<Ranked> {
         let Self { key, results, window, within } = self;
         Some(Ranked { key: RankKey::decode(&key)?, results, window, within })
     }

@@ -6,17 +6,18 @@ use std::mem;
 use std::time::Instant;
 
 use aeterna_index::search::{
-    Ranked, SearchEvent, SearchFailure, SearchOutcome, SearchRequest, SearchRun,
+    Ranked, SearchEvent, SearchFailure, SearchOutcome, SearchRequest, SearchRun, SourceEnd,
 };
 use aeterna_index::{IndexError, RepositoryId};
 use aeterna_node_api::lines::write_file;
 use aeterna_node_api::result::AS_JSON;
 use aeterna_node_request::search::{Output, Request};
 use aeterna_node_service::cache::Lookup;
+use uuid::Uuid;
 
 use super::FirstPages;
 use super::key::key_of;
-use super::page::{DecodedPage, Page};
+use super::page::{Page, StoredResult};
 use super::recorder::Recorder;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -83,8 +84,8 @@ impl<'a> LocalRun<'a> {
             let is_wanted = || !request.cancel.is_cancelled();
             let found = cache.look_up::<Page>(key, started + request.limits.deadline, &is_wanted);
             match found {
-                Lookup::Found(page) => match page.read(started.elapsed()) {
-                    Some(page) => return this.with_page(page),
+                Lookup::Found(page) => match this.replay(page, started) {
+                    Some(()) => return this,
                     None => tracing::error!("a cached page cannot be read"),
                 },
                 Lookup::Missing(computation) => {
@@ -96,15 +97,24 @@ impl<'a> LocalRun<'a> {
         this
     }
 
-    fn with_page(mut self, page: DecodedPage) -> Self {
-        let DecodedPage { begin, in_parts, ranked, found, response, has_paused } = page;
+    /// Queues the events of a cached page. Returns `None` and changes nothing if it is invalid.
+    fn replay(&mut self, page: Page, started: Instant) -> Option<()> {
+        let Page { begin, in_parts, ranked, found, ending, has_paused } = page;
+        let ending: SourceEnd = serde_json::from_slice(&ending).ok()?;
+        let in_parts: Vec<_> =
+            in_parts.into_iter().map(StoredResult::read).collect::<Option<_>>()?;
+        let ranked: Vec<_> = ranked.into_iter().map(StoredResult::read).collect::<Option<_>>()?;
+        let response = ending.into_response(started.elapsed());
         self.to_skip = ranked.len();
         self.ready.push_back(SearchEvent::Pinned { cursor: begin, closed: Vec::new() });
         self.ready.extend((!in_parts.is_empty()).then_some(SearchEvent::InParts(in_parts)));
         self.release(ranked);
-        self.found = found.into_iter().map(|(tenant, id)| (id, tenant)).collect();
+        self.found = found
+            .into_iter()
+            .map(|(tenant, id)| (RepositoryId(Uuid::from_u128(id)), tenant))
+            .collect();
         self.end = Some(End { response, can_resume: has_paused });
-        self
+        Some(())
     }
 
     fn search_index(&self, request: &SearchRequest) -> SearchRun<'a> {

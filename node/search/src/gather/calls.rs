@@ -308,7 +308,7 @@ impl Gathering<'_> {
         if left.len() == shards.len() {
             self.gather.fail(source, skipped);
         } else {
-            self.plan.missing.extend(left);
+            self.plan.cursor.missing.extend(left);
             self.gather.miss(skipped);
         }
         Ok(())

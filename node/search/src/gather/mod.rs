@@ -34,7 +34,7 @@ use aeterna_index::search::{
 };
 use aeterna_node_api::result::unite_results;
 use aeterna_node_request::search::Request;
-use aeterna_node_request::search::position::{ClusterCursor, NodeCursor, Position};
+use aeterna_node_request::search::position::{NodeCursor, Position};
 use aeterna_node_service::access::Access;
 use aeterna_node_service::cluster::Cluster;
 use tokio::runtime::Handle;
@@ -189,8 +189,8 @@ pub(crate) fn find(
         held_back: Vec::new(),
         held: request.require_complete.then(Held::default),
     };
-    gathering.gather.pass_over(gathering.plan.repeats.clone());
-    gathering.gather.pass_over_united(gathering.plan.united);
+    gathering.gather.pass_over(gathering.plan.cursor.repeats.clone());
+    gathering.gather.pass_over_united(gathering.plan.cursor.united);
     gathering.start();
     gathering.deliver(sink)?;
     gathering.wait_for_ends()?;
@@ -198,7 +198,7 @@ pub(crate) fn find(
         return Err(SearchFailure::Cancelled.into());
     }
     let Gathering { mut gather, mut plan, held_back, away, .. } = gathering;
-    plan.missing.extend(away.iter().map(|away| away.shard));
+    plan.cursor.missing.extend(away.iter().map(|away| away.shard));
     for skipped in plan.skipped.iter().cloned().chain(unserved_warnings(&away)) {
         gather.miss(skipped);
     }
@@ -220,8 +220,8 @@ pub(crate) fn find(
     if !held_back.is_empty() && sink.send(held_back).is_break() {
         return Err(SearchFailure::Cancelled.into());
     }
-    plan.united = gathered.united;
-    let position = gathered.more.then(|| next(plan, gathered.cursors, gathered.repeats));
+    (plan.cursor.united, plan.cursor.repeats) = (gathered.united, gathered.repeats);
+    let position = gathered.more.then(|| next(plan, gathered.cursors));
     response.next = position.and_then(|position| position.encode(&request.query));
     Ok(response)
 }
@@ -230,12 +230,12 @@ pub(crate) fn find(
 /// shard is accounted for, whatever the plan and its replacements did.
 fn unaccounted(cluster: &Cluster, plan: &mut Plan) -> Option<Gap> {
     let assigned = plan.assignments.iter().flat_map(|assignment| assignment.shards.keys());
-    let mut known: Vec<u32> = assigned.chain(&plan.missing).copied().collect();
+    let mut known: Vec<u32> = assigned.chain(&plan.cursor.missing).copied().collect();
     known.sort_unstable();
     let all = 0..cluster.manager().index().count();
     let all = all.filter(|shard| plan.scope.as_ref().is_none_or(|scope| scope.contains(shard)));
     let others: Vec<u32> = all.filter(|shard| known.binary_search(shard).is_err()).collect();
-    plan.missing.extend(&others);
+    plan.cursor.missing.extend(&others);
     (!others.is_empty()).then(|| {
         let message = "no node was asked for a part of the index; search again";
         Gap::new(GapReason::ShardUnavailable, message).with_shards(others)
@@ -382,9 +382,8 @@ impl Gathering<'_> {
 }
 
 /// Returns the position of the next page.
-fn next(plan: Plan, cursors: Vec<Option<(String, Place)>>, repeats: Vec<u128>) -> Position {
-    let mut missing = plan.missing;
-    let mut parts = Vec::new();
+fn next(plan: Plan, cursors: Vec<Option<(String, Place)>>) -> Position {
+    let mut next = plan.cursor;
     // Nodes that were replaced have no shards left.
     for (assignment, cursor) in
         plan.assignments.iter().zip(cursors).filter(|(assignment, _)| !assignment.shards.is_empty())
@@ -394,14 +393,12 @@ fn next(plan: Plan, cursors: Vec<Option<(String, Place)>>, repeats: Vec<u128>) -
             Some(cursor) => {
                 let shards =
                     assignment.shards.iter().map(|(shard, epoch)| (*shard, *epoch)).collect();
-                parts.push(NodeCursor { node: assignment.node.clone(), shards, cursor });
+                next.parts.push(NodeCursor { node: assignment.node.clone(), shards, cursor });
             }
             // Without a cursor, later pages cannot continue on these shards, and report them as
             // missing.
-            None => missing.extend(assignment.shards.keys()),
+            None => next.missing.extend(assignment.shards.keys()),
         }
     }
-    let (request, united, is_narrowed) = (plan.request, plan.united, plan.scope.is_some());
-    let cursor = ClusterCursor { request, parts, missing, repeats, united, is_narrowed };
-    Position::Nodes(Arc::new(cursor))
+    Position::Nodes(Arc::new(next))
 }

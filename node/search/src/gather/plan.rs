@@ -8,7 +8,7 @@ use aeterna_cluster::name::{NodeName, ShardId};
 use aeterna_cluster::router::{SearchPlan, Target, Unavailable};
 use aeterna_index::search::{Gap, GapReason, Place, SearchFailure, place_of};
 use aeterna_node_request::search::Request;
-use aeterna_node_request::search::position::{ClusterCursor, Position};
+use aeterna_node_request::search::position::{ClusterCursor, NodeCursor, Position};
 use aeterna_node_service::cluster::Cluster;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -18,17 +18,11 @@ use super::part::ShardEpochs;
 
 #[derive(Debug)]
 pub struct Plan {
-    /// Hash of the query and of the request's `facets` flag.
-    pub request: u64,
+    /// What this page takes over from earlier ones and hands on to the next. Its parts are the assignments.
+    pub cursor: ClusterCursor,
     pub assignments: Vec<Assignment>,
-    /// Shards that no node serves.
-    pub missing: Vec<u32>,
-    /// Warnings about the shards in `missing`.
+    /// Warnings about the shards that the cursor lists as missing.
     pub skipped: Vec<Gap>,
-    /// Results of earlier pages that nodes will send again.
-    pub repeats: Vec<u128>,
-    /// Number of repositories on earlier pages that are indexed in several parts.
-    pub united: usize,
     /// The shards to search; `None` for all.
     pub scope: Option<BTreeSet<u32>>,
 }
@@ -83,41 +77,25 @@ impl Plan {
     ) -> Result<Self, GatherFailure> {
         let hash = xxh3_64(format!("{}\0{}", request.query, request.facets).as_bytes());
         if !request.is_first_page() {
-            let cursor = match request.position() {
+            let mut cursor = match request.position() {
                 Position::Nodes(cursor) if cursor.request == hash => ClusterCursor::clone(cursor),
                 _ => return Err(SearchFailure::BadCursor.into()),
             };
-            let missing = cursor.missing.clone();
-            let skipped = match missing.is_empty() {
-                true => Vec::new(),
-                false => {
-                    let message = "a part of the index was missing from earlier pages";
-                    vec![
-                        Gap::new(GapReason::ShardUnavailable, message).with_shards(missing.clone()),
-                    ]
-                }
-            };
-            let (repeats, united) = (cursor.repeats.clone(), cursor.united);
+            let missing = &cursor.missing;
+            let message = "a part of the index was missing from earlier pages";
+            let gap = Gap::new(GapReason::ShardUnavailable, message).with_shards(missing.clone());
+            let skipped = Vec::from_iter((!missing.is_empty()).then_some(gap));
             let parts = cursor.parts.iter().flat_map(|part| &part.shards);
             let shards: Vec<u32> = parts.map(|(shard, _)| *shard).collect();
-            let scope =
-                cursor.is_narrowed.then(|| shards.iter().chain(&missing).copied().collect());
+            let scope = cursor.is_narrowed.then(|| shards.iter().chain(missing).copied().collect());
             // A forged cursor must not have a shard searched many times.
             if cursor.parts.iter().any(|part| part.shards.is_empty())
                 || BTreeSet::from_iter(&shards).len() < shards.len()
             {
                 return Err(SearchFailure::BadCursor.into());
             }
-            let assignments = resumed(cluster, cursor)?;
-            return Ok(Self {
-                request: hash,
-                assignments,
-                missing,
-                skipped,
-                repeats,
-                united,
-                scope,
-            });
+            let assignments = resumed(cluster, std::mem::take(&mut cursor.parts))?;
+            return Ok(Self { cursor, assignments, skipped, scope });
         }
         let plan = &holders.plan;
         let scope = request.shards.as_ref().map(|shards| match shards.is_empty() {
@@ -137,8 +115,9 @@ impl Plan {
         let lacking: Vec<_> = lacking.cloned().collect();
         let skipped = unavailable(&lacking);
         let missing = lacking.iter().map(|(shard, _)| shard.0).collect();
-        let (repeats, united) = (Vec::new(), 0);
-        Ok(Self { request: hash, assignments, missing, skipped, repeats, united, scope })
+        let is_narrowed = scope.is_some();
+        let cursor = ClusterCursor { request: hash, missing, is_narrowed, ..Default::default() };
+        Ok(Self { cursor, assignments, skipped, scope })
     }
 }
 
@@ -168,11 +147,8 @@ fn unavailable(shards: &[(ShardId, Unavailable)]) -> Vec<Gap> {
 
 /// Returns the requests that continue a cursor, to the same nodes or to others that hold the same
 /// shards. Each node checks itself whether it still has the snapshots.
-fn resumed(
-    cluster: &Arc<Cluster>,
-    cursor: ClusterCursor,
-) -> Result<Vec<Assignment>, GatherFailure> {
-    let assignments = cursor.parts.into_iter().map(|part| {
+fn resumed(cluster: &Cluster, parts: Vec<NodeCursor>) -> Result<Vec<Assignment>, GatherFailure> {
+    let assignments = parts.into_iter().map(|part| {
         let (window, within) = place_of(&part.cursor).ok_or(SearchFailure::BadCursor)?;
         let shards: Vec<u32> = part.shards.iter().map(|(shard, _)| *shard).collect();
         let holders = holders_of_all(cluster, &shards, &[]);

@@ -10,4 +10,3 @@ pub use self::policies::policy_warnings;
 pub use self::queries::resolve_sets;
 pub(crate) use self::queries::{replace_sets, unknown_set};
 pub use crate::compat::saved::*;
-pub use crate::parsed::adapters::default_alert;
