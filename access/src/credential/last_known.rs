@@ -1,4 +1,6 @@
 //! Reads the document with all credentials. While its store is unavailable, logins come from the last one that was read.
+//!
+//! That copy is never used after a refusal, and is encrypted on disk.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

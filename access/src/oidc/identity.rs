@@ -2,6 +2,8 @@
 //!
 //! Providers omit the claim for an empty list, so an ID token without groups belongs to a person without groups. The
 //! claims of a person's access token depend on the client that requested it, so one without groups says nothing.
+//!
+//! Such a claim comes from the person's last sign-in, or the token is refused if the claim could restrict it.
 
 use std::collections::BTreeSet;
 

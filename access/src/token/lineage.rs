@@ -1,4 +1,7 @@
 //! What a token depends on: its owner, and the tokens that it was made with.
+//!
+//! A token expires or is revoked with any token that it was made with. A person's tokens also stop working after
+//! `access.sign_in_days` without a sign-in.
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;

@@ -3,6 +3,8 @@
 //! Each node calls the others, and gossips its failures and those of the database and cold storage ([`Checks`]). Every
 //! node draws the same conclusion from these reports (`diagnosis`), and watches whether it lasts (`verdicts`). If so,
 //! the node is *impaired*: the leader takes it out of the shard map like a dead one, and it does not lead.
+//!
+//! A failure that all nodes share moves no shard.
 
 mod checks;
 mod diagnosis;

@@ -1,4 +1,6 @@
 //! Quarantines damaged files, and marks their repositories to be indexed again.
+//!
+//! A copy or a restore fetches the bytes again instead.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -3,6 +3,8 @@
 //! A file is written and synced before a manifest names it, the manifest is replaced atomically, and files that no
 //! manifest names are removed when the shard is opened. So a crash at any point leaves the shard in the state of its
 //! last commit, and no file stays behind.
+//!
+//! Files restored from cold storage are searched before they are synced, and count as stored there.
 
 mod apply;
 mod change_log;

@@ -4,6 +4,8 @@
 //! Small contents share a unit only if the same repositories have them. So the candidates of a search in one repository
 //! depend on which of its files another has too, and someone who can push to the first can test guesses at the files
 //! of the second. [`Sharing`] limits this to repositories for which that does no harm.
+//!
+//! Repositories share a content only within a tenant. With access control, private ones do so only if a setting allows it.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};

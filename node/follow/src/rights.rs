@@ -1,4 +1,6 @@
 //! Decides what a connection may do to a repository: what its owner could do through the API.
+//!
+//! Changes that narrow access follow the forge regardless. No other URL leads to a repository that the policies hide.
 
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;

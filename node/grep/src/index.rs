@@ -1,4 +1,8 @@
 //! Asks the local server which files may match or exist, so that the walk can skip the others.
+//!
+//! Every printed line is read from disk. Any doubt about the index or the watcher, such as a mount point of the caller or
+//! the server, means that more files are read. Git's index never stands in for a file's content. Names of files come from
+//! the server only for a watched folder with the caller's rules and mounts.
 
 use std::fs::File;
 use std::os::fd::AsFd;

@@ -1,4 +1,7 @@
 //! The folders that the server follows, and their updates.
+//!
+//! A lookup lists no new folder, except a working tree inside a listed one. Only the clones of one project share a
+//! repository.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ffi::OsStr;

@@ -1,4 +1,6 @@
 //! Finds the references to a name, one page of files at a time.
+//!
+//! A call through an interface is at best a likely reference to an implementation, unless a SCIP index relates the two.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

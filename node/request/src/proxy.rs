@@ -1,4 +1,7 @@
 //! Identifies the caller of a request by the headers of a proxy that has signed them in.
+//!
+//! A proxy's plain headers count only from the peer of the connection, so never in a forwarded request. A token of this
+//! server outranks them. Groups that a proxy omits are unknown, and never come from its own earlier sign-in.
 
 use std::sync::Arc;
 

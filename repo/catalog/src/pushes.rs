@@ -2,6 +2,8 @@
 //!
 //! A push is queued in the transaction that records the indexing, and dequeued in the transaction that records the
 //! resulting alert events. A failed evaluation is therefore retried, and a successful one is recorded exactly once.
+//!
+//! The events are recorded under the shard's epoch.
 
 use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;

@@ -2,6 +2,8 @@
 //!
 //! The catalog decides whether a mirror may be deleted. The shard's manifest names the bundle too, so that searches and
 //! reads need no query. Any other job of the repository restores it, which also settles a disagreement of the two.
+//!
+//! The bundle is verified before the mirror is deleted.
 
 mod refs;
 

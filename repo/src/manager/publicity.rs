@@ -3,6 +3,8 @@
 //! Polls of forges renew it, and so do fetches and polls without a credential. Where these leave it to age, the owner of
 //! the shard asks the remote without a credential. That needs no mirror, so it covers archived repositories too.
 //! A repository that was never public is not asked.
+//!
+//! The evidence lapses without the catalog too, and a remote's refusal outweighs its forge's word.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher, RandomState};

@@ -2,6 +2,8 @@
 //!
 //! Only the indexed branches and tags and their ancestors may be read. A mirror can hold more: the copy of a local
 //! repository includes its other branches, its stashes and the objects of its alternates.
+//!
+//! A mirror that lacks the revision's commit reads only the ancestors that the catalog records for it.
 
 pub(super) mod ancestors;
 

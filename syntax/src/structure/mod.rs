@@ -2,6 +2,9 @@
 //!
 //! Nothing here is stored. A search asks about one candidate file at a time, and passes a function that tells when to
 //! give up.
+//!
+//! A structural pattern matches in every way that it can be parsed, so candidates need only the literals that all readings
+//! share.
 
 mod contexts;
 mod damage;

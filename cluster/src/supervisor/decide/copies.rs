@@ -2,6 +2,8 @@
 //!
 //! Placement plans the final holders. A holder that a plan leaves out stays in the map as a surplus replica, and later
 //! plans leave it out again, until the others report enough current copies.
+//!
+//! A restarting holder stays for a grace period. An impaired one leaves the map at once, like a dead one.
 
 use std::collections::BTreeSet;
 

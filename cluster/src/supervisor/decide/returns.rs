@@ -2,6 +2,8 @@
 //!
 //! While a node restarts, replicas own its shards in its place, and it stays a replica of all that it held. The map
 //! records [whose shards they are](crate::shard_map::ShardMap::returns_to), so any leader can hand them back.
+//!
+//! That record follows from the map's commands and changes no outcome, so earlier releases apply the same log.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

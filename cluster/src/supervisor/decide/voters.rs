@@ -9,6 +9,8 @@
 //!
 //! While all voters are healthy, a vote moves to a zone that has at least two votes less. Each such move makes the zones
 //! more even, so votes never move back and forth.
+//!
+//! A healthy voter loses its vote to another zone only if that evens the zones.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -5,6 +5,9 @@
 //! a hundred thousand candidates, of which a page needs a few hundred. So candidates are kept as one set per prior and
 //! listed only as far as needed. The highest prior in a segment is known before its trigram lists are read, and many
 //! lists are never read.
+//!
+//! The order of candidates is the same whether the documents of a common word are listed at once or looked up as needed.
+//! Nor does it depend on which segments were ruled out or read first.
 
 use std::cmp::Reverse;
 use std::collections::VecDeque;

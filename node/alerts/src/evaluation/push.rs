@@ -2,6 +2,9 @@
 //!
 //! Filters and trigrams rule out most alerts. Permissions are checked and searches are run only for
 //! the remaining alerts.
+//!
+//! An alert is searched only after its owner's permissions were read from the catalog. If a limit, unknown owners or a file
+//! that cannot be parsed cut the evaluation of a push, each alert concerned gets an event that says so.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;

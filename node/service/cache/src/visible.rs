@@ -3,6 +3,8 @@
 //! The result is kept for each caller. Each input that describes single repositories has a [`ChangeLog`], and only the
 //! logged repositories are decided again. A push logs nothing. All are decided again if the policies, the open shards or
 //! a visitor's [`Ceiling`] change, or if a log no longer reaches back to the caller's last request.
+//!
+//! Triggers log the changes in the database, including those that earlier releases make.
 
 mod restrictions;
 

@@ -1,5 +1,8 @@
 //! Decides who a caller is now: whether a sign-in still holds, and with which roles and groups.
 //! Requests with tokens, sessions and alerts all ask [`Control::current_caller`].
+//!
+//! A token that acts as its creator loses the roles and groups that its creator loses, except those that an administrator
+//! granted to the token itself.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

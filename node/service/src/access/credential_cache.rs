@@ -1,5 +1,8 @@
 //! A cache of credentials that the catalog has confirmed. It saves a query per request, and keeps
 //! searches working during an outage of the catalog.
+//!
+//! A node trusts the catalog's answer about a credential for one second, or for ten minutes while the catalog is
+//! unavailable.
 
 use std::collections::HashMap;
 use std::hash::Hash;

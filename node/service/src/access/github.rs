@@ -1,4 +1,6 @@
 //! Sign-in with GitHub: reads its settings and creates sessions. `rechecks.rs` confirms these sessions regularly.
+//!
+//! A principal never passes to another numeric id. Groups that cannot be read whole refuse the sign-in.
 
 use std::path::PathBuf;
 use std::sync::Arc;

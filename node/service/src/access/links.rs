@@ -1,5 +1,8 @@
 //! Links between people and their accounts on forges: who may make them, those from claims, and the notice for a person
 //! without one. The catalog applies links to the readers of repositories.
+//!
+//! A link to a forge's account holds its id. A linked person is never matched by name on that forge, and the notice for an
+//! unlinked one depends on no repository.
 
 use std::collections::{BTreeSet, HashMap};
 

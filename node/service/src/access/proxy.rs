@@ -2,6 +2,8 @@
 //!
 //! They have no session here, so each request counts as a sign-in. The catalog records it if the claims have changed or
 //! the record is old, because the person's tokens, alerts and connections get their roles and groups from that record.
+//!
+//! A session that was used with a person at the proxy counts only while the proxy names that person.
 
 use std::net::IpAddr;
 use std::sync::{Arc, Once};
