@@ -26,8 +26,8 @@ impl Advisor<'_> {
         if revision.before.is_none() || revision.start == "HEAD" {
             return None;
         }
-        let at_branch = self.request.query().text().replace(dated, &revision.start);
-        let (_, response) = self.search(self.request.with_text(&at_branch), 1, false)?;
+        let at_branch = self.typed().text().replace(dated, &revision.start);
+        let (_, response) = self.run(self.probe(self.typed().for_text(&at_branch), 1))?;
         response.skipped.into_iter().find(|gap| {
             gap.reason == GapReason::RevisionNotIndexed
                 && gap.names().any(|name| name == revision.start)

@@ -5,12 +5,13 @@ use std::collections::HashSet;
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use aeterna_node_api::search::{Chunk, Corrected, SearchAnswer, SearchNotice, SearchResult, Span};
+use aeterna_node_api::search::{Chunk, SearchAnswer, SearchNotice, SearchResult, Span};
 use aeterna_node_api::similar::{COMMIT_ID, OTHER_SPELLING};
+use aeterna_node_request::search::Output;
 use aeterna_query::past::is_commit_id;
 use aeterna_query::{OnlyWord, Qualifier, any_of};
 
-use super::Advisor;
+use super::{Advisor, add_correction};
 
 /// Shorter names are one typo away from too many others.
 const MIN_LETTERS: usize = 5;
@@ -50,24 +51,20 @@ impl Advisor<'_> {
     /// Adds the commit that a word names: as the results of an empty answer, and else as an alert.
     pub(super) fn offer_commit(&self, word: &OnlyWord, is_empty: bool, answer: &mut SearchAnswer) {
         let Some(id) = commit_id(&word.text).filter(|_| !word.is_symbol) else { return };
-        let typed = self.request.query();
+        let typed = self.typed();
         if typed.has(Qualifier::Type) || typed.has(Qualifier::Select) {
             return;
         }
         let query = typed.with_term(word.position.clone(), id).with_type("commit");
-        let request = self.request.with_query(query.clone());
-        let found = self.search(request, self.request.page_size, self.request.chunks);
-        let Some((mut results, response)) = found else { return };
+        let Some((mut results, response)) = self.first_page(&query) else { return };
         // The query also finds the newer commits whose messages mention the id.
         let id = id.to_ascii_lowercase();
         results.sort_by_key(|result| !result.commit.starts_with(&id));
         let Some(commit) = results.first().filter(|it| it.commit.starts_with(&id)) else { return };
         let query = query.text().to_owned();
         // A pipe's reader expects lines of files.
-        if is_empty && !self.request.takes_lines {
-            let SearchAnswer { stats, next_cursor, .. } =
-                SearchAnswer::from_outcome(response, answer.stats.shards.total);
-            answer.corrected = Some(Box::new(Corrected { query, results, stats, next_cursor }));
+        if is_empty && self.search.request.output() != Output::Lines {
+            add_correction(query, (results, response), answer);
         } else {
             let message = format!("`{id}` is the id of a commit in `{}`", commit.repository);
             answer.alerts.push(offer(word, COMMIT_ID, message, query));
@@ -77,9 +74,10 @@ impl Advisor<'_> {
     /// Adds an alert for each of the nearest names: those with the same words, or else definitions with a typo less.
     pub(super) fn offer_spellings(&self, word: &OnlyWord, answer: &mut SearchAnswer) {
         let Some(name) = Name::new(&word.text) else { return };
-        let typed = self.request.query();
+        let typed = self.typed();
         // An empty answer must stay cheap for programs.
-        let is_for_programs = self.request.takes_lines || typed.has(Qualifier::Case);
+        let is_for_programs =
+            self.search.request.output() == Output::Lines || typed.has(Qualifier::Case);
         if is_for_programs || typed.has(Qualifier::Type) && !word.is_symbol {
             return;
         }
@@ -91,10 +89,9 @@ impl Advisor<'_> {
         };
         let same_words = name.has_several_words().then_some(same_words);
         for terms in same_words.into_iter().chain([name.typos()]) {
-            let mut request = self.request.with_query(typed.with_term(word.term.clone(), &terms));
-            request.context_lines = 0;
-            (request.limits.ranges_per_document, request.limits.bytes) = (MATCHES, MAX_BYTES);
-            let Some((results, _)) = advisor.search(request, FILES, true) else { return };
+            let request = self.probe(typed.with_term(word.term.clone(), &terms), FILES);
+            let request = request.with_chunks(true).with_context(0).with_ranges(MATCHES);
+            let Some((results, _)) = advisor.run(request.with_bytes(MAX_BYTES)) else { return };
             let names = name.nearest(results.iter().flat_map(matched_names), &word.text);
             for near in &names {
                 let rewrite = typed.with_term(word.position.clone(), near).to_string();

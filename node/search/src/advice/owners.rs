@@ -23,8 +23,8 @@ impl Advisor<'_> {
     /// Returns the owners of the first files that have any.
     fn owners(&self) -> Vec<String> {
         let terms = all_of([Qualifier::owned_by(""), Qualifier::listing_values("owner")]);
-        let owned = self.request.query().for_text(&terms);
-        let found = self.search(self.everywhere(owned), MAX_NAMES, false);
+        let owned = self.typed().for_text(&terms);
+        let found = self.run(self.probe(owned, MAX_NAMES).everywhere());
         let results = found.map(|(results, _)| results).unwrap_or_default();
         let values = results.into_iter().filter_map(|result| result.values).flatten();
         let mut owners: Vec<String> = values.map(|one| one.value).collect();

@@ -2,12 +2,11 @@
 
 use aeterna_node_api::search::SearchNotice;
 
-use crate::parsed::ParsedRequest;
-use crate::state::ServerState;
+use crate::Search;
 
 pub(super) const CODE: &str = "path-not-indexed";
 
-pub(super) fn alert(state: &ServerState, request: &ParsedRequest) -> Option<SearchNotice> {
+pub(super) fn alert(Search { state, request, .. }: Search<'_>) -> Option<SearchNotice> {
     let example = state.manager.unindexed_file(&request.query(), &request.visible)?;
     let message = format!(
         "`path:` selects hidden or ignored files that are not indexed, such as `{example}`; \
