@@ -5,7 +5,6 @@ use std::time::Duration;
 use aeterna_index::search::CountMethod;
 use aeterna_node_api::facets::FacetCounts;
 use aeterna_node_request::problem::Problem;
-use aeterna_node_search::facets::{count, request};
 use aeterna_query::tree::ResultType;
 use aeterna_query::{About, Qualifier, Query, TicketKind};
 
@@ -46,11 +45,9 @@ pub async fn counted(
     query: &Query,
     method: CountMethod,
 ) -> Result<FacetCounts, Problem> {
-    let mut request = request(&visitor.state, &visitor.caller, query.clone(), method)?;
-    if method != CountMethod::Exact {
-        request.limits.deadline = request.limits.deadline.min(DEADLINE);
-    }
-    within_limits(visitor, request, count).await
+    let request = visitor.state.facet_request(&visitor.caller, query.clone(), method)?;
+    let request = if method == CountMethod::Exact { request } else { request.within(DEADLINE) };
+    within_limits(visitor, request, |search| search.facets()).await
 }
 
 /// Returns the number of documents, unless there are none or the query is invalid.
@@ -100,9 +97,9 @@ async fn states(
         About::Tickets(TicketKind::PullRequest) => &["open", "draft", "closed", "merged"],
         About::Tickets(_) | About::Code | About::Any => &[],
     };
-    let (narrowed, mut found) = (query.grouped(), Vec::new());
+    let mut found = Vec::new();
     for state in states {
-        let query = narrowed.with_filter(&Qualifier::State.with(state));
+        let query = query.with_filter(&Qualifier::State.with(state));
         if let Some(amount) = documents(visitor, &query, method).await {
             found.push((*state, amount));
         }

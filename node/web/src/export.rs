@@ -10,8 +10,8 @@ use aeterna_node_api::search::{
 };
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
+use aeterna_node_request::search::Purpose;
 use aeterna_node_search::answer::read_results;
-use aeterna_node_search::entry;
 use aeterna_node_search::sink::Sink;
 use axum::http::{HeaderMap, Uri, header};
 use axum::response::{IntoResponse, Response};
@@ -54,12 +54,12 @@ pub async fn csv(
     let columns: &[&str] =
         if query.history_kind().is_some() { &COLUMNS_OF_HISTORY } else { &COLUMNS };
     let mut table = Table::new(server.as_str().trim_end_matches('/'), columns);
-    let mut request = request(&visitor, &query, SearchParameters::default())?;
-    request.limits.documents = request.limits.documents.min(MAX_ROWS);
-    request.page_size = request.limits.documents;
-    let (text, is_complete) = within_limits(&visitor, request, move |state, caller, request| {
-        let answer = entry::answer(state, caller, request, SearchMode::Exact, &mut table)?;
-        Ok(table.end(&answer))
+    let request = request(&visitor, Purpose::Export, &query, SearchParameters::default())?;
+    let rows = request.limits.documents.min(MAX_ROWS);
+    let request = request.at_most(rows).with_page_size(rows).with_mode(SearchMode::Exact);
+    let (text, is_complete) = within_limits(&visitor, request, move |search| {
+        let report = search.answer(&mut table)?;
+        Ok(table.end(&report.answer))
     })
     .await?;
     Ok(download("results", text, is_complete))

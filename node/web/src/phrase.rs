@@ -1,14 +1,9 @@
 //! Finds out whether the words of a query occur as a phrase. The search page then shows only the phrase's results.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_access::Actor;
 use aeterna_node_api::search::Count;
-use aeterna_node_search::answer::Collected;
-use aeterna_node_search::execute::find_one_kind;
-use aeterna_node_search::parsed::ParsedRequest;
-use aeterna_node_search::state::ServerState;
+use aeterna_node_search::Search;
 use aeterna_query::Query;
 
 /// Counting of the files that contain all the words stops at this number.
@@ -31,18 +26,13 @@ pub struct Phrase {
 /// would lack that definition. Blocks.
 ///
 /// Errors give `None`: the search for the words then runs as typed, and reports its own errors.
-pub fn find(state: &Arc<ServerState>, caller: &Actor, request: &ParsedRequest) -> Option<Phrase> {
-    let query = request.query();
-    let queries = query.together().filter(|_| request.cursor.is_none())?;
+pub fn find(search: Search<'_>) -> Option<Phrase> {
+    let query = search.request.query();
+    let queries = query.together().filter(|_| search.request.is_first_page())?;
     let (together, apart) = (query.for_text(&queries.phrase), query.for_text(&queries.apart));
     let count = |query: &Query, page_size: usize| {
-        let mut request = request.with_query(query.clone());
-        request.page_size = page_size;
-        request.chunks = false;
-        request.limits.documents = page_size;
-        request.limits.deadline = request.limits.deadline.min(TIME_LIMIT);
-        let response = find_one_kind(state, caller, &request, &mut Collected::default()).ok()?;
-        Some(Count::from(response.counts.documents))
+        let probe = search.probe(query.clone(), page_size).with_chunks(false).within(TIME_LIMIT);
+        Some(Count::from(search.collect(&probe).ok()?.1.counts.documents))
     };
     count(&together, 1).filter(|files| files.value > 0)?;
     let definitions = query.as_joined_name().and_then(|name| count(&name, 1));

@@ -7,7 +7,7 @@ use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::search::{SearchAnswer, SearchParameters};
 use aeterna_node_request::problem::Problem;
-use aeterna_query::{Qualifier, Query};
+use aeterna_query::{Qualifier, Query, all_of};
 
 use super::visitor::Visitor;
 
@@ -43,6 +43,15 @@ impl Scope {
         new_query(Qualifier::Repository.with(&self.repository))
             .with_filter(&Qualifier::Revision.with(&self.revision))
     }
+}
+
+/// Prints the filters with which a search stays in the repository and the revision of a page.
+pub fn filters(repository: &Repository, revision: &str) -> String {
+    let scope = Scope::new(repository, revision);
+    let name = if scope.is_substitute { revision } else { &scope.revision };
+    let is_default = name == "HEAD" || name == Scope::new(repository, "").revision;
+    let revision = (!is_default).then(|| Qualifier::Revision.with(name));
+    all_of([Qualifier::Repository.with(&repository.name), revision.unwrap_or_default()])
 }
 
 pub fn file(path: &[u8]) -> String {
@@ -81,6 +90,16 @@ pub async fn search(
     files: u64,
     context: Option<u64>,
 ) -> Result<SearchAnswer, Problem> {
+    search_from(visitor, query, files, context, None).await
+}
+
+pub async fn search_from(
+    visitor: &Visitor,
+    query: Query,
+    files: u64,
+    context: Option<u64>,
+    cursor: Option<String>,
+) -> Result<SearchAnswer, Problem> {
     let config = &visitor.state.config;
     let within = |wanted: u64, limit: u64| i64::try_from(wanted.min(limit)).ok();
     let parameters = SearchParameters {
@@ -89,6 +108,7 @@ pub async fn search(
         context: context.and_then(|lines| within(lines, config.max_context_lines)),
         chunks: Some(context.is_some()),
         mode: Some(SearchMode::Exact),
+        cursor,
         ..SearchParameters::default()
     };
     visitor.post("/api/v1/search", &parameters).await

@@ -1,22 +1,26 @@
 //! The search page. Results are sent as soon as they are found; the facets follow in the same
 //! response.
+//!
+//! Every link, count, export and alert of the page is made from the query that was run. Only the box and the advice
+//! refer to the typed one.
 
 use std::time::Duration;
 
 use aeterna_index::search::{CountMethod, Intent, new_query, reads_as_sentence};
 use aeterna_node_api::pasted::PastedKind;
+use aeterna_node_api::qualified::take_definitions;
 use aeterna_node_api::query::Counting;
 use aeterna_node_api::question::{SearchMode, remove_repeated};
+use aeterna_node_api::report::Report;
 use aeterna_node_api::search::{
     Corrected, Count, Relation, SearchAnswer, SearchNotice, SearchParameters, SearchResult,
 };
 use aeterna_node_request::blocking;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
+use aeterna_node_request::search::Purpose;
 use aeterna_node_search::answer::Collected;
-use aeterna_node_search::entry;
-use aeterna_node_search::execute::find_one_kind;
-use aeterna_query::{AlertCode, FilePlace, PatternType, Query};
+use aeterna_query::{AlertCode, FilePlace, PatternType, Query, with_groups};
 use askama::Template;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
@@ -98,6 +102,8 @@ struct Results {
     filters: Vec<(String, String)>,
     switches: Vec<Switch>,
     total: String,
+    /// The definitions of a qualified name.
+    definitions: Html,
     groups: Html,
     /// The heading of the results, if the query was taken as pasted text.
     pasted: Option<&'static str>,
@@ -106,6 +112,8 @@ struct Results {
     export: Option<String>,
     /// The URL-encoded query, for the links that save it.
     saving: String,
+    /// A question has no matches that an alert could watch.
+    is_question: bool,
     /// Whether the query may be unfinished. The script then shows these results only after a pause in typing.
     is_doubtful: bool,
     pages: Pages,
@@ -186,11 +194,11 @@ pub async fn search(
         return Ok(html(facets(&visitor, &query, method).await));
     }
     let (status, results) = match found(&visitor, &query, cursor).await {
-        Ok((answer, _)) if let Some(kind) = PastedKind::in_answer(&answer) => {
-            (StatusCode::OK, pasted(&visitor, &query, answer, kind).await?)
+        Ok((report, _)) if let Some(kind) = PastedKind::in_answer(&report.answer) => {
+            (StatusCode::OK, pasted(&visitor, &query, report.answer, kind).await?)
         }
-        Ok((answer, reading)) => {
-            (StatusCode::OK, shown(&visitor, &query, cursor, answer, reading).await?)
+        Ok((report, reading)) => {
+            (StatusCode::OK, shown(&visitor, &query, cursor, report, reading).await?)
         }
         Err(problem) if problem.status().is_client_error() => {
             let related = problem.body().related.clone();
@@ -227,7 +235,7 @@ async fn found(
     visitor: &Visitor,
     query: &Query,
     cursor: Option<&str>,
-) -> Result<(SearchAnswer, Reading), Problem> {
+) -> Result<(Report, Reading), Problem> {
     let config = &visitor.state.config;
     let [most, largest] = [config.max_context_lines, config.max_page_size]
         .map(|limit| i64::try_from(limit).unwrap_or(i64::MAX));
@@ -238,38 +246,27 @@ async fn found(
         ranges_per_file: Some(MATCHES as i64),
         ..SearchParameters::default()
     };
-    let mut request = entry::request(&visitor.state, &visitor.caller, query.clone(), parameters)?;
-    request.limits.documents = request.limits.documents.min(MAX_RESULTS);
-    within_limits(visitor, request, |state, caller, request| {
-        let (query, phrase) = (request.query(), phrase::find(state, caller, request));
-        if phrase.is_none()
-            && let Some(answer) = entry::pasted(state, caller, request)
-        {
-            return Ok((answer, Reading::AsTyped));
+    let request = request(visitor, Purpose::Page, query, parameters)?.at_most(MAX_RESULTS);
+    within_limits(visitor, request, |search| {
+        if let Some(report) = search.pasted() {
+            return Ok((report, Reading::AsTyped));
         }
-        if phrase.is_none() && request.cursor.is_none() && reads_as_sentence(&query) {
-            let mut request = request.clone();
-            request.page_size = PASSAGES;
+        let (request, phrase) = (search.request, phrase::find(search));
+        let (query, mut results) = (request.query(), Collected::default());
+        if phrase.is_none() && request.is_first_page() && reads_as_sentence(&query) {
+            let question = request.clone().with_page_size(PASSAGES).with_mode(SearchMode::Question);
             // If this fails, the exact search reports why.
-            let answer = entry::answer(
-                state,
-                caller,
-                &request,
-                SearchMode::Question,
-                &mut Collected::default(),
-            );
-            if let Some(answer) = answer.ok().filter(|answer| !answer.related.is_empty()) {
-                return Ok((SearchAnswer { next_cursor: None, ..answer }, Reading::Question));
+            let report = search.with(&question).answer(&mut results).ok();
+            if let Some(mut report) = report.filter(|report| !report.answer.related.is_empty()) {
+                report.answer.next_cursor = None;
+                return Ok((report, Reading::Question));
             }
         }
         let request =
             request.with_query(phrase.as_ref().map_or(query, |phrase| phrase.together.clone()));
-        let mut results = Collected::default();
-        let answer = entry::answer(state, caller, &request, SearchMode::Auto, &mut results)?;
-        Ok((
-            SearchAnswer { results: results.take(), ..answer },
-            phrase.map_or(Reading::AsTyped, Reading::Phrase),
-        ))
+        let mut report = search.with(&request).answer(&mut results)?;
+        report.answer.results = results.take();
+        Ok((report, phrase.map_or(Reading::AsTyped, Reading::Phrase)))
     })
     .await
 }
@@ -303,18 +300,26 @@ async fn shown(
     visitor: &Visitor,
     typed: &Query,
     cursor: Option<&str>,
-    mut answer: SearchAnswer,
+    Report { mut answer, query, .. }: Report,
     reading: Reading,
 ) -> Result<Results, Problem> {
     let exactly = matches!(reading, Reading::Question)
         .then(|| links::search(typed.with_pattern_type(PatternType::Literal).text()));
-    let (mut query, apart) = match reading {
-        Reading::Phrase(Phrase { together, apart, files }) => {
+    let mut query = typed.for_text(&query);
+    // All of a malformed query has matched as text, so no part of it may become a filter.
+    if query.is_literal() && !answer.results.is_empty() && !query.grouped().choices().is_empty() {
+        query = query.for_text(&with_groups(query.text(), &query.parse_options()));
+    }
+    let apart = match reading {
+        Reading::Phrase(Phrase { apart, mut files, .. }) => {
+            // That count stops early, and each file with the phrase has the words too.
+            files.value = files.value.max(answer.stats.document_count.value);
             let (one, several) = nouns_of(typed);
-            (together, Some((text::counted(files, one, several), links::search(apart.text()))))
+            Some((text::counted(files, one, several), links::search(apart.text())))
         }
-        Reading::AsTyped | Reading::Question => (typed.clone(), None),
+        Reading::AsTyped | Reading::Question => None,
     };
+    let definitions = take_definitions(&mut answer);
     let mut corrected = None;
     if let Some(instead) = answer.corrected.take() {
         let Corrected { query: meant, results, stats, next_cursor } = *instead;
@@ -326,9 +331,11 @@ async fn shown(
         answer.alerts.iter_mut().for_each(|alert| alert.rewrite = None);
     }
     let intent = Intent::from(typed);
-    let is_question = intent == Intent::Question || exactly.is_some();
+    let is_question = query.is_question();
     let files = answer.related.len() as u64;
-    let is_empty = answer.results.is_empty() && cursor.is_none() && !(is_question && files > 0);
+    let has_matches = !answer.results.is_empty();
+    let has_results = has_matches || !definitions.is_empty() || is_question && files > 0;
+    let is_empty = !has_results && cursor.is_none();
     let has_many_words = intent == Intent::Either && typed.words().len() >= QUESTION_WORDS;
     let as_question = (has_many_words && files == 0 && !is_empty)
         .then(|| links::search(typed.as_question().text()));
@@ -348,30 +355,38 @@ async fn shown(
             text::counted(count, "repository", "repositories")
         }
     };
-    let has_matches = !answer.results.is_empty();
     let is_half_typed =
         |alert: &SearchNotice| HALF_TYPED.iter().any(|code| code.as_str() == alert.code);
-    let is_doubtful = !has_matches && files == 0 || answer.alerts.iter().any(is_half_typed);
-    let counted = (has_matches && corrected.is_none()).then(|| query.clone());
+    let is_doubtful = !has_results && files == 0 || answer.alerts.iter().any(is_half_typed);
+    let counted = has_matches.then(|| query.clone());
     let export = has_matches.then(|| links::export(query.text()));
-    let bytes = if has_matches && files > 0 { PAGE_BYTES / 2 } else { PAGE_BYTES };
+    let bytes = if has_matches && (files > 0 || !definitions.is_empty()) {
+        PAGE_BYTES / 2
+    } else {
+        PAGE_BYTES
+    };
     let related = Related::new(visitor, typed, answer.related, bytes).await?;
     let list = links::search(query.text());
-    let listing = Listing::new(visitor.is_local, query, Kind::Matches);
+    // A sentence stays a question when a filter changes, and only its typed form has switches.
+    let filtered = if exactly.is_some() { typed } else { &query };
+    let places = Listing::new(visitor.is_local, query.clone(), Kind::Places);
+    let listing = Listing::new(visitor.is_local, query.clone(), Kind::Matches);
     let place = FilePlace::find(typed.text()).filter(|_| corrected.is_some());
     let listing = listing.at_line(place.map(|place| place.line));
     let groups = listed(listing, answer.results, bytes).await?;
     Ok(Results {
         error: None,
         notices: Notices::new(typed, answer.alerts, answer.skipped, !is_empty),
-        filters: linked(typed),
-        switches: switches(typed),
+        filters: linked(filtered),
+        switches: switches(filtered),
+        definitions: listed(places, definitions, bytes).await?,
         total: format!("{documents} in {:.0} ms", stats.duration_ms.ceil()),
         groups,
         pasted: None,
         exactly,
         export,
-        saving: links::value(typed.text()),
+        saving: links::value(query.text()),
+        is_question,
         is_doubtful,
         pages: Pages::new(&list, cursor, answer.next_cursor.as_deref()),
         nothing,
@@ -389,6 +404,9 @@ async fn listed(
     results: Vec<SearchResult>,
     bytes: usize,
 ) -> Result<Html, Problem> {
+    if results.is_empty() {
+        return Ok(Html::default());
+    }
     blocking::run(move || listing.render(results, bytes)).await?.map_err(unrendered)
 }
 
@@ -418,16 +436,13 @@ async fn nothing(visitor: &Visitor, query: &Query) -> Result<Nothing, Problem> {
 /// Searches commit diffs for a query that matches no current file. Errors are ignored, since this is only a suggestion.
 async fn history(visitor: &Visitor, query: &Query) -> Option<InHistory> {
     let query = in_history(query)?;
-    let mut request = request(visitor, &query, SearchParameters::default()).ok()?;
-    (request.page_size, request.limits.documents) = (CHANGES, CHANGES);
-    request.limits.ranges_per_document = request.limits.ranges_per_document.min(MATCHES);
-    request.limits.deadline = request.limits.deadline.min(HISTORY_DEADLINE);
+    let request = request(visitor, Purpose::Probe, &query, SearchParameters::default()).ok()?;
+    let request =
+        request.probe(query.clone(), CHANGES).with_ranges(MATCHES).within(HISTORY_DEADLINE);
     let all = links::search(query.text());
     let listing = Listing::new(visitor.is_local, query, Kind::Matches);
-    let groups = within_limits(visitor, request, move |state, caller, request| {
-        let mut results = Collected::default();
-        find_one_kind(state, caller, request, &mut results)?;
-        listing.render(results.take(), PAGE_BYTES / 4).map_err(unrendered)
+    let groups = within_limits(visitor, request, move |search| {
+        listing.render(search.collect(search.request)?.0, PAGE_BYTES / 4).map_err(unrendered)
     });
     // Not every query is valid for the history.
     let groups = groups.await.ok().filter(|groups| !groups.0.is_empty())?;
