@@ -2,6 +2,7 @@
 
 mod other_kinds;
 mod pipe;
+mod quotes;
 pub mod reading;
 mod related;
 
@@ -48,13 +49,13 @@ pub async fn run(args: &SearchArgs) -> Result<Exit, CommandError> {
         query = query.as_question();
     }
     let query = args.grep.applied_to(&query);
+    let (client, paths) = connect(args, Some(&query)).await?;
+    quotes::note_removed(&client, &args.query).await;
     if let Some(by) = &args.count_by {
-        let (client, _) = connect(args, Some(&query)).await?;
         return super::counts::by_value(&client, args, &query, by).await;
     }
     let (query, limit) = limited(query, args.limit);
     let is_question = Intent::from(&query) == Intent::Question;
-    let (client, paths) = connect(args, Some(&query)).await?;
     let search = Search { args, client: &client, paths, limit, is_question };
     let outcome = match (args.json, is_question) {
         (true, _) => search.json(&query).await,
