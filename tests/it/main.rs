@@ -8,6 +8,7 @@ mod account_links;
 mod accounts;
 mod alert_evaluation;
 mod alerts;
+mod answers;
 mod archive;
 mod archive_history;
 mod audit;

@@ -1,5 +1,6 @@
 //! Tests of the web UI. This module checks pages without JavaScript; `journeys` uses a real browser.
 
+mod actions;
 mod base_path;
 mod commits;
 mod estimates;

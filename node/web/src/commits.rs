@@ -204,7 +204,8 @@ async fn commits(
         is_cut_off: found.cut_off,
         pages: Pages::new(&fixed, wanted.cursor.as_deref(), next.as_deref()),
     };
-    page(&frame(visitor, name, "Commits"), &shown)
+    let query = format!("{} ", super::scope::filters(repository, revision));
+    page(&Frame { query, ..frame(visitor, name, "Commits") }, &shown)
 }
 
 fn or_default<'a>(repository: &'a Repository, revision: &'a str) -> &'a str {

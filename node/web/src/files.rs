@@ -27,7 +27,7 @@ use super::matches::{self, Matches};
 use super::outline::{self, Entry};
 use super::preview::{self, Location, Preview, Readme, View};
 use super::repositories::{events, not_indexed, nothing, overview, removal};
-use super::scope::Scope;
+use super::scope::{self, Scope};
 use super::upstream::{Site, Upstream};
 use super::visitor::Visitor;
 use super::{filters, names, submodules, text, tree};
@@ -189,6 +189,8 @@ pub async fn entries(
 }
 
 pub struct Breadcrumbs {
+    /// The filters that the search box starts with.
+    filters: String,
     pub repository: String,
     pub link: String,
     /// The parent folders, with their links.
@@ -216,6 +218,7 @@ impl Breadcrumbs {
         let short = if is_commit { text::commit(revision) } else { revision };
         Self {
             repository: name.clone(),
+            filters: scope::filters(repository, revision),
             link: links::repository(name),
             above,
             name: parts.last().map(|part| shown(part)).unwrap_or_default(),
@@ -226,7 +229,7 @@ impl Breadcrumbs {
 
     pub fn frame(&self, visitor: &Visitor) -> Frame {
         let title = if self.name.is_empty() { &self.repository } else { &self.name };
-        let query = format!("{} ", Qualifier::Repository.with(&self.repository));
+        let query = format!("{} ", self.filters);
         Frame { query, ..visitor.frame(&format!("{title} · {}", self.repository)) }
     }
 }
@@ -367,7 +370,7 @@ async fn file(
         about.push(file.kind.clone());
     }
     let files_of = |owner: &String| {
-        let all = new_query(Qualifier::Repository.with(&repository.name));
+        let all = new_query(scope::filters(&repository, revision));
         (owner.clone(), links::search(all.with_filter(&Qualifier::owned_by(owner)).text()))
     };
     let owners = file.owners.iter().map(files_of).collect();

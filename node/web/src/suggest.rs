@@ -15,7 +15,8 @@ use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::Purpose;
 use aeterna_query::{
-    About, Field, FilePlace, GLOBAL_SET, PartialTerm, Qualifier, Query, quoted, term,
+    About, ConditionOn, Field, FilePlace, GLOBAL_SET, PartialTerm, Qualifier, Query, all_of,
+    quoted, term,
 };
 use axum::Json;
 use axum::http::{StatusCode, header};
@@ -144,7 +145,9 @@ pub async fn suggest(
     let PartialTerm { before, text: word, name, .. } = PartialTerm::read(&typed.word);
     let query = new_query(typed.q.as_str());
     let is_first = before.is_empty() && query.words().is_empty();
-    let names = Names { visitor: &visitor, scope: query.repository_scope() };
+    let revisions = query.conditions().into_iter().filter(|one| one.on == ConditionOn::Revision);
+    let revisions = all_of(revisions.map(|one| query.only(&one).to_string()));
+    let names = Names { visitor: &visitor, scope: all_of([query.repository_scope(), revisions]) };
     let place = FilePlace::find(word).filter(|_| is_first);
     let mut found = match qualified(word) {
         _ if let Some(place) = &place => names.of_place(word, place).await?,
@@ -212,7 +215,7 @@ fn counted_values(
 /// Looks up names to suggest, within the repositories that the query selects.
 struct Names<'a> {
     visitor: &'a Visitor,
-    /// The filters of the query that name repositories.
+    /// The filters of the query that name repositories and revisions.
     scope: String,
 }
 

@@ -378,6 +378,7 @@ pub fn comparable_answer(answer: &Value) -> Value {
     skipped.retain(|one| !one["message"].as_str().unwrap().ends_with("copies that may be old"));
     if skipped.is_empty() && all > 0 {
         answer["complete"] = true.into();
+        answer["completeness"] = "complete".into();
     }
     answer
 }
