@@ -82,6 +82,11 @@ impl Request {
         self
     }
 
+    pub fn with_bytes(mut self, most: u64) -> Self {
+        self.engine.limits.bytes = most;
+        self
+    }
+
     pub fn with_deadline(mut self, time: Duration) -> Self {
         self.engine.limits.deadline = time;
         self
