@@ -1,7 +1,7 @@
 //! Notices that the shell has removed the quotes of a value: `author:"Ann Lee"` arrives as `author:Ann Lee`.
 
 use aeterna_index::search::new_query;
-use aeterna_query::{Field, Qualifier, TokenKind, tokens};
+use aeterna_query::{Qualifier, TokenKind, tokens};
 
 use super::reading::files;
 use crate::client::Client;
@@ -37,7 +37,9 @@ fn with_quotes(argument: &str, is_only: bool) -> Option<String> {
             !is_only || last.text.contains(['/', '.']) || value.starts_with(char::is_uppercase)
         }
         Some(Qualifier::Language) => new_query(term.as_str()).tree().is_ok(),
-        _ => Field::ALL.iter().any(|field| field.as_str() == name),
+        Some(_) => false,
+        // The fields of commits, such as `message:`.
+        None => Qualifier::all_names().any(|known| known == name),
     };
     (may_have_spaces && words.iter().all(|word| word.kind == TokenKind::Word)).then_some(term)
 }
