@@ -1,0 +1,56 @@
+//! Tests that a qualified name leads to its definition, and that its matches stay the same.
+
+use serde_json::{Value, json};
+
+use crate::harness::{Git, Server, ServerOptions};
+use crate::mcp::Agent;
+
+const FILES: [(&str, &[u8]); 5] = [
+("NEWS.md", b"Basket.checkout is faster now.\n"),
+("shop/cart.py", b"class Till:\n  def checkout(self): pass\nclass Basket:\n  def checkout_all(self): pass\n  def checkout(self): pass\n"),
+("tests/fakes.py", b"class Basket:\n  def checkout(self): pass\n"),
+("pkg/prices/parser.go", b"package prices\nfunc ParseList() {}\n"),
+("src/Client.php", b"<?php\nnamespace Acme;\nclass Client {\n  function send() {}\n}\n"),
+];
+
+#[test]
+fn a_qualified_name_leads_to_its_definition() {
+    let git = Git::with_files("shop", &FILES);
+    let server = Server::start_with(&ServerOptions::default());
+    server.add_whole(&git.url());
+    let search = |arguments: &[&str]| -> Value {
+        serde_json::from_str(&server.cli(&[&["search", "--json"], arguments].concat()).stdout)
+            .unwrap()
+    };
+    let place = |one: &Value| {
+        format!(
+            "{}:{}",
+            one["path"].as_str().unwrap(),
+            one["chunks"][0]["ranges"][0]["start"]["line"]
+        )
+    };
+    for (query, expected) in [
+        ("Basket.checkout", "shop/cart.py:5"),
+        ("Basket#checkout()", "shop/cart.py:5"),
+        ("Basket.checkout is:test", "tests/fakes.py:2"),
+        ("shop.Basket", "shop/cart.py:3"),
+        ("prices.ParseList", "pkg/prices/parser.go:2"),
+        (r"Acme\Client", "src/Client.php:3"),
+        ("$client->send()", "src/Client.php:4"),
+        ("Other.checkout", ""),
+        ("other.Basket.checkout", ""),
+    ] {
+        let answer = search(&[query]);
+        let related = answer["related"].as_array().into_iter().flatten();
+        assert_eq!(Vec::from_iter(related.map(place)).join(" "), expected, "{query}");
+    }
+    let (usual, exact) = (search(&["Basket.checkout"]), search(&["--exact", "Basket.checkout"]));
+    assert_eq!(usual["results"], exact["results"]);
+    assert_eq!(usual["stats"]["matchCount"], exact["stats"]["matchCount"]);
+    assert_eq!(exact["related"][0], Value::Null);
+
+    let agent = Agent::over_http(&server, None);
+    let text = agent.call("search", &json!({"query": "Basket.checkout"})).unwrap();
+    let (_, after) = text.split_once("cart.py (related: definition)").expect(&text);
+    assert!(after.contains("NEWS.md"), "{text}");
+}
