@@ -63,6 +63,7 @@ mod pipes;
 mod plain_folders;
 mod policies;
 mod public_forge;
+mod qualified_names;
 mod questions;
 mod readme;
 mod redis;

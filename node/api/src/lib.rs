@@ -48,6 +48,8 @@ pub mod links;
 pub mod navigation;
 pub mod pasted;
 pub mod problem;
+#[doc(hidden)]
+pub mod qualified;
 pub mod query;
 pub mod question;
 #[doc(hidden)]

@@ -13,7 +13,7 @@ use aeterna_index::search::{GapReason, Intent, reads_as_sentence};
 use aeterna_node_api::json as api_json;
 use aeterna_node_api::lines::{FILE_ORDER, LINES_TYPE};
 use aeterna_node_api::pasted::may_be_pasted;
-use aeterna_node_api::qualified::take_definitions;
+use aeterna_node_api::qualified::{QualifiedName, take_definitions};
 use aeterna_node_api::question::{SearchMode, remove_repeated};
 use aeterna_node_api::report::{Completeness, Report};
 use aeterna_node_api::search::{
@@ -183,6 +183,8 @@ impl Search<'_> {
         let wants_related = self.shows_related() || self.args.json && !self.args.exact;
         if !wants_related && (Intent::from(query) == Intent::Either || may_be_pasted(query)) {
             body.mode = Some(SearchMode::Exact);
+        } else if wants_related && QualifiedName::in_query(query).is_some() {
+            body.mode.get_or_insert(SearchMode::Auto);
         }
         let takes_lines = self.takes_lines(&body);
         post(self.client, body, takes_lines, order).await

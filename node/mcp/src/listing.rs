@@ -249,6 +249,7 @@ pub async fn write(
         title.push_str(match section {
             Section::Pasted(PastedKind::Frames) => " (related: stack trace)",
             Section::Pasted(_) => " (related: prints this message)",
+            Section::Definition => " (related: definition)",
             Section::Main => "",
             Section::Generated => " (generated)",
             Section::Related => " (related, not exact)",

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 
 use aeterna_index::search::{Intent, reads_as_sentence};
 use aeterna_node_api::pasted::{PastedKind, may_be_pasted};
+use aeterna_node_api::qualified::{QualifiedName, take_definitions};
 use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::search::{
     Count, Relation, ResultType, SearchAnswer, SearchParameters, SearchResult,
@@ -128,6 +129,8 @@ pub async fn pasted(api: &impl Api, query: &Query, content: Content) -> Option<(
 pub enum Section {
     /// The lines that print a pasted message, or the frames of a stack trace, which are not matches.
     Pasted(PastedKind),
+    /// The definition of a qualified name.
+    Definition,
     Main,
     /// Matches in generated files, if other files match too.
     Generated,
@@ -215,6 +218,22 @@ impl Results {
         let section = Section::Pasted(kind);
         results.queues.push_front(Queue { section, query, results: lines.into(), next_page: None });
         Ok(results)
+    }
+
+    /// Puts the definition first if the query is a qualified name.
+    pub async fn prepend_definition(&mut self, api: &impl Api, query: &Query, answer: &mut Answer) {
+        if QualifiedName::in_query(query).is_none() {
+            return;
+        }
+        let (mode, page_size) = (Some(SearchMode::Auto), Some(1));
+        let asked = SearchParameters { mode, page_size, ..parameters(query, self.content) };
+        let results = match search(api, query, asked).await {
+            Ok(mut found) => VecDeque::from(take_definitions(&mut found)),
+            Err(error) => return answer.note(format!("no definition is shown: {error}")),
+        };
+        self.total.value += results.len() as u64;
+        let (section, query) = (Section::Definition, query.clone());
+        self.queues.push_front(Queue { section, query, results, next_page: None });
     }
 
     pub fn append_related(&mut self, page: Page, answer: &mut Answer) {

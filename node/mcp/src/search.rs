@@ -92,6 +92,7 @@ async fn matches(
     let related = related(api, &page, answer).await;
     let mut results = Results::new(api, page, answer).await?;
     related.into_iter().for_each(|page| results.append_related(page, answer));
+    results.prepend_definition(api, query, answer).await;
     Ok(results)
 }
 

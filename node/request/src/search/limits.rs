@@ -79,7 +79,8 @@ impl Request {
             ..SearchRequest::new(query.text(), visible)
         };
         let output = Output::new(takes_lines, None);
-        Ok(Self { purpose, mode, output, ..Self::with_parse(engine, query) })
+        let request = Self { purpose, mode, output, ..Self::with_parse(engine, query) };
+        Ok(request.with(super::Flag::Definitions, asked.mode == Some(SearchMode::Auto)))
     }
 
     /// Returns an alert if `timeout:` exceeds the maximum.
