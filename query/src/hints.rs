@@ -138,7 +138,7 @@ fn alert_pair(first: &Filter, second: &Filter, interpreter: &mut Interpreter<'_>
     let (first, second) = (place(first), place(second));
     let written = |position: &std::ops::Range<usize>| &interpreter.input[position.clone()];
     let message =
-        format!("`{}` and `{}`: no document satisfies both", written(&first), written(&second));
+        format!("`{}` and `{}` conflict; `OR` finds either", written(&first), written(&second));
     let input = interpreter.input;
     let adjacent =
         input.get(first.end..second.start).is_some_and(|between| between.trim().is_empty());

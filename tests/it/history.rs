@@ -310,6 +310,7 @@ fn searches_of_the_history_equal_git_log() {
         json!([format!("owner/made@{}:api.pb.go", &last[..12])])
     );
     assert_eq!(found(&all(&server, "type:diff generated -is:generated")), [""; 0]);
+    assert_eq!(found(&all(&server, "type:diff generated is:test")), [""; 0]);
     let listed = server.cli(&["repo", "not-indexed", "owner/made", "--history"]).stdout;
     assert!(listed.starts_with(&format!("{last}\tapi.pb.go\t")), "{listed}");
     assert_eq!(listed.lines().count(), 1, "{listed}");

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use aeterna_index::languages::{Language, further_languages};
 use aeterna_node_api::counts::{CountParameters, CountedValue, Counts};
 use aeterna_node_api::search::{FacetValue, ResultType, SearchNotice, SearchResult};
 use aeterna_node_request::problem::Problem;
@@ -89,6 +90,8 @@ struct Reader {
     /// The first branch of the first result in each repository.
     branches: HashMap<String, Option<String>>,
     has_several_branches: bool,
+    /// The languages that files were detected as. Only these get a row.
+    languages: BTreeSet<String>,
 }
 
 impl Reader {
@@ -106,7 +109,12 @@ impl Reader {
                 let folder = result.path.rsplit_once('/').map_or("", |(folder, _)| folder);
                 vec![whole(format!("{}:{folder}/", result.repository))]
             }
-            By::Language => vec![whole(result.language.unwrap_or_default())],
+            By::Language => {
+                let (detected, path) = (result.language.unwrap_or_default(), result.path);
+                self.languages.insert(detected.clone());
+                let all = further_languages(Language::from_name(&detected), Some(path.as_bytes()));
+                all.iter().map(Language::to_string).chain([detected]).map(whole).collect()
+            }
             By::Owner => {
                 let owners = result.values?.into_iter().map(|one| self.owner(one.value));
                 BTreeSet::from_iter(owners).into_iter().map(whole).collect()
@@ -159,6 +167,7 @@ pub(super) fn count(
     let spelled =
         |(value, sum): (String, Sum)| (reader.spellings.remove(&value).unwrap_or(value), sum);
     let mut sums = Vec::from_iter(sums.into_iter().map(spelled));
+    sums.retain(|(value, _)| !matches!(by, By::Language) || reader.languages.contains(value));
     sums.sort_unstable_by(|a, b| b.1.matches.cmp(&a.1.matches).then_with(|| a.0.cmp(&b.0)));
     let other_values = (sums.len() as u64).saturating_sub(limit);
     let row = |(value, sum): (String, Sum)| {

@@ -6,12 +6,12 @@ use aeterna_query::{ErrorCode, Query};
 
 use super::long_lists;
 use super::plan::Assignment;
-use super::releases::has_replicas_without_mirrors;
+use super::releases::{has_replicas_without_mirrors, has_test_filter};
 use super::{GatherFailure, Gathering, NodeFailure, NodeMessage};
 
 impl Gathering<'_> {
-    /// Returns whether a message shows that its node cannot search the history or the structure of code, or list
-    /// results in file order. An older node either refuses such a query, or runs it as a ranked search for text.
+    /// Returns whether a message shows that its node cannot search the history or the structure of code, select
+    /// tests, or list results in file order. An older node refuses such a query, or runs it as a ranked search for text.
     pub(super) fn lacks_feature(&self, assignment: &Assignment, part: &NodeMessage) -> bool {
         let is_recent = || {
             let parsed = self.request.query();
@@ -33,7 +33,8 @@ impl Gathering<'_> {
                     ErrorCode::UnknownQualifier,
                     ErrorCode::InvalidValue,
                 ];
-                codes.iter().any(|code| code.as_str() == refusal.body.code) && is_recent()
+                codes.iter().any(|code| code.as_str() == refusal.body.code)
+                    && (is_recent() || has_test_filter(&self.request.query()))
             }
             NodeMessage::Ranked(ranked) if self.request.file_order().is_some() => {
                 ranked.iter().any(|one| one.key.file_position().is_none())

@@ -51,6 +51,8 @@ pub(crate) use self::long_lists::ShardLists;
 pub use self::part::{PartSlot, PartStream, ShardEpochs};
 use self::plan::Plan;
 pub(crate) use self::releases::has_earlier_release;
+#[doc(hidden)]
+pub use self::releases::refusal_by_earlier_release;
 pub(crate) use self::scope::{NameLookups, shards_of};
 #[doc(hidden)]
 pub use self::serve::PartService;

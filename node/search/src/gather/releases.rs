@@ -2,6 +2,8 @@
 
 use aeterna_cluster::name::NodeName;
 use aeterna_node_service::cluster::Cluster;
+use aeterna_query::Query;
+use aeterna_query::tree::Filter;
 
 /// Returns whether a node runs a version before `0.MINOR`, or `None` if its version is unknown.
 fn runs_before(cluster: &Cluster, node: &NodeName, minor: u32) -> Option<bool> {
@@ -23,6 +25,19 @@ pub(super) fn runs_earlier_release(cluster: &Cluster, node: &NodeName) -> bool {
 pub(crate) fn has_earlier_release(cluster: &Cluster) -> bool {
     let plan = cluster.router().plan_search();
     plan.by_node.iter().any(|(node, _)| runs_earlier_release(cluster, &node.name))
+}
+
+/// Returns whether a query has `is:test`, which nodes before 0.4.0 refuse.
+pub(super) fn has_test_filter(query: &Query) -> bool {
+    query.tree().is_ok_and(|tree| tree.root.any_filter(&|filter| *filter == Filter::Test))
+}
+
+/// Returns the reason why a member of the cluster cannot read a query, if there is one.
+#[doc(hidden)]
+pub fn refusal_by_earlier_release(cluster: &Cluster, query: &Query) -> Option<String> {
+    let map = has_test_filter(query).then(|| cluster.map())?;
+    let node = map.members().keys().find(|node| runs_before(cluster, node, 4) == Some(true))?;
+    Some(format!("{node} runs an earlier release, which does not know `is:test`; upgrade it first"))
 }
 
 /// Returns whether a node's replicas decline a search when they are behind. Others only replace a failed owner.
