@@ -201,6 +201,15 @@ mod tests {
     }
 
     #[test]
+    fn cursors_keep_their_bytes() {
+        let text = "p1.yneoP9LzlyItP5QxygOj6AFxjwo511m_aahw";
+        assert_eq!(Position::decode(Some(text), "").encode("").as_deref(), Some(text));
+        let body = vec![b'x'; 1_000];
+        let bytes = URL_SAFE_NO_PAD.encode([&body[..], &xxh3_64(&body).to_le_bytes()].concat());
+        assert_eq!(NODES.write(body, 0), format!("c1.{bytes}"));
+    }
+
+    #[test]
     fn cursors_round_trip_and_damaged_or_long_ones_are_refused() {
         let (node, cursor) = ("a-1".parse().unwrap(), "00ff".to_owned());
         let nodes = Position::Nodes(Arc::new(ClusterCursor {
