@@ -75,14 +75,14 @@ impl Search<'_> {
         wanted: &QualifiedName,
         gaps: &mut Vec<Skipped>,
     ) -> Result<Vec<SearchResult>, Problem> {
-        let QualifiedName { outer, name, position } = wanted;
+        let QualifiedName { outer, name, position, .. } = wanted;
         let Some(last) = outer.last() else { return Ok(Vec::new()) };
         let within = |outer: &str| Qualifier::Symbol.unquoted(&format!("{outer}.{name}"));
         let is_named = Qualifier::Symbol.matching(&format!("^{}$", escaped(name)));
         let is_named = format!("({})", all_of([is_named, Qualifier::Case.with("yes")]));
         let nearby =
             any_of([within(last), Qualifier::Path.with(last), Qualifier::Repository.with(last)]);
-        let mut found = Vec::new();
+        let mut found: Vec<(Fit, SearchResult)> = Vec::new();
         for (place, is_declared) in [(within(&outer.join(".")), true), (nearby, false)] {
             let query = self
                 .request
