@@ -115,7 +115,8 @@ pub mod languages {
 
 /// Finds definitions in source code.
 pub mod symbols {
-    pub(crate) use aeterna_syntax::package;
+    #[doc(hidden)]
+    pub use aeterna_syntax::package;
     pub use aeterna_syntax::{Extractor, Limits, Symbol, SymbolError, SymbolKind};
 }
 
