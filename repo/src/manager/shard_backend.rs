@@ -27,7 +27,7 @@ impl Inner {
                     .upload_lag()
                     .map(|waits| u64::try_from(waits.as_millis()).unwrap_or(u64::MAX)),
                 upload_error: held.upload_error(),
-                following: held.copy_state().map(|copied| copied.following()),
+                following: held.with_copy_state(|copy| copy.following()),
             }
         })
         .collect()

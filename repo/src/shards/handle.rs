@@ -107,17 +107,13 @@ impl ShardHandle {
     /// Returns a handle with the same copy state, under another epoch.
     pub(crate) fn under(&self, epoch: u64, state: ShardState) -> Self {
         let held = Self::new(self.shard, epoch);
-        held.set_copy_state(self.copy_state());
+        held.set_copy_state(self.with_copy_state(CopyState::clone));
         held.set_state(state);
         held
     }
 
     pub fn is_replica(&self) -> bool {
         matches!(*self.state.lock(), ShardState::Replica)
-    }
-
-    pub(crate) fn copy_state(&self) -> Option<CopyState> {
-        self.copied.lock().clone()
     }
 
     pub(crate) fn with_copy_state<T>(&self, look: impl FnOnce(&CopyState) -> T) -> Option<T> {
