@@ -82,8 +82,11 @@ pub(super) fn measure(
     let zero =
         |side: &Side<'_>| Cost { nodes: vec![0.0; side.target.processes.len()], database: 0.0 };
     let mut costs: Vec<Cost> = sides.iter().map(zero).collect();
-    for (number, range) in (0..passes).flat_map(|_| schedule(sides.len(), literals.len())) {
-        let (side, cost, first_node) = (&sides[number], &mut costs[number], range.start);
+    let turns =
+        |pass| schedule(sides.len(), literals.len()).into_iter().map(move |one| (pass, one));
+    for (pass, (number, range)) in (0..passes).flat_map(turns) {
+        // Each pass sends a literal to another node, so that the costly ones do not decide which node is busiest.
+        let (side, cost, first_node) = (&sides[number], &mut costs[number], range.start + pass);
         let requests = side.target.requests(&literals[range]);
         let backends = || side.database.map(Database::backends).transpose();
         let before = backends()?.unwrap_or_default();
