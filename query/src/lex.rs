@@ -307,6 +307,11 @@ impl Lexer<'_> {
             ends
         })?;
         let end = start + 1 + length;
+        // No regular expression begins with a star, but a comment of C does.
+        let comment = self.input[start + 1..end].strip_prefix('*').filter(|_| *name == Name::None);
+        if comment.is_some_and(|text| text.ends_with('*') || text.contains(char::is_whitespace)) {
+            return None;
+        }
         let revision = match &self.input[end + 1..] {
             rest if *name == Name::Known(Qualifier::Repository) && rest.starts_with('@') => {
                 rest.find(|c: char| c.is_whitespace() || c == ')').unwrap_or(rest.len())
