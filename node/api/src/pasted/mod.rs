@@ -1,24 +1,46 @@
-//! Recognises text that was pasted from a log, and tells clients that `related` has the lines that it leads to.
+//! Recognises pasted text: a log, a stack trace or a bug report. Servers and clients decide this here, by syntax alone.
+//!
+//! [`PastedText`] takes the typed filters and the colours out of a query. It then sorts the lines into messages, frames
+//! and prose, and separates each message from its header. [`PastedKind`] tells clients what the related results are.
 
+mod colours;
+mod header;
 mod log_line;
+mod origin;
+mod outline;
+mod shorten;
 
 use std::ops::Range;
 
 use aeterna_query::{About, Qualifier, Query, TokenKind, all_of, quoted, tokens};
 
+use self::colours::without_colours;
 pub use self::log_line::LogMessage;
+#[doc(hidden)]
+pub use self::{
+    header::{Severity, is_exception},
+    origin::Origin,
+    outline::{Author, Outline},
+    shorten::shortened,
+};
 use crate::frames::has_frame;
 use crate::search::{SearchAnswer, SearchNotice};
 
 /// Alert code: `related` has the lines that print the pasted message.
 pub const RELATED_MESSAGE: &str = "related-message";
-/// Alert code: `related` has the places of the pasted frames, in their order.
+/// Alert code: `related` has the places of the pasted frames in their order, after the line that failed.
 pub const RELATED_FRAMES: &str = "related-frames";
+/// Alert code: `related` has lines that only resemble the pasted message.
+const RELATED_SIMILAR: &str = "related-similar";
+/// Alert code: `related` has the files that a pasted bug report is about.
+const RELATED_REPORT: &str = "related-report";
 /// Alert code: pasted text is no valid query, and was searched as one text or shortened.
 pub const PASTED_TEXT: &str = "pasted-text";
 
 /// Fewer words without a number or any mark of a log are keywords.
 const PLAIN_WORDS: usize = 4;
+/// In a text with this many words for each operator, the operators are words too.
+const WORDS_PER_OPERATOR: usize = 8;
 const QUESTION_WORDS: [&str; 7] = ["how", "what", "when", "where", "which", "who", "why"];
 /// Qualifiers that ask for something else than lines of files.
 const OTHER_SEARCHES: [Qualifier; 5] =
@@ -30,6 +52,10 @@ const OTHER_SEARCHES: [Qualifier; 5] =
 pub enum PastedKind {
     Message,
     Frames,
+    /// Lines that fit a message only weakly.
+    Similar,
+    /// The files for a bug report.
+    Report,
 }
 
 impl PastedKind {
@@ -39,13 +65,17 @@ impl PastedKind {
     }
 
     pub fn of_notice(notice: &SearchNotice) -> Option<Self> {
-        [Self::Message, Self::Frames].into_iter().find(|kind| kind.code() == notice.code)
+        [Self::Message, Self::Frames, Self::Similar, Self::Report]
+            .into_iter()
+            .find(|kind| kind.code() == notice.code)
     }
 
     pub fn heading(self) -> &'static str {
         match self {
             Self::Message => "Lines that print this message",
             Self::Frames => "Frames of this stack trace",
+            Self::Similar => "No line clearly prints this message; these are the closest",
+            Self::Report => "Files that fit this report",
         }
     }
 
@@ -53,7 +83,11 @@ impl PastedKind {
     pub fn notice(self) -> SearchNotice {
         let message = match self {
             Self::Message => "the related results are the lines that print this message",
-            Self::Frames => "the related results are the frames of this stack trace, in order",
+            Self::Frames => "the related results are the lines of this stack trace",
+            Self::Similar => {
+                "no line clearly prints this message; the related results are the closest"
+            }
+            Self::Report => "the related results are the files that fit this report",
         };
         let (code, message) = (self.code().to_owned(), message.to_owned());
         SearchNotice { code, message, rewrite: None, position: None }
@@ -63,6 +97,8 @@ impl PastedKind {
         match self {
             Self::Message => RELATED_MESSAGE,
             Self::Frames => RELATED_FRAMES,
+            Self::Similar => RELATED_SIMILAR,
+            Self::Report => RELATED_REPORT,
         }
     }
 }
@@ -89,6 +125,9 @@ pub fn may_be_pasted(query: &Query) -> bool {
 pub struct PastedText {
     text: String,
     filters: Query,
+    /// The text without its colours.
+    plain: String,
+    outline: Outline,
     message: LogMessage,
     certainty: Certainty,
 }
@@ -115,36 +154,57 @@ impl PastedText {
         split: impl Fn(&Query, bool) -> Option<(String, Query)>,
     ) -> Option<Self> {
         let input = query.text().trim();
-        let is_trace = has_frame(input);
-        if !is_trace && !input.contains(char::is_whitespace)
-            || query.names_pattern_type()
-            || query.about() != About::Code
-            || query.history_kind().is_some()
-        {
+        if word_count(input) < 2 && !has_frame(input) || query.names_pattern_type() {
             return None;
         }
-        let (mut text, mut filters) = split(query, true)?;
-        let mut message = LogMessage::read(&text);
-        let is_trace = is_trace && has_frame(&text);
-        if !is_trace && !message.is_log {
-            (text, filters) = split(query, false)?;
-            message = LogMessage::read(&text);
+        let mut pasted = Self::new(split_at_ends(query, &split)?);
+        let is_report = pasted.outline.author != Author::Program;
+        if pasted.certainty != Certainty::Log && !is_report {
+            let parts = split(query, false)?;
+            if parts.0 != pasted.text {
+                pasted = Self::new(parts);
+            }
         }
-        let certainty = match is_trace || message.is_log {
+        let Self { plain: text, filters, .. } = &pasted;
+        let is_pasted = match pasted.certainty {
+            _ if pasted.outline.author == Author::Person => true,
+            Certainty::Log if pasted.message.is_log || text.contains('\n') => true,
+            Certainty::Log => !has_query_syntax(query, text, 1, true),
+            Certainty::Marked => word_count(text) > 2 && !has_query_syntax(query, text, 2, true),
+            Certainty::Plain => is_like_message(text) && !has_query_syntax(query, text, 2, false),
+        };
+        let typed = if is_report { filters } else { query };
+        let is_of_lines = typed.about() == About::Code
+            && typed.history_kind().is_none()
+            && !OTHER_SEARCHES.into_iter().any(|qualifier| filters.has(qualifier));
+        (is_pasted && is_of_lines).then_some(pasted)
+    }
+
+    fn new((text, filters): (String, Query)) -> Self {
+        let plain = without_colours(&text);
+        let outline = Outline::read(&plain);
+        let message = outline.joined();
+        let is_marked = !message.header.is_empty()
+            || outline.author != Author::Program
+            || plain.len() < text.len()
+            || plain.contains(['\n', '：'])
+            || plain.contains(": ");
+        let certainty = match message.is_log || has_frame(&plain) {
             true => Certainty::Log,
-            false if is_marked(&text, &message) => Certainty::Marked,
+            false if is_marked => Certainty::Marked,
             false => Certainty::Plain,
         };
-        let is_pasted = match certainty {
-            Certainty::Log if message.is_log || text.contains('\n') => true,
-            Certainty::Log => !has_query_syntax(query, &text, 1, true),
-            Certainty::Marked => {
-                text.split_whitespace().count() > 2 && !has_query_syntax(query, &text, 2, true)
-            }
-            Certainty::Plain => is_like_message(&text) && !has_query_syntax(query, &text, 2, false),
-        };
-        let is_of_lines = !OTHER_SEARCHES.into_iter().any(|qualifier| filters.has(qualifier));
-        (is_pasted && is_of_lines).then_some(Self { text, filters, message, certainty })
+        Self { text, filters, plain, outline, message, certainty }
+    }
+
+    #[doc(hidden)]
+    pub fn without_colours(&self) -> &str {
+        &self.plain
+    }
+
+    #[doc(hidden)]
+    pub fn outline(&self) -> &Outline {
+        &self.outline
     }
 
     /// Returns the text with its line breaks, and without the filters that were typed around it.
@@ -186,23 +246,46 @@ impl PastedText {
     }
 }
 
-fn is_marked(text: &str, message: &LogMessage) -> bool {
-    !message.header.is_empty() || text.contains('\n') || text.contains(": ")
+/// Splits off the filters in the first and the last line. The lines between them were pasted, whatever they look like.
+fn split_at_ends(
+    query: &Query,
+    split: &impl Fn(&Query, bool) -> Option<(String, Query)>,
+) -> Option<(String, Query)> {
+    let input = query.text().trim();
+    let ends = input.find('\n').zip(input.rfind('\n')).filter(|(first, last)| first < last);
+    let Some((first, last)) = ends else { return split(query, true) };
+    // A word stands in for the middle, so that the terms beside it are not at an end.
+    let (start, before) = split(&query.for_text(&format!("{} …", &input[..first])), true)?;
+    let (end, after) = split(&query.for_text(&format!("… {}", &input[last + 1..])), true)?;
+    let (start, end) = (start.strip_suffix('…')?, end.strip_prefix('…')?);
+    let parts = [start.trim_end_matches(' '), &input[first..=last], end.get(1..).unwrap_or(end)];
+    Some((parts.concat().trim().to_owned(), query.for_text(&all_of([before.text(), after.text()]))))
+}
+
+/// Returns whether a character is a letter of a script, such as Chinese, that has no spaces between words.
+#[doc(hidden)]
+pub fn is_unspaced(c: char) -> bool {
+    c >= '\u{2e80}' && c.is_alphabetic()
+}
+
+/// Two letters of a script without spaces count as a word.
+fn word_count(text: &str) -> usize {
+    text.split_whitespace().map(|word| (word.matches(is_unspaced).count() / 2).max(1)).sum()
 }
 
 fn is_like_message(text: &str) -> bool {
-    let words: Vec<&str> = text.split_whitespace().collect();
+    let first = text.split_whitespace().next().unwrap_or_default();
     let has_number = text.contains(|c: char| c.is_ascii_digit());
-    words.len() + usize::from(has_number) >= PLAIN_WORDS
-        && !text.ends_with('?')
-        && !QUESTION_WORDS.iter().any(|word| word.eq_ignore_ascii_case(words[0]))
+    word_count(text) + usize::from(has_number) >= PLAIN_WORDS
+        && (!text.ends_with('?') || text.contains(". "))
+        && !QUESTION_WORDS.iter().any(|word| word.eq_ignore_ascii_case(first))
 }
 
 /// Returns whether a text has operators, a regular expression, or fewer than `bare_words` words outside of quotes.
 fn has_query_syntax(query: &Query, text: &str, bare_words: usize, is_marked: bool) -> bool {
     let all = tokens(text);
     let is_of_path = |c: char| c.is_alphanumeric() || "/_-".contains(c);
-    let is_syntax = all.iter().any(|token| match token.kind {
+    let operators = all.iter().filter(|token| match token.kind {
         TokenKind::And | TokenKind::Or => true,
         // `/tmp/` is a folder.
         TokenKind::Regex => !is_marked || !token.text.chars().all(is_of_path),
@@ -213,8 +296,9 @@ fn has_query_syntax(query: &Query, text: &str, bare_words: usize, is_marked: boo
     });
     // The filters have been removed, so any remaining qualifier is text, such as `C:\src`.
     let is_word = |kind| matches!(kind, TokenKind::Word | TokenKind::Qualified);
-    let words = all.iter().filter(|token| is_word(token.kind)).count();
-    (is_syntax || words < bare_words) && !query.is_literal()
+    let words = all.iter().filter(|token| is_word(token.kind));
+    let words: usize = words.map(|token| word_count(token.text)).sum();
+    words < bare_words.max(WORDS_PER_OPERATOR * operators.count()) && !query.is_literal()
 }
 
 #[cfg(test)]
@@ -235,6 +319,10 @@ mod tests {
             ("error: cannot create /tmp/ again", Some(Marked)),
             ("cannot seek to -12", Some(Plain)),
             ("invalid port 99999", Some(Plain)),
+            ("订单4711发货失败，仓库12库存不足", Some(Plain)),
+            ("error: the filter has an AND without a second term", Some(Marked)),
+            ("The total is wrong\nlang:none type:user\nI expected less.", Some(Marked)),
+            ("发货失败", None),
             ("timer wheel lunch", None),
             ("how are failed uploads retried", None),
             ("retry failed upload -test", None),
