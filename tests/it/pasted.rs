@@ -110,6 +110,136 @@ fn a_message_leads_to_the_line_that_prints_it() {
     }
 }
 
+fn shop() -> Git {
+    let steps = "    step();\n".repeat(60);
+    let stock = format!(
+        "package shop;\nclass Stock {{\n  void open() {{\n    LOG.info(\"{{}} - Refill completed.\", name);\n\
+         {steps}    LOG.info(\"{{}} - Refill completed.\", name);\n    LOG.info(\"CLOSED\");\n    \
+         throw new Late(\"the voucher has expired for customer \" + id);\n  }}\n}}\n"
+    );
+    let files = [
+        ("src/shop/Stock.java", stock.as_str()),
+        (
+            "cmd/main.go",
+            "package main\nvar flag = 1\nvar Refused = errors.New(\"connection refused\")\n",
+        ),
+        ("start.go", "logger.Info(\"Opening the till for customers\", \"lane\", lane)\n"),
+        (
+            "door.rb",
+            "class Door\n  def initialize\n  end\n  def listen\n    Socket(1)\n  end\nend\n",
+        ),
+        ("runner.rb", "log \"Till is starting in #{mode} mode now\"\n"),
+        ("docs/setup.md", "    Till is starting in single mode now\n"),
+        ("locale/de/shop.po", "msgid \"Removing stale basket file: %s\"\n"),
+        ("sweep.py", "LOG.info(_(\"Removing stale basket file: %s\"), path)\n"),
+        ("Order.java", "log.severe(\"订单{}发货失败，仓库{}库存不足\", id, depot);\n"),
+        ("discount.py", "def round_discount(voucher):\n    return round(voucher.rate, 2)\n"),
+        ("console.py", "def session():\n    exec(\"from shop import *\")\n"),
+        ("queue.c", "int depth; /* in bytes */\n"),
+    ];
+    Git::with_files("shop", &files.map(|(path, text)| (path, text.as_bytes())))
+}
+
+fn has_alert(answer: &Value, code: &str) -> bool {
+    answer["alerts"].as_array().unwrap().iter().any(|alert| alert["code"] == code)
+}
+
+#[test]
+fn the_best_evidence_comes_first_in_the_api_and_on_the_page() {
+    let server = Server::shared("pasted-shop", shop);
+    let noise = ('a'..='z').map(|c| format!("10:22:31 INFO Till is starting in {c}{c} mode now\n"));
+    let log = noise.collect::<String>() + "10:22:39 ERROR the voucher has expired for customer 17";
+    let stock = "src/shop/Stock.java";
+    let mut wrong = Vec::new();
+    for (text, kind, path, line) in [
+        (
+            "shop.LateException: the voucher has expired for customer 17\n\tat shop.Stock.open(Stock.java:21)",
+            "frames",
+            stock,
+            67,
+        ),
+        (
+            "level=info caller=main.go:2 msg=\"Opening the till for customers\"",
+            "message",
+            "start.go",
+            1,
+        ),
+        (
+            "door.rb:5:in 'Socket#initialize': busy\n\tfrom door.rb:5:in 'Door#listen'",
+            "frames",
+            "door.rb",
+            5,
+        ),
+        (
+            "File \"console.py\", line 2, in session\nFile \"discount.py\", line 2, in round_discount\nKeyError: 'rate'",
+            "frames",
+            "discount.py",
+            2,
+        ),
+        ("File \"console.py\", line 9, in round_discount", "frames", "discount.py", 1),
+        (
+            "09:54:36  INFO 12 --- [Shop] [   main] com.acme.shop.Stock   : Pool-1 - Refill completed.",
+            "message",
+            stock,
+            4,
+        ),
+        ("09:54:36 - INFO [main:Stock@58] - Pool-1 - Refill completed.", "message", stock, 65),
+        ("09:54:36 - INFO [main:Stock@58] - CLOSED", "message", stock, 66),
+        (
+            "\x1b[2m10:22:31\x1b[0m \x1b[33mWARN\x1b[0m \x1b[1mRefill completed.\x1b[0m",
+            "message",
+            stock,
+            4,
+        ),
+        (log.as_str(), "message", stock, 67),
+        ("Removing stale basket file: /srv/4711", "message", "sweep.py", 1),
+        ("Till is starting in single mode now", "message", "runner.rb", 1),
+        ("订单4711发货失败，仓库12库存不足", "message", "Order.java", 1),
+        ("10:22:31 ERROR 订单甲发货失败，仓库上海库存不足", "message", "Order.java", 1),
+        ("10:22:31 ERROR mail could not be sent: connection refused", "similar", "cmd/main.go", 3),
+        (
+            "The discount of a voucher is NOT rounded\n```\nfrom shop import *\nlang:none /(/\n```\nI expected less.",
+            "report",
+            "discount.py",
+            1,
+        ),
+    ] {
+        let answer = server.search(text, "").json();
+        let first = &answer["related"][0];
+        let page = server.get(&format!("/search?q={}", escape(text))).text();
+        let link = page.split("<h3><a href=\"").nth(1).and_then(|rest| rest.split('"').next());
+        if first["path"] != path
+            || first["chunks"][0]["ranges"][0]["start"]["line"] != line
+            || !has_alert(&answer, &format!("related-{kind}"))
+            || !link.is_some_and(|link| link.contains(path) && link.ends_with(&format!("#L{line}")))
+        {
+            wrong.push(format!("{text}\ngave {first}, {}, and {link:?}", answer["alerts"]));
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
+}
+
+#[test]
+fn doubts_about_a_position_are_reported_and_syntax_is_not() {
+    let server = Server::shared("pasted-shop", shop);
+    for (text, code, expected) in [
+        ("09:54:36 INFO [main:Stock@58] - CLOSED", "frame-moved", true),
+        ("09:54:36 INFO [main:Stock@66] - CLOSED", "frame-moved", false),
+        ("level=info caller=main.go:2 msg=\"nobody prints this\"", "frame-unconfirmed", true),
+        ("main.go:2", "frame-unconfirmed", false),
+        ("10:22:31 ERROR the mail could not be sent", "lowercase-operator", false),
+        ("the mail could not be sent", "lowercase-operator", false),
+        ("mail not sent", "lowercase-operator", true),
+    ] {
+        let answer = server.search(text, "").json();
+        assert_eq!(has_alert(&answer, code), expected, "{text}: {answer}");
+    }
+    for text in ["/* in bytes */", "int depth; /* in bytes */"] {
+        let answer = server.search(text, "").json();
+        assert_eq!(answer["results"][0]["path"], "queue.c", "{answer}");
+    }
+}
+
 #[test]
 fn pages_and_terminals_show_the_line_first() {
     let server = Server::shared("pasted", repository);

@@ -29,3 +29,4 @@ mod weights;
 pub use intent::{Intent, reads_as_sentence};
 pub(super) use shortlist::Shortlist;
 pub(super) use terms::Question;
+pub use terms::is_stop_word;

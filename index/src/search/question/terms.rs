@@ -165,7 +165,8 @@ impl fmt::Display for Question {
 }
 
 /// Returns whether a word is too common or too short to be searched for.
-pub(super) fn is_stop_word(word: &str) -> bool {
+#[doc(hidden)]
+pub fn is_stop_word(word: &str) -> bool {
     word.len() < 2 || STOP_WORDS.split(' ').any(|stop| stop.eq_ignore_ascii_case(word))
 }
 

@@ -3,17 +3,15 @@
 use std::collections::{HashMap, HashSet};
 use std::rc::Rc;
 
-use aeterna_index::search::SearchRequest;
+use aeterna_index::languages::is_test;
 use aeterna_node_api::frames::Frame;
-use aeterna_node_api::pasted::PastedText;
-use aeterna_node_api::search::{SearchResult, Skipped, Symbol};
+use aeterna_node_api::search::{SearchResult, Symbol};
 use aeterna_query::{Qualifier, all_of, any_of};
 
 use super::MAX_CANDIDATES;
 use super::paths::{PrintedPath, pattern};
 use super::source::{EVERY_LINE, Source};
-use crate::entry::Search;
-use crate::saved::default_alert;
+use crate::pasted::side::{Content, Side};
 
 /// Maximum size of the terms for the names of files, which are about 100. Those of libraries are left out first.
 const MAX_NAMES_BYTES: usize = 4 << 10;
@@ -34,31 +32,27 @@ const MAX_HELD_LINES: usize = 250_000;
 type Key = (String, String);
 
 pub(super) struct Lookup<'a> {
-    search: &'a Search<'a>,
-    pasted: &'a PastedText,
+    side: &'a Side<'a>,
     sources: HashMap<Key, Rc<[Source]>>,
     definitions: HashMap<Key, Vec<Symbol>>,
     held_lines: usize,
-    pub(super) gaps: Vec<Skipped>,
     /// The reason why some files were not looked for.
     pub(super) limit_reached: Option<String>,
 }
 
 impl<'a> Lookup<'a> {
-    pub(super) fn new(search: &'a Search<'a>, pasted: &'a PastedText) -> Self {
+    pub(super) fn new(side: &'a Side<'a>) -> Self {
         Self {
-            search,
-            pasted,
+            side,
             sources: HashMap::new(),
             definitions: HashMap::new(),
             held_lines: 0,
-            gaps: Vec::new(),
             limit_reached: None,
         }
     }
 
-    pub(super) fn request(&self) -> &SearchRequest {
-        self.search.request
+    pub(super) fn context_lines(&self) -> usize {
+        self.side.search.request.context_lines
     }
 
     /// Returns the files that have the name of a frame's file. If there are many, the likely ones come first.
@@ -87,7 +81,7 @@ impl<'a> Lookup<'a> {
         if names.is_empty() {
             return Ok(Vec::new());
         }
-        let named = self.find(&any_of(&names), MAX_FILES, false)?;
+        let named = self.find(&any_of(&names), MAX_FILES, Content::None)?;
         let mut files = self.likely_files(&wanted, &named)?;
         files.extend(named);
         let mut seen = HashSet::new();
@@ -106,14 +100,13 @@ impl<'a> Lookup<'a> {
             self.limit_reached = Some("many files have their names; add `repo:`".to_owned());
         }
         // `repo:` would lift the caller's default set.
-        let Search { state, caller, request, .. } = *self.search;
-        let may_name_repositories = is_cut && default_alert(state, caller, request).is_none();
+        let may_name_repositories = is_cut && self.side.search.default_alert().is_none();
         let (mut mentioning, mut others) = (Vec::new(), Vec::new());
         for (frame, path) in wanted.iter().take(MAX_NARROWED) {
             let mut crowded = Vec::new();
             if is_cut {
                 for condition in path.narrower(may_name_repositories) {
-                    let found = self.find(&condition, MAX_NARROWED_FILES, false)?;
+                    let found = self.find(&condition, MAX_NARROWED_FILES, Content::None)?;
                     crowded.extend((found.len() > MAX_CANDIDATES).then_some(condition));
                     others.extend(found);
                 }
@@ -128,11 +121,29 @@ impl<'a> Lookup<'a> {
             for condition in crowded {
                 let query =
                     all_of([condition, Qualifier::Content.matching(&format!(r"\b{word}\b"))]);
-                mentioning.extend(self.find(&query, MAX_NARROWED_FILES, false)?);
+                mentioning.extend(self.find(&query, MAX_NARROWED_FILES, Content::None)?);
             }
         }
         mentioning.extend(others);
         Ok(mentioning)
+    }
+
+    /// Returns the file that defines a function, if only one does in the repository and language of `former`.
+    pub(super) fn defining(
+        &self,
+        function: &str,
+        former: &SearchResult,
+    ) -> Result<Option<SearchResult>, String> {
+        let name = Qualifier::Symbol.matching(&format!("^{}$", pattern(function)));
+        let query = all_of([Qualifier::Repository.with(&former.repository), name]);
+        let mut files = self.find(&query, MAX_NARROWED_FILES, Content::None)?;
+        files.retain(|file| {
+            file.repository_id == former.repository_id
+                && file.language == former.language
+                && !is_test(file.path.as_bytes())
+        });
+        files.dedup_by(|one, other| one.path == other.path);
+        Ok(files.pop().filter(|_| files.is_empty()))
     }
 
     /// Returns the versions of a file.
@@ -165,36 +176,24 @@ impl<'a> Lookup<'a> {
         Ok(self.definitions.entry(key(file)).or_default().clone())
     }
 
-    fn find_in(&mut self, file: &SearchResult, term: String) -> Result<Vec<SearchResult>, String> {
+    fn find_in(&self, file: &SearchResult, term: String) -> Result<Vec<SearchResult>, String> {
         let repository = Qualifier::Repository.with(&file.repository);
         let path = Qualifier::Path.matching(&format!("^{}$", pattern(&file.path)));
         let query = all_of([repository, path, term]);
-        let mut versions = self.find(&query, MAX_VERSIONS, true)?;
+        let mut versions =
+            self.find(&query, MAX_VERSIONS, Content::Lines { matches: MAX_LINES, context: 0 })?;
         versions.retain(|one| one.repository_id == file.repository_id && one.path == file.path);
         Ok(versions)
     }
 
     fn find(
-        &mut self,
+        &self,
         query: &str,
         files: usize,
-        chunks: bool,
+        content: Content,
     ) -> Result<Vec<SearchResult>, String> {
         // In a group, `case:` does not apply to the typed filters.
         let group = any_of([all_of([Qualifier::Case.with("no").as_str(), query])]);
-        let query = self.pasted.narrowed(&group);
-        let mut request = self.search.side_request(query, files)?;
-        (request.chunks, request.context_lines) = (chunks, 0);
-        if chunks {
-            request.limits.ranges_per_document = MAX_LINES;
-        }
-        let (results, gaps) = self.search.side_search(&request)?;
-        for gap in gaps {
-            let is_same = |known: &Skipped| known.reason == gap.reason && known.items == gap.items;
-            if !self.gaps.iter().any(is_same) {
-                self.gaps.push(gap);
-            }
-        }
-        Ok(results)
+        self.side.find(&group, files, content)
     }
 }

@@ -15,16 +15,18 @@ use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 
 use aeterna_node_api::frames::{FRAME_MOVED, FRAMES_LEFT_OUT, Frame, frames};
-use aeterna_node_api::pasted::PastedText;
 use aeterna_node_api::question::RELATED_INCOMPLETE;
 use aeterna_node_api::search::{SearchNotice, SearchResult};
 
 use self::lookup::Lookup;
 use self::paths::{Fit, PrintedPath, Trust};
 use self::source::Evidence;
-use crate::entry::Search;
 use crate::pasted::Found;
+use crate::pasted::side::Side;
+use crate::related::alert;
 
+/// Alert code: nothing shows that the line of a frame is still the same.
+const FRAME_UNCONFIRMED: &str = "frame-unconfirmed";
 /// Maximum number of files that are read for one frame.
 const MAX_CANDIDATES: usize = 4;
 /// Maximum number of other frames that speak for a repository.
@@ -51,27 +53,35 @@ struct Place {
     result: SearchResult,
     line: u32,
     score: usize,
+    evidence: Evidence,
 }
 
-/// Returns the frames' lines in the printed order; `None` if no frame is in the index. The error is the reason for a
-/// failure.
-pub(crate) fn find(search: &Search<'_>, pasted: &PastedText) -> Result<Option<Found>, String> {
-    let mut frames = frames(pasted.text());
-    let mut seen = HashSet::new();
-    frames.retain(|it| seen.insert((it.path.clone(), it.line.ok_or_else(|| it.function.clone()))));
+/// Returns the frames' lines in the printed order. The error is the reason for a failure.
+pub(crate) fn find(side: &Side<'_>) -> Result<Found, String> {
+    let outline = side.pasted.outline();
+    let frames = distinct(&frames(side.pasted.without_colours()), outline.ends_with_failure);
     let paths: Vec<PrintedPath> = frames.iter().map(PrintedPath::new).collect();
-    let mut lookup = Lookup::new(search, pasted);
+    let mut lookup = Lookup::new(side);
     let files = lookup.files(&frames, &paths)?;
     let (mut found, mut missing) = (Found::default(), 0);
     let mut failure = lookup.limit_reached.take();
-    let page = search.request.with_query(pasted.with_filters("")).results_per_page();
-    let page = page.unwrap_or(search.request.page_size);
-    for (frame, candidates) in frames.iter().zip(candidates(&paths, &files)) {
+    let (page, mut unconfirmed) = (side.page(), Vec::new());
+    let mut all: Vec<_> = frames.iter().zip(candidates(&paths, &files)).collect();
+    // If the page is too short, it keeps the innermost frames.
+    if outline.ends_with_failure {
+        all.reverse();
+    }
+    for (frame, candidates) in all {
         // One more shows that the page is too short.
         if found.related.len() > page {
             break;
         }
-        let places = match places(&mut lookup, frame, &candidates, frames.len() == 1) {
+        let named = places(&mut lookup, frame, &candidates, frames.len() == 1);
+        let followed = match found.related.is_empty() {
+            true => named.and_then(|named| follow_function(&mut lookup, frame, &candidates, named)),
+            false => named,
+        };
+        let places = match followed {
             Ok(places) => places,
             Err(reason) => {
                 failure = Some(reason);
@@ -82,20 +92,43 @@ pub(crate) fn find(search: &Search<'_>, pasted: &PastedText) -> Result<Option<Fo
         if found.alerts.len() < MAX_MOVED {
             found.alerts.extend(places.first().and_then(|place| moved(frame, place)));
         }
+        // A place alone, such as `cart.py:2`, is most likely of this version.
+        let is_of_run = frame.function.is_some() || !outline.messages.is_empty();
+        let doubted = places.first().filter(|it| is_of_run && it.evidence <= Evidence::Unknown);
+        unconfirmed.extend(doubted.map(|it| format!("line {} of `{}`", it.line, it.result.path)));
         found.related.extend(places.into_iter().map(|place| place.result));
     }
+    if outline.ends_with_failure {
+        found.related.reverse();
+    }
     if found.related.is_empty() {
-        return failure.map_or(Ok(None), Err);
+        return failure.map_or(Ok(found), Err);
+    }
+    if let [first, others @ ..] = &unconfirmed[..] {
+        let more =
+            if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+        let message =
+            format!("{first}{more} could not be confirmed; the code may have changed since");
+        found.alerts.push(alert(FRAME_UNCONFIRMED, message));
     }
     if missing > 0 {
         let message = format!("no file was found for {missing} of {} frames", frames.len());
-        found.alerts.push(notice(FRAMES_LEFT_OUT, message));
+        found.alerts.push(alert(FRAMES_LEFT_OUT, message));
     }
-    let incomplete =
-        |reason| notice(RELATED_INCOMPLETE, format!("frames may be missing: {reason}"));
+    let incomplete = |reason| alert(RELATED_INCOMPLETE, format!("frames may be missing: {reason}"));
     found.alerts.extend(failure.map(incomplete));
-    found.gaps = lookup.gaps;
-    Ok(Some(found))
+    Ok(found)
+}
+
+/// Returns one frame for each place. Of neighbours, that is the outermost: a runtime prints a built-in function with the
+/// place of its caller.
+fn distinct(frames: &[Frame], is_innermost_last: bool) -> Vec<Frame> {
+    let place = |it: &Frame| (it.path.clone(), it.line.ok_or_else(|| it.function.clone()));
+    let neighbours = frames.chunk_by(|one, next| place(one) == place(next));
+    let outermost =
+        neighbours.filter_map(|all| if is_innermost_last { all.first() } else { all.last() });
+    let mut seen = HashSet::new();
+    outermost.filter(|frame| seen.insert(place(frame))).cloned().collect()
 }
 
 /// Returns the best files for each path, best first.
@@ -150,9 +183,14 @@ fn places(
             let has_support = is_alone || candidate.votes > 0;
             if evidence >= needed(frame, Fit { trust, ..candidate.fit }, has_support)
                 && (frame.line.is_some() || evidence == Evidence::Definition)
-                && let Some(result) = source.result_at(line, lookup.request())
+                && let Some(result) = source.result_at(line, lookup.context_lines())
             {
-                versions.push(Place { result, line, score: candidate.score() + evidence.score() });
+                versions.push(Place {
+                    result,
+                    line,
+                    evidence,
+                    score: candidate.score() + evidence.score(),
+                });
             }
         }
         best.extend(versions.into_iter().min_by_key(|place| Reverse(place.score)));
@@ -164,6 +202,25 @@ fn places(
     Ok(best)
 }
 
+/// Returns the place in another file, if the frame's own file is known but no longer has its function.
+fn follow_function(
+    lookup: &mut Lookup<'_>,
+    frame: &Frame,
+    candidates: &[Candidate<'_>],
+    named: Vec<Place>,
+) -> Result<Vec<Place>, String> {
+    let former = named.first().filter(|place| place.evidence <= Evidence::Unmentioned);
+    let sure = candidates.first().filter(|candidate| candidate.fit.trust == Trust::Sure);
+    let (Some(former), Some(sure), Some(function)) = (former, sure, &frame.function) else {
+        return Ok(named);
+    };
+    let Some(file) = lookup.defining(function, &former.result)? else { return Ok(named) };
+    let candidate = Candidate { file: &file, fit: sure.fit, votes: sure.votes };
+    let mut moved = places(lookup, frame, &[candidate], false)?;
+    moved.retain(|place| place.evidence >= Evidence::Definition);
+    Ok(if moved.is_empty() { named } else { moved })
+}
+
 /// The less of a path fits, the more the file's content must agree with the frame.
 fn needed(frame: &Frame, fit: Fit, has_support: bool) -> Evidence {
     let is_coincidence = fit.is_common && frame.package.is_none() && !has_support;
@@ -173,6 +230,7 @@ fn needed(frame: &Frame, fit: Fit, has_support: bool) -> Evidence {
         Trust::Likely => Evidence::Unmentioned,
         Trust::NameOnly if has_support => Evidence::Unknown,
         Trust::NameOnly => Evidence::InFunction,
+        Trust::Doubtful if fit.is_named => Evidence::Definition,
         Trust::Doubtful => Evidence::best_for(frame).max(Evidence::InFunction),
     }
 }
@@ -180,12 +238,9 @@ fn needed(frame: &Frame, fit: Fit, has_support: bool) -> Evidence {
 fn moved(frame: &Frame, place: &Place) -> Option<SearchNotice> {
     let printed = frame.line.filter(|line| *line != place.line)?;
     let (path, line) = (&place.result.path, place.line);
+    let name = frame.path.rsplit('/').next()?;
     let message = format!(
-        "line {printed} of `{path}` does not fit its frame, as the trace is of another version; showing line {line}"
+        "line {printed} of `{name}` does not fit its frame, as the trace is of another version; showing `{path}:{line}`"
     );
-    Some(notice(FRAME_MOVED, message))
-}
-
-fn notice(code: &str, message: String) -> SearchNotice {
-    SearchNotice { code: code.to_owned(), message, rewrite: None, position: None }
+    Some(alert(FRAME_MOVED, message))
 }

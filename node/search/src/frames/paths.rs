@@ -15,7 +15,7 @@ const COMMON_NAMES: [&str; 10] =
 /// How strongly two paths suggest that they name the same file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Trust {
-    /// The frame is of a library, and nothing says that the repository is that library.
+    /// The frame is of a library, and either the repository or the folder has another name.
     Doubtful,
     NameOnly,
     Likely,
@@ -82,6 +82,8 @@ impl PrintedPath {
             Some(parts) if is_named && shared + 1 >= parts => Trust::Sure,
             Some(parts) if shared >= parts.max(2) => Trust::Sure,
             Some(parts) if shared + 1 >= parts && (shared > 1 || parts == 1) => Trust::Doubtful,
+            // The library may have moved the file.
+            Some(_) if is_named => Trust::Doubtful,
             Some(_) => return None,
             None if is_all_printed || shared >= SURE_PARTS || is_named && is_all_stored => {
                 Trust::Sure

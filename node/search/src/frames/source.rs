@@ -1,6 +1,5 @@
 //! Checks whether a frame agrees with the lines of a file, and finds its line if that has moved.
 
-use aeterna_index::search::SearchRequest;
 use aeterna_node_api::frames::Frame;
 use aeterna_node_api::search::{Chunk, Position, Range, SearchResult, Symbol};
 use aeterna_query::SymbolKind;
@@ -120,7 +119,12 @@ impl Source {
         let nearest = printed.min(self.lines.last().map_or(1, |line| line.start.line));
         let without_evidence = if index.is_some() { Evidence::Unknown } else { Evidence::TooShort };
         let Some(function) = &frame.function else { return Ok((nearest, without_evidence)) };
-        if index.is_some_and(|index| self.is_indented_under(index, function)) {
+        // Ruby prints a built-in constructor with the line that calls it.
+        let calls = |index: usize| {
+            let text = &self.lines[index].text;
+            function == "initialize" && (text.contains(".new") || text.contains(".open"))
+        };
+        if index.is_some_and(|index| calls(index) || self.is_indented_under(index, function)) {
             return Ok((printed, Evidence::InFunction));
         }
         if !self.lines.iter().any(|line| has_word(&line.text, function)) {
@@ -191,12 +195,12 @@ impl Source {
         start <= line && !definitions.iter().any(ends)
     }
 
-    /// Returns the file with a line marked in it, in the form that the request asks for.
-    pub(super) fn result_at(&self, line: u32, request: &SearchRequest) -> Option<SearchResult> {
+    /// Returns the file with a line marked in it.
+    pub(super) fn result_at(&self, line: u32, context: usize) -> Option<SearchResult> {
         let index = self.index_of(line)?;
         // Context ends at a line that was cut.
         let is_whole = |line: &&Line| line.text.ends_with('\n');
-        let (context, marked) = (request.context_lines, &self.lines[index]);
+        let marked = &self.lines[index];
         let above = self.lines[..index].iter().rev().take(context).take_while(is_whole).count();
         let below = self.lines[index..].iter().take(context).take_while(is_whole).count();
         let shown = &self.lines[index - above..self.lines.len().min(index + below + 1)];
@@ -214,7 +218,7 @@ impl Source {
             cut: shown.last().is_some_and(|line| !is_whole(&line) && !is_last(line)),
         };
         Some(SearchResult {
-            chunks: Vec::from_iter(request.chunks.then_some(chunk)),
+            chunks: vec![chunk],
             path_ranges: Vec::new(),
             ranges_cut: false,
             match_count: 1,
@@ -261,7 +265,6 @@ fn is_callable(symbol: &Symbol) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use aeterna_index::search::Visible;
     use aeterna_node_api::frames::frames;
     use serde_json::{from_value, json};
 
@@ -318,9 +321,7 @@ mod tests {
 
     #[test]
     fn a_result_marks_the_line_within_its_context() {
-        let mut request = SearchRequest::new("", Visible::All);
-        request.context_lines = 1;
-        let chunk = source().result_at(12, &request).unwrap().chunks.remove(0);
+        let chunk = source().result_at(12, 1).unwrap().chunks.remove(0);
         assert_eq!(
             (chunk.start.line, chunk.content.as_str()),
             (11, "def pay():\r\n\tpass # é\r\n")

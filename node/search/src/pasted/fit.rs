@@ -22,7 +22,8 @@ const MISFIT: f32 = 2.0;
 const OTHER_CASE: f32 = 0.9;
 /// Maximum number of pairs of equal tokens. The time grows with its square.
 const MAX_PAIRS: usize = 400;
-const MIN_WORDS: usize = 2;
+/// A template is dropped early if it has one word of a message with more words than this.
+const SHORT_MESSAGE: usize = 3;
 
 /// Indexes of two equal tokens.
 #[derive(Clone, Copy, Debug)]
@@ -35,8 +36,15 @@ pub(super) struct Pair {
 pub(super) struct Fit {
     pub score: f32,
     pub pairs: Vec<Pair>,
-    /// Number of words among the pairs.
+    /// Number of the message's words and names among the pairs.
     pub words: usize,
+    /// The covered share of the message, and of those clauses that have a pair.
+    pub share: f32,
+    pub clause_share: f32,
+    /// The share of the literals' words that the message lacks.
+    pub lacking: f32,
+    /// Whether the first word of the message is covered, or fills a hole.
+    pub is_leading: bool,
     /// Whether the message has every word of the literals that it shares a word with.
     pub is_whole: bool,
     /// Whether the template has a hole wherever the message has other text.
@@ -50,29 +58,55 @@ impl Fit {
 }
 
 pub(super) fn fit(message: &Message<'_>, template: &Template<'_>) -> Option<Fit> {
-    let is_of_word = |pair: &&Pair| is_word(template.tokens[pair.template].text);
+    let is_expected = |pair: &&Pair| message.tokens[pair.message].expected > 0.0;
     let all = equal_tokens(message, template);
-    if all.iter().filter(is_of_word).count() < MIN_WORDS {
+    let may_be_single = template.is_string
+        && (message.word_count() <= SHORT_MESSAGE || !message.log.origins.is_empty());
+    let least = if may_be_single { 1 } else { 2 };
+    if all.iter().filter(is_expected).count() < least {
         return None;
     }
     let (score, pairs) = Costs::new(message, template).best_path(&all)?;
-    let words: Vec<Pair> = pairs.iter().filter(is_of_word).copied().collect();
-    let lacks = |index: usize| {
-        let token = &template.tokens[index];
-        is_word(token.text)
-            && token.text.len() > 1
-            && words.iter().any(|pair| template.tokens[pair.template].argument == token.argument)
-            && words.iter().all(|pair| pair.template != index)
-    };
-    let is_whole = template.is_string && !(0..template.tokens.len()).any(lacks);
-    let is_tight = is_tight(message, template, &pairs);
-    (words.len() >= MIN_WORDS).then_some(Fit {
+    let shared: Vec<Pair> = pairs.iter().filter(is_expected).copied().collect();
+    let (first, last) = (*shared.first()?, *shared.last()?);
+    let word = |pair: &Pair| message.tokens[pair.message].word;
+    let words = shared.chunk_by(|one, next| word(one) == word(next)).count();
+    let lacking = lacking(template, &pairs, &shared);
+    let covered = message.expected(shared.iter().map(|pair| pair.message));
+    let clauses = message.tokens[first.message].clause..=message.tokens[last.message].clause;
+    let everything = || 0..message.tokens.len();
+    let in_clauses = everything().filter(|at| clauses.contains(&message.tokens[*at].clause));
+    let words_before = message.tokens[..first.message].iter().filter_map(|token| token.word).max();
+    let has_hole_before = template.tokens[first.template].holes > 0;
+    (words > 1 || may_be_single && lacking == 0.0).then(|| Fit {
         score,
-        words: words.len(),
+        words,
+        share: covered / message.expected(everything()),
+        clause_share: covered / message.expected(in_clauses),
+        lacking,
+        is_leading: words_before
+            .is_none_or(|index| index == 0 && (has_hole_before || word(&first) == Some(0))),
+        is_whole: template.is_string && lacking == 0.0,
+        is_tight: is_tight(message, template, &pairs),
         pairs,
-        is_whole,
-        is_tight,
     })
+}
+
+/// Returns the share of words without a pair, in those literals that have a `shared` word.
+fn lacking(template: &Template<'_>, pairs: &[Pair], shared: &[Pair]) -> f32 {
+    let (mut all, mut lacking) = (0.0, 0.0);
+    for (index, token) in template.tokens.iter().enumerate() {
+        if is_word(token.text)
+            && token.text.len() > 1
+            && shared.iter().any(|pair| template.tokens[pair.template].argument == token.argument)
+        {
+            all += weight(token.text);
+            if pairs.iter().all(|pair| pair.template != index) {
+                lacking += weight(token.text);
+            }
+        }
+    }
+    lacking / f32::max(all, 1.0)
 }
 
 /// Returns the pairs in the order of the template. Punctuation is left out if there are too many.
@@ -93,8 +127,9 @@ fn equal_tokens(message: &Message<'_>, template: &Template<'_>) -> Vec<Pair> {
 fn is_tight(message: &Message<'_>, template: &Template<'_>, pairs: &[Pair]) -> bool {
     let (Some(first), Some(last)) = (pairs.first(), pairs.last()) else { return false };
     let holes = |pair: &Pair| template.tokens[pair.template].holes;
-    let has_words =
-        |tokens: Range<usize>| message.tokens[tokens].iter().any(|token| is_word(token.text));
+    let has_words = |tokens: Range<usize>| {
+        message.tokens[tokens].iter().any(|token| token.word.is_some() && is_word(token.text))
+    };
     (holes(first) > 0 || !has_words(0..first.message))
         && (template.holes > holes(last) || !has_words(last.message + 1..message.tokens.len()))
         && pairs.iter().zip(&pairs[1..]).all(|(one, next)| {
@@ -202,7 +237,7 @@ mod tests {
     fn fit_of(text: &str, code: &str) -> Fit {
         let mut log = LogMessage::default();
         log.text = text.to_owned();
-        fit(&Message::new(&log), &templates(code)[0]).unwrap()
+        fit(&Message::new(&log, &log.text), &templates(code)[0]).unwrap()
     }
 
     #[test]

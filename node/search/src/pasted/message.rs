@@ -1,6 +1,8 @@
 //! Splits a message into the tokens that are compared with code, and into runs of words that the index can find.
 
-use aeterna_node_api::pasted::LogMessage;
+use std::ops::Range;
+
+use aeterna_node_api::pasted::{LogMessage, is_exception, is_unspaced};
 use aeterna_query::Qualifier;
 use aeterna_query::regex::escaped;
 
@@ -8,41 +10,83 @@ use super::template::{is_word, token_length};
 
 /// Maximum number of tokens of a message, and of its header.
 const MAX_TOKENS: usize = 200;
-const MAX_HEADER_TOKENS: usize = 40;
-/// Maximum number of runs in one search.
-const MAX_RUNS: usize = 16;
+const MAX_HEADER_TOKENS: usize = 16;
 /// A longer word is a value.
 const MAX_WORD_BYTES: usize = 48;
 /// A run needs this many bytes in a row, as the index cannot narrow a search for fewer.
 const MIN_RUN_BYTES: usize = 7;
 const MIN_BYTES_BESIDE_VALUE: usize = 4;
 const MIN_SINGLE_WORD_BYTES: usize = 12;
+/// Number of words that are searched in the file that a logger names.
+const RAREST_WORDS: usize = 3;
 /// Minimum number of words between two colons that are searched as a whole.
 const CLAUSE_WORDS: usize = 3;
 /// Letters of a word count up to this number, so that one long name does not outweigh a sentence.
 const MAX_WEIGHED_LETTERS: usize = 8;
-/// Weights of tokens outside of the message itself.
-const HEADER: f32 = 0.3;
-const CAUSE: f32 = 0.6;
 const STOP_WORDS: [&str; 22] = [
     "a", "an", "and", "are", "as", "at", "be", "by", "for", "from", "in", "is", "it", "no", "not",
     "of", "on", "or", "the", "to", "was", "with",
 ];
 
-pub(super) struct Token<'m> {
-    pub text: &'m str,
-    pub weight: f32,
-    /// Index of its word. Tokens of the header and of values have none.
-    pub word: Option<usize>,
+/// What a part of a line is likely to be.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Role {
+    Header,
+    Text,
+    /// The key in `key=value`, which a logger may have added.
+    Key,
+    /// A qualified name, or a word in quotes.
+    Name,
+    Value,
 }
 
-/// Text between spaces that may be in the code as it is.
-struct Word<'m> {
-    text: &'m str,
-    /// Whether a value or a line break is before the word.
+impl Role {
+    /// Returns the factors for [`Token::weight`] and [`Token::expected`].
+    fn factors(self) -> (f32, f32) {
+        match self {
+            Self::Header => (0.3, 0.0),
+            Self::Text => (1.0, 1.0),
+            Self::Key => (1.0, 0.4),
+            Self::Name => (0.6, 0.15),
+            Self::Value => (0.6, 0.0),
+        }
+    }
+
+    fn of(word: &str) -> Self {
+        let name = bare(word);
+        let is_quoted = word.starts_with(['\'', '`', '<']) || word.contains('"');
+        let is_qualified = name.matches('.').count() > 1 || name.contains("::");
+        if !word.contains(char::is_alphabetic)
+            || word.starts_with('/')
+            || word.matches('/').count() > 1
+            || word.contains(|c: char| c.is_ascii_digit() || c == '\\')
+        {
+            Self::Value
+        } else if is_quoted || is_qualified || word.len() > MAX_WORD_BYTES {
+            Self::Name
+        } else {
+            Self::Text
+        }
+    }
+}
+
+pub(super) struct Token<'m> {
+    pub text: &'m str,
+    /// The gain if code has the token.
+    pub weight: f32,
+    /// Its part of the text that the printing code is expected to have.
+    pub expected: f32,
+    /// Index of its word. Tokens of the header, of names and of values have none.
+    pub word: Option<usize>,
+    pub clause: usize,
+}
+
+/// Text between spaces that may be in the code as it is, or two letters of a script without spaces.
+struct Word {
+    place: Range<usize>,
+    /// Whether a value is before the word.
     follows_gap: bool,
-    /// Whether a colon or a line break is before the word, as between wrapped errors.
-    begins_clause: bool,
+    clause: usize,
     /// Whether a line that prints the word has been found.
     is_explained: bool,
 }
@@ -56,72 +100,90 @@ pub(super) struct Run {
     pub text: String,
 }
 
-#[derive(Default)]
 pub(super) struct Message<'m> {
+    pub log: &'m LogMessage,
+    /// The text of the log's line, or its cause.
+    text: &'m str,
     pub tokens: Vec<Token<'m>>,
-    /// Number of tokens of the header, which are the first.
-    pub header: usize,
-    words: Vec<Word<'m>>,
+    /// The words of the header in lower case, such as `warn` and `ioexception`.
+    pub header_words: Vec<String>,
+    words: Vec<Word>,
+    names: Vec<&'m str>,
+    clause: usize,
 }
 
 pub(super) fn weight(token: &str) -> f32 {
     match is_word(token) {
+        true if token.starts_with(is_unspaced) => 4.5,
         true => (token.chars().take(MAX_WEIGHED_LETTERS).count() + 2) as f32,
         false => 1.0,
     }
 }
 
 impl<'m> Message<'m> {
-    pub(super) fn new(log: &'m LogMessage) -> Self {
-        let mut message = Self::default();
-        message.add_tokens(&log.header, HEADER, None);
-        message.tokens.truncate(MAX_HEADER_TOKENS);
-        message.header = message.tokens.len();
-        log.text.lines().for_each(|line| message.add_line(line, 1.0));
-        message.add_line(&log.cause, CAUSE);
+    pub(super) fn new(log: &'m LogMessage, text: &'m str) -> Self {
+        let in_header = log.header.split(|c: char| !c.is_ascii_alphabetic());
+        let header_words = in_header.filter(|word| word.len() >= MIN_BYTES_BESIDE_VALUE);
+        let header_words =
+            header_words.map(|word| word.to_ascii_lowercase().replace("warning", "warn")).collect();
+        let (tokens, words, names) = (Vec::new(), Vec::new(), Vec::new());
+        let mut message = Self { log, text, tokens, header_words, words, names, clause: 0 };
+        // The end of the header may be the start of the printed text.
+        message.add_tokens(&log.header, Role::Header, None);
+        message.tokens.drain(..message.tokens.len().saturating_sub(MAX_HEADER_TOKENS));
+        let mut at = 0;
+        while at < text.len() && message.tokens.len() < MAX_TOKENS {
+            at = text.len() - text[at..].trim_start().len();
+            let whole = &text[at..at + word_length(&text[at..])];
+            message.add_word(at, whole);
+            at += whole.len();
+        }
         message
     }
 
-    fn add_line(&mut self, line: &'m str, factor: f32) {
-        let (mut follows_gap, mut begins_clause) = (true, true);
-        for whole in line.split_whitespace() {
-            if self.tokens.len() >= MAX_TOKENS {
-                return;
-            }
-            let (text, value) = whole.split_at(key_length(whole));
-            let is_text = may_be_in_code(text);
-            self.add_tokens(text, factor, is_text.then_some(self.words.len()));
-            self.add_tokens(value, factor, None);
-            if is_text {
-                self.words.push(Word { text, follows_gap, begins_clause, is_explained: false });
-            }
-            follows_gap = !is_text || !value.is_empty();
-            begins_clause = whole.ends_with(':') || begins_clause && !is_text;
+    fn add_word(&mut self, start: usize, whole: &'m str) {
+        self.clause += usize::from(whole.starts_with(['(', '{', '[']));
+        let (text, value) = whole.split_at(key_length(whole));
+        let role = match Role::of(text) {
+            Role::Text if value.starts_with('=') => Role::Key,
+            role => role,
+        };
+        let is_text = matches!(role, Role::Text | Role::Key);
+        self.add_tokens(text, role, is_text.then_some(self.words.len()));
+        self.add_tokens(value, Role::Value, None);
+        if is_text {
+            let between = self.words.last().map(|last| &self.text[last.place.end..start]);
+            let follows_gap = !matches!(between, Some("" | " "));
+            let (place, clause) = (start..start + text.len(), self.clause);
+            self.words.push(Word { place, follows_gap, clause, is_explained: false });
+        } else if role == Role::Name && !is_exception(text) {
+            self.names.push(bare(text));
         }
+        self.clause += usize::from(whole.ends_with([':', ';', '.', '：', '。']) || whole == "-");
     }
 
-    fn add_tokens(&mut self, mut rest: &'m str, factor: f32, word: Option<usize>) {
+    fn add_tokens(&mut self, mut rest: &'m str, role: Role, word: Option<usize>) {
+        let (gain, share) = role.factors();
         while !rest.is_empty() && self.tokens.len() < MAX_TOKENS {
             let (text, after) = rest.split_at(token_length(rest));
             if !text.trim().is_empty() && text != "\\" {
-                self.tokens.push(Token { text, weight: factor * weight(text), word });
+                let (full, clause) = (weight(text), self.clause);
+                let expected = if is_word(text) { share * full } else { 0.0 };
+                self.tokens.push(Token { text, weight: gain * full, expected, word, clause });
             }
             rest = after;
         }
     }
 
-    /// Returns the weight of those tokens that may be in the code.
-    pub(super) fn text_weight(&self, tokens: impl Iterator<Item = usize>) -> f32 {
-        let tokens = tokens.map(|index| &self.tokens[index]);
-        let text = tokens.filter(|token| token.word.is_some() && is_word(token.text));
-        text.map(|token| token.weight).sum()
+    pub(super) fn expected(&self, tokens: impl Iterator<Item = usize>) -> f32 {
+        tokens.map(|index| self.tokens[index].expected).sum()
     }
 
     pub(super) fn unexplained_weight(&self) -> f32 {
         let is_open = |index: &usize| {
             self.tokens[*index].word.is_some_and(|word| !self.words[word].is_explained)
         };
-        self.text_weight((0..self.tokens.len()).filter(is_open))
+        self.expected((0..self.tokens.len()).filter(is_open))
     }
 
     pub(super) fn explain(&mut self, tokens: impl Iterator<Item = usize>) {
@@ -136,23 +198,80 @@ impl<'m> Message<'m> {
         self.words.len()
     }
 
-    /// Returns the runs of `length` words that are not explained yet. Shorter clauses are runs
-    /// too, since a run across a colon may come from two places.
-    pub(super) fn runs(&self, length: usize) -> Vec<Run> {
-        let clauses = self.words.chunk_by(|_, next| !next.begins_clause);
-        let clauses = clauses.filter(|clause| (CLAUSE_WORDS..length).contains(&clause.len()));
-        let neighbours = self.words.windows(length.min(self.words.len()).max(1));
-        let is_open = |run: &&[Word<'_>]| {
-            run.iter().filter(|word| !word.is_explained).count() >= run.len().min(2)
-        };
+    /// Returns the longest words and names, which are likely to be rare.
+    pub(super) fn rarest_words(&self) -> Vec<&'m str> {
+        let words = self.words.iter().map(|word| bare(&self.text[word.place.clone()]));
+        let mut all: Vec<&str> = words.chain(self.names.iter().copied()).collect();
+        all.retain(|word| word.len() >= MIN_BYTES_BESIDE_VALUE);
+        // The later words of a long message are often values, so the first word is always one.
+        if let Some(later) = all.get_mut(1..) {
+            later.sort_by_key(|word| std::cmp::Reverse(word.len()));
+        }
+        all.truncate(RAREST_WORDS);
+        all
+    }
+
+    /// Returns at most `most` runs of `length` words that are not explained yet. Shorter clauses are runs too, since a run
+    /// across a colon may come from two places.
+    pub(super) fn runs(&self, length: usize, most: usize) -> Vec<Run> {
+        if length == 1 {
+            // The word may be all that the code prints.
+            let is_short = self.words.len() <= 2;
+            let least = if is_short { MIN_RUN_BYTES } else { MIN_SINGLE_WORD_BYTES };
+            let words = self.rarest_words().into_iter().filter(|word| word.len() >= least);
+            return words.map(|word| Run::of(&[word])).collect();
+        }
+        let clauses = self.words.chunk_by(|one, next| one.clause == next.clause);
+        let clauses = clauses.enumerate().filter_map(|(index, clause)| {
+            let least = if index == 0 { 2 } else { CLAUSE_WORDS };
+            (least..length).contains(&clause.len()).then_some(clause)
+        });
+        let neighbours = self.words.windows(length.min(self.words.len()).max(2));
+        let is_open = |run: &&[Word]| run.iter().filter(|word| !word.is_explained).count() >= 2;
         let mut runs: Vec<Run> = Vec::new();
-        for run in clauses.chain(neighbours).filter(is_open).filter_map(run_of) {
+        for run in clauses.chain(neighbours).filter(is_open).filter_map(|run| self.run_of(run)) {
             if !runs.contains(&run) {
                 runs.push(run);
             }
         }
-        let count = runs.len().min(MAX_RUNS);
+        let count = runs.len().min(most);
         (0..count).map(|index| runs[index * runs.len() / count].clone()).collect()
+    }
+
+    fn run_of(&self, run: &[Word]) -> Option<Run> {
+        let text = |words: &[Word]| {
+            Some(bare(&self.text[words.first()?.place.start..words.last()?.place.end]))
+        };
+        let is_telling = |word: &&str| !STOP_WORDS.iter().any(|one| one.eq_ignore_ascii_case(word));
+        let telling = run.chunks(1).filter_map(text).filter(is_telling).count();
+        // A pair such as "for the" or "to read" is in most files, but a message may begin with "Listening on".
+        let is_first = run.first()?.place == self.words.first()?.place;
+        let needed = if run.len() == 2 && !is_first { 2 } else { 1 };
+        let parts: Vec<&str> = run.chunk_by(|_, next| !next.follows_gap).filter_map(text).collect();
+        let least = if parts.len() == 1 { MIN_RUN_BYTES } else { MIN_BYTES_BESIDE_VALUE };
+        (telling >= needed && parts.iter().any(|part| part.len() >= least)).then(|| Run::of(&parts))
+    }
+}
+
+impl Run {
+    fn of(parts: &[&str]) -> Self {
+        let term = match parts {
+            [text] => Qualifier::Content.quoting(text),
+            _ => {
+                let parts: Vec<String> = parts.iter().map(|part| escaped(part)).collect();
+                Qualifier::Content.matching(&parts.join(".+"))
+            }
+        };
+        let longest = parts.iter().copied().max_by_key(|part| part.len()).unwrap_or_default();
+        Self { term, text: longest.to_ascii_lowercase() }
+    }
+}
+
+/// Returns the length of the first word of a text.
+fn word_length(text: &str) -> usize {
+    match text.starts_with(is_unspaced) {
+        true => text.chars().take(2).take_while(|c| is_unspaced(*c)).map(char::len_utf8).sum(),
+        false => text.find(|c: char| c.is_whitespace() || is_unspaced(c)).unwrap_or(text.len()),
     }
 }
 
@@ -166,42 +285,8 @@ fn key_length(word: &str) -> usize {
     word.match_indices(['=', ':']).find(is_before_value).map_or(word.len(), |(at, _)| at)
 }
 
-/// Numbers and paths are values, and code would escape double quotes and backslashes.
-fn may_be_in_code(word: &str) -> bool {
-    word.len() <= MAX_WORD_BYTES
-        && word.contains(char::is_alphabetic)
-        && !word.starts_with('/')
-        && !word.contains(|c: char| c.is_ascii_digit() || matches!(c, '"' | '\\'))
-}
-
 fn bare(text: &str) -> &str {
     text.trim_matches(|c: char| !c.is_alphanumeric() && c != '_')
-}
-
-fn run_of(run: &[Word<'_>]) -> Option<Run> {
-    let is_stop_word =
-        |word: &Word<'_>| STOP_WORDS.iter().any(|stop| stop.eq_ignore_ascii_case(bare(word.text)));
-    let join = |part: &[Word<'_>]| {
-        bare(&part.iter().map(|word| word.text).collect::<Vec<_>>().join(" ")).to_owned()
-    };
-    let parts: Vec<String> = run.chunk_by(|_, next| !next.follows_gap).map(join).collect();
-    let least = match (run.len(), parts.len()) {
-        (1, _) => MIN_SINGLE_WORD_BYTES,
-        (_, 1) => MIN_RUN_BYTES,
-        _ => MIN_BYTES_BESIDE_VALUE,
-    };
-    let longest = parts.iter().max_by_key(|part| part.len())?;
-    if run.iter().all(is_stop_word) || longest.len() < least {
-        return None;
-    }
-    let term = match parts.as_slice() {
-        [text] => Qualifier::Content.quoting(text),
-        _ => {
-            let parts: Vec<String> = parts.iter().map(|part| escaped(part)).collect();
-            Qualifier::Content.matching(&parts.join(".+"))
-        }
-    };
-    Some(Run { term, text: longest.to_ascii_lowercase() })
 }
 
 #[cfg(test)]
@@ -212,15 +297,16 @@ mod tests {
     fn runs_skip_values_and_explained_words() {
         let mut log = LogMessage::default();
         log.text = "sync failed: cannot lease vol-7 to node=12".to_owned();
-        let mut message = Message::new(&log);
+        let mut message = Message::new(&log, &log.text);
         let expected = [
+            "content:\"sync failed\"",
             "content:/cannot lease.+to node/",
             "content:/sync failed: cannot lease.+to/",
             "content:/failed: cannot lease.+to node/",
         ];
         let terms = |runs: Vec<Run>| runs.into_iter().map(|run| run.term).collect::<Vec<_>>();
-        assert_eq!(terms(message.runs(5)), expected);
+        assert_eq!(terms(message.runs(5, 16)), expected);
         message.explain(3..message.tokens.len());
-        assert_eq!(terms(message.runs(2)), ["content:\"sync failed\""]);
+        assert_eq!(terms(message.runs(2, 16)), ["content:\"sync failed\""]);
     }
 }

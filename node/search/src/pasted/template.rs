@@ -5,6 +5,10 @@
 
 use std::ops::Range;
 
+use aeterna_node_api::pasted::is_unspaced;
+
+use super::evidence::is_comment;
+
 /// Maximum length of a placeholder in braces or parentheses.
 const MAX_PLACEHOLDER_BYTES: usize = 80;
 /// Maximum number of tokens of a template.
@@ -18,7 +22,7 @@ pub(super) struct Token<'t> {
     pub start: usize,
     /// Line of the code, from 0.
     pub line: usize,
-    /// Concatenated literals have the same number, other arguments of the call a different one.
+    /// Concatenated literals have the same number. Another argument of the call or another printed line has a higher one.
     pub argument: usize,
     /// Number of holes before the token.
     pub holes: usize,
@@ -57,6 +61,7 @@ impl<'t> Template<'t> {
                 }
                 at += length;
             } else if let Some(escaped) = rest.strip_prefix('\\') {
+                self.arguments += usize::from(escaped.starts_with('n'));
                 at += 1 + usize::from(escaped.starts_with(['n', 't', 'r']));
             } else {
                 let text = &rest[..token_length(rest)];
@@ -80,7 +85,7 @@ pub(super) fn is_word(token: &str) -> bool {
 /// Returns the length of the first token or space of a text. Digits are no part of words, as in `eth%d` and `%dms`.
 pub(super) fn token_length(text: &str) -> usize {
     // Chinese and Japanese have no spaces, so each of their characters is a word.
-    let is_letter = |c: char| c.is_alphabetic() && c < '\u{2e80}' || c == '_';
+    let is_letter = |c: char| c.is_alphabetic() && !is_unspaced(c) || c == '_';
     let length = match text.chars().next() {
         Some(first) if is_letter(first) => text.find(|c| !is_letter(c)),
         Some(first) if first.is_ascii_digit() => text.find(|c: char| !c.is_ascii_digit()),
@@ -169,7 +174,7 @@ impl Reader<'_> {
     fn read_line(&mut self, line: usize, place: Range<usize>) {
         let text = self.code[place.clone()].trim_start();
         if self.quote.is_none() {
-            if ["//", "# ", "* ", "/*"].iter().any(|start| text.starts_with(start)) {
+            if is_comment(text) {
                 return;
             }
             if !self.continues_with(text) {

@@ -1,0 +1,221 @@
+//! Weighs the evidence that a line of code prints a message.
+//!
+//! The score is a sum: how well the text fits, what kind of line has it, and whether the rest of the pasted text points to
+//! the same place. It does not depend on other candidates, so it also tells a clear fit from a weak one. Text outweighs
+//! positions, which are often those of another version.
+
+use aeterna_index::languages::{
+    Language, LanguageType, is_documentation, is_example, is_test, is_vendored,
+};
+use aeterna_node_api::search::SearchResult;
+
+use super::fit::Fit;
+use super::message::Message;
+
+pub(super) struct Weights {
+    /// Logarithm of the fit's score, relative to that of three short words.
+    length: f32,
+    /// Share of the message that the line has, and of the clauses that it touches.
+    share: f32,
+    clause_share: f32,
+    /// Share of the line's literals that the message lacks.
+    lacking: f32,
+    /// The line has a hole wherever the message has other text.
+    tight: f32,
+    /// The message begins with the line's text, and the rest may be a cause that it quotes.
+    leading: f32,
+    single_word: f32,
+    outside_strings: f32,
+    comment: f32,
+    /// The statement compares a message, as an assertion does.
+    comparing: f32,
+    printing: f32,
+    /// The statement has a word of the header, such as its level or the class of its exception.
+    header_word: f32,
+    minified: f32,
+    /// Tests and manuals quote messages together with their values.
+    quoting_file: f32,
+    translation: f32,
+    data_file: f32,
+    foreign_file: f32,
+    /// A logger or a frame names the file, and its line number is near.
+    named_file: f32,
+    near_line: f32,
+    /// The text names the repository, or has frames in it.
+    named_repository: f32,
+    /// The text names places, but none in this repository.
+    elsewhere: f32,
+    /// Another message of the text was found in the repository.
+    pub agreement: f32,
+    /// Minimum scores of a clear fit, of one that is shown beside it, and of one that is shown at all.
+    pub clear: f32,
+    pub likely: f32,
+    pub weak: f32,
+}
+
+pub(super) static WEIGHTS: Weights = Weights {
+    length: 1.0,
+    share: 1.0,
+    clause_share: 0.5,
+    lacking: -1.5,
+    tight: 0.3,
+    leading: 0.5,
+    single_word: -0.4,
+    outside_strings: -0.5,
+    comment: -1.0,
+    comparing: -0.8,
+    printing: 0.1,
+    header_word: 0.1,
+    minified: -0.6,
+    quoting_file: -1.8,
+    translation: -0.6,
+    data_file: -0.4,
+    foreign_file: -0.2,
+    named_file: 0.6,
+    near_line: 0.2,
+    named_repository: 0.3,
+    elsewhere: -0.5,
+    agreement: 0.3,
+    clear: 1.6,
+    likely: 1.2,
+    weak: 0.5,
+};
+
+const THREE_WORDS: f32 = 20.0;
+/// A line number counts half at this distance.
+const NEAR_LINES: f32 = 50.0;
+/// Factor for an origin or a frame other than the likeliest.
+const LATER_PLACE: f32 = 0.6;
+const COMPARING: [&str; 9] = [
+    "assert_eq",
+    "assertequal",
+    "contains(",
+    "includes(",
+    "startswith(",
+    "hasprefix(",
+    "== \"",
+    "=~",
+    "strcmp(",
+];
+const PRINTING: [&str; 9] =
+    ["log", "print", "throw", "raise", "err", "warn", "panic", "exception", "fatal"];
+const TRANSLATIONS: [&str; 9] =
+    ["po", "pot", "xlf", "xliff", "locale", "locales", "i18n", "l10n", "translations"];
+
+/// What the pasted text says about the origin of all its messages.
+pub(super) struct Context<'a> {
+    /// The whole text, in lower case.
+    pub text: String,
+    /// The lines of its frames, the innermost first.
+    pub frames: Vec<&'a SearchResult>,
+    pub has_trace: bool,
+}
+
+impl Context<'_> {
+    pub(super) fn names_repository(&self, file: &SearchResult) -> bool {
+        let name = file.repository.rsplit('/').next().unwrap_or_default().to_lowercase();
+        let is_word = |(at, _): (usize, &str)| {
+            !self.text[..at].ends_with(char::is_alphabetic)
+                && !self.text[at + name.len()..].starts_with(char::is_alphabetic)
+        };
+        self.frames.iter().any(|frame| frame.repository_id == file.repository_id)
+            || name.len() > 1 && self.text.match_indices(&name).any(is_word)
+    }
+
+    /// Returns how strongly a logger or a frame points to a line. It is 0 if none names its file.
+    pub(super) fn of_position(&self, message: &Message<'_>, file: &SearchResult, line: u32) -> f32 {
+        let origins = message.log.origins.iter().map(|one| (one.stem == stem(file), one.line));
+        let frames = self.frames.iter().map(|one| (is_same_file(one, file), first_line(one)));
+        let places = origins.enumerate().chain(frames.enumerate());
+        let scores = places.filter(|(_, (is_named, _))| *is_named).map(|(index, (_, printed))| {
+            let near = |printed: u32| NEAR_LINES / (NEAR_LINES + printed.abs_diff(line) as f32);
+            let score = WEIGHTS.named_file + WEIGHTS.near_line * printed.map_or(0.0, near);
+            if index == 0 { score } else { LATER_PLACE * score }
+        });
+        scores.fold(0.0, f32::max)
+    }
+
+    pub(super) fn of_place(&self, message: &Message<'_>, file: &SearchResult, line: u32) -> f32 {
+        let position = self.of_position(message, file, line);
+        let has_places = self.has_trace || !message.log.origins.is_empty();
+        match self.names_repository(file) {
+            true => position + WEIGHTS.named_repository,
+            false if has_places && position == 0.0 => WEIGHTS.elsewhere,
+            false => position,
+        }
+    }
+}
+
+pub(super) fn of_text(fit: &Fit) -> f32 {
+    WEIGHTS.length * (fit.score.max(1.0) / THREE_WORDS).ln()
+        + WEIGHTS.share * fit.share
+        + WEIGHTS.clause_share * fit.clause_share
+        + WEIGHTS.lacking * fit.lacking
+        + WEIGHTS.tight * f32::from(fit.is_tight)
+        + WEIGHTS.leading * f32::from(fit.is_leading)
+        + WEIGHTS.single_word * f32::from(fit.words < 2)
+}
+
+/// `start` is the statement up to the text that fits.
+pub(super) fn of_statement(
+    message: &Message<'_>,
+    start: &str,
+    is_string: bool,
+    is_cut: bool,
+) -> f32 {
+    let start = start.to_ascii_lowercase();
+    let line = start.rsplit('\n').next().unwrap_or_default();
+    let before = line.trim_end_matches(|c: char| !c.is_alphanumeric() && !"(\"~".contains(c));
+    // In `if a.contains(b) { fail("…") }`, the text is no part of the comparison.
+    let call = before.rsplit(['{', ')']).next().unwrap_or_default();
+    let is_comparing = COMPARING.iter().any(|mark| call.contains(mark));
+    let has_header_word = message.header_words.iter().any(|word| start.contains(word));
+    WEIGHTS.outside_strings * f32::from(!is_string)
+        + WEIGHTS.comment * f32::from(is_comment(line))
+        + WEIGHTS.comparing * f32::from(is_comparing)
+        + WEIGHTS.printing * f32::from(PRINTING.iter().any(|word| start.contains(word)))
+        + WEIGHTS.header_word * f32::from(has_header_word)
+        + WEIGHTS.minified * f32::from(is_cut)
+}
+
+/// Returns 0 for the code of a program, and less for other files.
+pub(super) fn of_file(file: &SearchResult) -> f32 {
+    if is_quoting(file) {
+        return WEIGHTS.quoting_file;
+    }
+    let path = file.path.as_bytes();
+    WEIGHTS.translation * f32::from(is_translation(file))
+        + WEIGHTS.data_file * f32::from(language_type(file) != Some(LanguageType::Programming))
+        + WEIGHTS.foreign_file * f32::from(is_vendored(path) || is_example(path))
+}
+
+pub(super) fn is_quoting(file: &SearchResult) -> bool {
+    let is_prose = language_type(file) == Some(LanguageType::Prose) && !is_translation(file);
+    let path = file.path.as_bytes();
+    is_prose || path.ends_with(b".log") || is_test(path) || is_documentation(path)
+}
+
+pub(super) fn is_translation(file: &SearchResult) -> bool {
+    file.path.split(['/', '.']).any(|part| TRANSLATIONS.contains(&part))
+}
+
+fn language_type(file: &SearchResult) -> Option<LanguageType> {
+    Some(Language::from_name(file.language.as_deref()?)?.language_type())
+}
+
+pub(super) fn is_comment(line: &str) -> bool {
+    ["//", "# ", "* ", "/*"].iter().any(|start| line.trim_start().starts_with(start))
+}
+
+/// Returns the name of a file without its extensions.
+pub(super) fn stem(file: &SearchResult) -> &str {
+    file.path.rsplit('/').next().and_then(|name| name.split('.').next()).unwrap_or_default()
+}
+
+pub(super) fn is_same_file(one: &SearchResult, other: &SearchResult) -> bool {
+    one.path == other.path && one.repository_id == other.repository_id
+}
+
+pub(super) fn first_line(result: &SearchResult) -> Option<u32> {
+    Some(result.chunks.first()?.ranges.first()?.start.line)
+}
