@@ -33,7 +33,7 @@ impl Default for TypingPatterns {
         Self {
             qualifier: format!(r"(?<=^|[\s(])-?(?:{names}|{within}(?=:(?:{regions}))):"),
             quoted: format!(r#"{OPEN_QUOTE}"?"#),
-            regex: r"(?<=^|[\s(:-])/(?:\\.|[^/\\])+/(?=$|[\s)])",
+            regex: r"(?<=^|[\s(:-])/(?!\*)(?:\\.|[^/\\])+/(?=$|[\s)])",
             operator: r"(?<=^|[\s()])(?:AND|OR|NOT)(?=$|[\s(])",
             completable: r"^[-(]*[\p{L}_]",
             qualified: ":",

@@ -32,7 +32,7 @@ pub use history::{FoundChange, FoundHunk, FoundLine};
 pub use paging::cursor::{cursor_at, place_of, states_of};
 pub use paging::gather::{GatheredPage, Gatherer, Place, SourceEnd, Step};
 pub use paging::position::FilePosition;
-pub use question::{Intent, reads_as_sentence};
+pub use question::{Intent, is_stop_word, reads_as_sentence};
 pub use rank::key::RankKey;
 pub use rank::lines::LineWorth;
 pub use rank::weights::Weights;

@@ -248,6 +248,8 @@ pub async fn write(
         }
         title.push_str(match section {
             Section::Pasted(PastedKind::Frames) => " (related: stack trace)",
+            Section::Pasted(PastedKind::Similar) => " (related: weak fit for this message)",
+            Section::Pasted(PastedKind::Report) => " (related: fits this report)",
             Section::Pasted(_) => " (related: prints this message)",
             Section::Definition => " (related: definition)",
             Section::Main => "",

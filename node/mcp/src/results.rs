@@ -16,8 +16,8 @@ use super::api::{Api, Call, Failure, ask};
 use super::gaps::Gaps;
 use super::query::{lists_files, restricted, selects};
 
-/// Maximum number of files that are shown for a pasted message.
-const MAX_MESSAGES: usize = 3;
+/// Maximum number of files that are shown for a pasted message or bug report.
+const MAX_PASTED: usize = 5;
 /// Matches per file for a sentence, whose short words match thousands of times.
 const SENTENCE_RANGES: i64 = 16;
 
@@ -204,8 +204,8 @@ impl Results {
         answer: &mut Answer,
     ) -> Result<Self, Failure> {
         let mut lines = std::mem::take(&mut page.found.related);
-        if kind == PastedKind::Message {
-            lines.truncate(MAX_MESSAGES);
+        if kind != PastedKind::Frames {
+            lines.truncate(MAX_PASTED);
         }
         let query = page.query.clone();
         if page.found.next_cursor.is_some() {

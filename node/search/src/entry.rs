@@ -99,6 +99,9 @@ impl Search<'_> {
         if !is_plain && !has_lines {
             advise(search, answer);
         }
+        if let Some(pasted) = pasted {
+            pasted.remove_hints(&self.request.query(), has_lines, answer);
+        }
         // Positions and rewrites would refer to a query that nobody typed.
         for alert in answer.alerts.iter_mut().filter(|_| literal.is_some()) {
             (alert.position, alert.rewrite) = (None, None);
