@@ -86,7 +86,7 @@ pub async fn activate(
         Err(error) => {
             tracing::warn!(shard, epoch, %error, "the shard could not be taken over");
             spans::failed(&tracing::Span::current(), &error);
-            if held.behind().is_none() {
+            if held.with_copy_state(|_| ()).is_none() {
                 held.set_state(ShardState::Failed { error: error.to_string() });
                 backend.close(shard).await?;
             }
