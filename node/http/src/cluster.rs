@@ -77,22 +77,24 @@ pub async fn status(
     // An unavailable database is a reason of its own.
     if let Ok((since, has_ended)) = upkeep {
         report.last_upkeep = has_ended.then(|| aeterna_node_api::time_of(since));
-        if let Some(warning) =
-            upkeep_warning((time::OffsetDateTime::now_utc() - since).whole_hours())
-        {
+        let hours = (time::OffsetDateTime::now_utc() - since).whole_hours();
+        if is_upkeep_late(hours, state.started.elapsed().as_secs() / 3600) {
             report.status.status = report.status.status.max(Health::Yellow);
-            report.status.reasons.push(warning);
+            report.status.reasons.push(format!(
+                "a shard has had no upkeep for {hours} hours, so removed text is not erased; \
+                 search the nodes' logs for `cannot finish the upkeep`"
+            ));
         }
     }
     report.status.policy_version = state.access.policy_version();
     Ok(Json(report))
 }
 
-fn upkeep_warning(hours: i64) -> Option<String> {
-    /// The limit of the alert `AeternaUpkeepLate`.
+/// Applies the limits of the alert `AeternaUpkeepLate`. A cluster that was switched off first gets time to catch up.
+fn is_upkeep_late(waited_hours: i64, uptime_hours: u64) -> bool {
     const LATE_HOURS: i64 = 36;
-    (hours >= LATE_HOURS).then(|| format!("a shard has had no upkeep for {hours} hours, so removed text is not erased; search the nodes' logs for \
-             `cannot finish the upkeep`"))
+    const CATCH_UP_HOURS: u64 = 6;
+    waited_hours >= LATE_HOURS && uptime_hours >= CATCH_UP_HOURS
 }
 
 /// Lists the nodes.
@@ -275,4 +277,16 @@ pub async fn remove(
 ) -> Result<StatusCode, Problem> {
     cluster_of(&state)?.remove_node(&name).await?;
     Ok(StatusCode::NO_CONTENT)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_upkeep_late;
+
+    #[test]
+    fn an_upkeep_is_late_only_after_it_had_time_to_run() {
+        assert!(is_upkeep_late(36, 6));
+        assert!(!is_upkeep_late(35, 100));
+        assert!(!is_upkeep_late(100, 0));
+    }
 }

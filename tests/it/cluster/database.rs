@@ -16,23 +16,17 @@ pub fn database() -> (Database, TcpProxy, String) {
 }
 
 #[test]
-fn a_late_upkeep_turns_the_status_yellow() {
+fn the_upkeep_has_a_time_and_an_old_one_leaves_a_started_node_green() {
     let (database, _proxy, setting) = database();
     let cluster = Cluster::start(1, &["cluster.shards=1", &setting]);
     cluster.settled(0, 1);
     let metric = "code_search_last_upkeep_timestamp_seconds";
     cluster.wait_until("a time", || cluster.metric(0, metric) > Some(0.0));
-    for (statement, is_late) in [
-        ("UPDATE codesearch_migrations SET installed_on = '2020-01-01'", true),
-        ("INSERT INTO codesearch_upkeep VALUES (0, 1000 * EXTRACT(EPOCH FROM now()))", false),
-        ("UPDATE codesearch_upkeep SET ended_at = ended_at - 37 * 3600 * 1000", true),
-    ] {
-        database.session().execute(statement.to_owned());
-        cluster.wait_for(0, statement, |status| {
-            status["status"] == if is_late { "yellow" } else { "green" }
-                && status["reasons"].to_string().contains("no upkeep for") == is_late
-        });
-    }
+    database.session().execute("INSERT INTO codesearch_upkeep VALUES (0, 7000)".to_owned());
+    cluster.wait_until("the old time", || cluster.metric(0, metric) == Some(7.0));
+    cluster.wait_for(0, "green", |status| {
+        status["status"] == "green" && status["lastUpkeep"].is_string()
+    });
 }
 
 #[test]
