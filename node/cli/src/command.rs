@@ -34,9 +34,9 @@ pub enum Command {
     Saved(SavedArgs),
     /// Manage repository sets, which queries name with `set:`.
     Set(SetsArgs),
-    /// Find the definitions of the name at a position.
+    /// Find the definitions of a name.
     Definitions(PositionArgs),
-    /// Find the references to the name at a position.
+    /// Find the references to a name.
     References(PositionArgs),
     /// Find the implementations of a type or method.
     Implementations(PositionArgs),

@@ -55,6 +55,7 @@ mod login;
 mod mcp;
 mod navigation;
 mod navigation_args;
+mod navigation_names;
 mod outcome;
 mod preview;
 pub mod progress;

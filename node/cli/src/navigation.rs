@@ -1,16 +1,17 @@
-//! `aeterna definitions`, `references` and `implementations`: look up the name at a position in a file.
+//! `aeterna definitions`, `references` and `implementations`: look up a name, or the name at a position in a file.
 
 use std::collections::HashSet;
 use std::io::{self, IsTerminal, Write};
 
 use aeterna_node_api::navigation::{
-    DEFAULT_FILES, Lookup, MAX_FILES, Navigation, Place, PositionParameters,
+    DEFAULT_FILES, Lookup, MAX_FILES, Navigation, Place, PositionParameters, add_gap,
 };
 use aeterna_node_api::report::Completeness;
 use reqwest::Method;
 
 use super::client::Client;
 use super::navigation_args::PositionArgs;
+use super::navigation_names::{definitions, only_position};
 use super::outcome::exit_status;
 use super::repos::print_json;
 use super::search::skipped_line;
@@ -19,15 +20,23 @@ use super::{CommandError, Exit};
 
 pub async fn run(lookup: Lookup, args: &PositionArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
-    let ask = |files: u32, cursor: Option<String>| {
-        let (rev, files) = (args.rev.clone(), Some(files));
-        let position = PositionParameters { rev, files, cursor, ..args.position.clone() };
-        let request = client.request(Method::GET, &["api", "v1", lookup.as_str()]);
-        client.json::<Navigation>(request.query(&position))
-    };
     // As with a search, a pipe gets every result unless a limit was asked for.
     let files =
         args.files.unwrap_or(if io::stdout().is_terminal() { DEFAULT_FILES } else { u32::MAX });
+    let defining_files = if lookup == Lookup::Definitions { files } else { DEFAULT_FILES };
+    let (position, gaps) = match definitions(&client, args, defining_files).await? {
+        None => (args.position.clone(), Vec::new()),
+        Some(found) if lookup == Lookup::Definitions || found.results.is_empty() => {
+            return print(&found, args);
+        }
+        Some(found) => (only_position(&found)?, found.skipped),
+    };
+    let ask = |files: u32, cursor: Option<String>| {
+        let (rev, files) = (args.rev.clone(), Some(files));
+        let position = PositionParameters { rev, files, cursor, ..position.clone() };
+        let request = client.request(Method::GET, &["api", "v1", lookup.as_str()]);
+        client.json::<Navigation>(request.query(&position))
+    };
     // Only references have pages, and the server's limits apply to each of them.
     let page = if lookup == Lookup::References { DEFAULT_FILES } else { MAX_FILES };
     let mut answer = ask(files.min(page), None).await?;
@@ -36,9 +45,15 @@ pub async fn run(lookup: Lookup, args: &PositionArgs) -> Result<Exit, CommandErr
     {
         answer.append(ask(left.min(page), Some(cursor)).await?);
     }
+    answer.complete &= gaps.is_empty();
+    gaps.into_iter().for_each(|gap| add_gap(&mut answer.skipped, gap));
+    print(&answer, args)
+}
+
+fn print(answer: &Navigation, args: &PositionArgs) -> Result<Exit, CommandError> {
     let completeness = Completeness::decode(answer.complete, &answer.skipped);
     if args.json {
-        print_json(&answer)?;
+        print_json(answer)?;
         return Ok(exit_status(!answer.results.is_empty(), completeness));
     }
     let mut out = io::stdout().lock();

@@ -1,9 +1,11 @@
 //! Finds the definitions of a name that was given without a position.
 
 use aeterna_index::search::new_query;
+use aeterna_index::symbols::package::components;
 use aeterna_node_api::navigation::{
     Confidence, Navigation, Place, PositionParameters, add_gap, gaps_of,
 };
+use aeterna_node_api::qualified::QualifiedName;
 use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::search::{SearchAnswer, SearchParameters, SearchResult, Skipped};
@@ -19,8 +21,6 @@ use super::{CommandError, program, shell_quoted};
 const MAX_CHOICES: usize = 20;
 /// Maximum number of pages of the search for definitions.
 const MAX_PAGES: usize = 100;
-/// The characters between a type or module and its member.
-const SEPARATORS: [char; 4] = ['.', ':', '#', '\\'];
 
 /// Returns the definitions in at most `files` files, the best first, or `None` if the arguments have a position.
 pub async fn definitions(
@@ -35,11 +35,13 @@ pub async fn definitions(
             None => Ok(None),
         };
     };
-    let parts: Vec<&str> = typed.split(SEPARATORS).filter(|part| !part.is_empty()).collect();
-    let name = parts.last().copied().unwrap_or(typed);
-    let symbol = match parts.len() {
-        0 | 1 => Qualifier::Symbol.matching(&format!("^{}$", escaped(name))),
-        _ => Qualifier::Symbol.with(&parts.join(".")),
+    let qualified = QualifiedName::in_query(&new_query(typed));
+    let name = qualified.as_ref().map_or(typed, |qualified| qualified.name.as_str());
+    let symbol = match &qualified {
+        Some(qualified) => {
+            Qualifier::Symbol.unquoted(&format!("{}.{name}", qualified.outer.join(".")))
+        }
+        None => Qualifier::Symbol.matching(&format!("^{}$", escaped(name))),
     };
     let mut query = new_query(symbol)
         .with_filter(&Qualifier::Revision.with(args.rev.as_deref().unwrap_or("HEAD")))
@@ -51,11 +53,9 @@ pub async fn definitions(
     }
     let found = search(client, &query, name, files).await?;
     if found.results.is_empty() {
-        let word = shell_quoted(name);
-        eprintln!(
-            "no definition of `{typed}` was found; `{} search {word}` finds the text",
-            program()
-        );
+        let command = if qualified.is_some() { "definitions" } else { "search" };
+        let advice = format!("{} {command} {}", program(), shell_quoted(name));
+        eprintln!("no definition of `{typed}` was found; try `{advice}`");
     }
     Ok(Some(found))
 }
@@ -123,7 +123,7 @@ fn places(result: &SearchResult, name: &str) -> Vec<Place> {
         }
     }
     let is_constructor = |place: &Place| {
-        place.container.as_deref().and_then(|path| path.rsplit(SEPARATORS).next()) == Some(name)
+        place.container.as_deref().and_then(|path| components(path).pop()).as_deref() == Some(name)
     };
     if !places.iter().all(is_constructor) {
         places.retain(|place| !is_constructor(place));

@@ -29,6 +29,7 @@ mod audit;
 mod branches;
 mod charts;
 mod cluster;
+mod commit_message;
 mod commits;
 mod cookies;
 mod counts;
@@ -40,6 +41,7 @@ mod excerpt;
 mod export;
 mod files;
 mod finder;
+mod forge_paths;
 mod forges;
 mod frame;
 mod help;
@@ -84,7 +86,8 @@ use aeterna_node_web_render::{
     results, snippets, text,
 };
 use axum::Router;
-use axum::middleware::from_fn_with_state;
+use axum::handler::Handler;
+use axum::middleware::{from_fn, from_fn_with_state};
 use axum::routing::{get, post};
 
 use self::manual::Page;
@@ -102,6 +105,8 @@ pub fn for_browsers(routes: Router, config: &Config) -> Router {
 /// Returns the routes of the pages, which call the routes of `api`.
 pub fn pages(api: Router, state: &Arc<ServerState>, manual: &'static [Page]) -> Router {
     let page_state = PageState { api, state: Arc::clone(state), manual, overviews: Arc::default() };
+    let admit = from_fn_with_state(page_state, visitor::admit);
+    let others = forge_paths::redirect.layer((from_fn(forge_paths::spare_programs), admit.clone()));
     let for_visitors = Router::new()
         .route("/", get(start::page))
         .route("/search", get(search::search))
@@ -143,7 +148,7 @@ pub fn pages(api: Router, state: &Arc<ServerState>, manual: &'static [Page]) -> 
         .route("/policies", get(policies::show))
         .route("/audit", get(audit::list))
         .route("/cluster", get(cluster::show))
-        .layer(from_fn_with_state(page_state, visitor::admit));
+        .layer(admit);
     let skip_sign_in = from_fn_with_state(Arc::clone(state), proxy::skip_sign_in);
     let continue_sign_out = from_fn_with_state(Arc::clone(state), proxy::continue_sign_out);
     let for_everyone = Router::new()
@@ -153,5 +158,5 @@ pub fn pages(api: Router, state: &Arc<ServerState>, manual: &'static [Page]) -> 
         .route("/sign-out", post(sign_in::end).route_layer(continue_sign_out))
         .route("/auth/start", get(sign_in::start))
         .route("/auth/callback", get(sign_in::finish));
-    for_visitors.merge(for_everyone).with_state(Arc::clone(state))
+    for_visitors.merge(for_everyone).fallback(others).with_state(Arc::clone(state))
 }
