@@ -49,6 +49,9 @@ fn a_qualified_name_leads_to_its_definition() {
     assert_eq!(usual["stats"]["matchCount"], exact["stats"]["matchCount"]);
     assert_eq!(exact["related"][0], Value::Null);
 
+    let plain = server.search("Basket.checkout", "").json();
+    assert_eq!(place(&plain["related"][0]), "shop/cart.py:5");
+
     let agent = Agent::over_http(&server, None);
     let text = agent.call("search", &json!({"query": "Basket.checkout"})).unwrap();
     let (_, after) = text.split_once("cart.py (related: definition)").expect(&text);
