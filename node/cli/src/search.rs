@@ -183,8 +183,8 @@ impl Search<'_> {
         let wants_related = self.shows_related() || self.args.json && !self.args.exact;
         if !wants_related && (Intent::from(query) == Intent::Either || may_be_pasted(query)) {
             body.mode = Some(SearchMode::Exact);
-        } else if wants_related && QualifiedName::in_query(query).is_some() {
-            body.mode.get_or_insert(SearchMode::Auto);
+        } else if QualifiedName::in_query(query).is_some() {
+            body.mode = Some(if wants_related { SearchMode::Auto } else { SearchMode::Exact });
         }
         let takes_lines = self.takes_lines(&body);
         post(self.client, body, takes_lines, order).await

@@ -87,7 +87,9 @@ async fn search(
     query: &Query,
     mut parameters: SearchParameters,
 ) -> Result<SearchAnswer, Failure> {
-    if parameters.mode.is_some() || Intent::from(query) != Intent::Either {
+    let may_have_related =
+        Intent::from(query) == Intent::Either || QualifiedName::in_query(query).is_some();
+    if parameters.mode.is_some() || !may_have_related {
         return ask(api, Call::Search(Box::new(parameters))).await;
     }
     parameters.mode = Some(SearchMode::Exact);

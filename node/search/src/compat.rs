@@ -28,6 +28,15 @@ use crate::run::Search;
 use crate::sink::Sink;
 use crate::state::ServerState;
 
+/// Returns whether a posted search may come from `aeterna mcp` of 0.3.0, which sends no `User-Agent`. It drops the matches
+/// of a single word if the answer also has related results.
+pub(crate) fn may_be_earlier_agent(
+    headers: &axum::http::HeaderMap,
+    parameters: &aeterna_node_api::search::SearchParameters,
+) -> bool {
+    parameters.mode.is_none() && !headers.contains_key(axum::http::header::USER_AGENT)
+}
+
 impl ParsedRequest {
     #[deprecated(note = "use `query`")]
     pub fn parsed(&self) -> ParsedQuery {

@@ -52,7 +52,7 @@ enum Link {
 
 impl Search<'_> {
     pub(crate) fn add_definitions(&self, answer: &mut SearchAnswer) {
-        let is_wanted = self.request.has(Flag::Definitions) && answer.related.is_empty();
+        let is_wanted = !self.request.has(Flag::WithoutDefinitions) && answer.related.is_empty();
         let name = is_wanted.then(|| QualifiedName::in_query(&self.request.query()));
         let Some(name) = name.flatten() else { return };
         let limited = self.request.clone().within(self.time_left().min(TIME_LIMIT));

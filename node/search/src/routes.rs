@@ -54,7 +54,7 @@ async fn get_search(
     headers: HeaderMap,
     Parameters(parameters): Parameters<SearchParameters>,
 ) -> Result<Response, Problem> {
-    answer(&state, caller, &headers, parameters, None).await
+    answer(&state, caller, &headers, parameters, &[]).await
 }
 
 /// Searches with the parameters in a body, which suits long queries.
@@ -74,7 +74,11 @@ async fn post_search(
     headers: HeaderMap,
     JsonBody(parameters): JsonBody<SearchParameters>,
 ) -> Result<Response, Problem> {
-    answer(&state, caller, &headers, parameters, everywhere).await
+    let flags = [
+        (Flag::Everywhere, everywhere.is_some()),
+        (Flag::WithoutDefinitions, crate::compat::may_be_earlier_agent(&headers, &parameters)),
+    ];
+    answer(&state, caller, &headers, parameters, &flags).await
 }
 
 async fn answer(
@@ -82,14 +86,14 @@ async fn answer(
     caller: Arc<Actor>,
     headers: &HeaderMap,
     mut parameters: SearchParameters,
-    everywhere: Option<Extension<WithoutDefaultSet>>,
+    flags: &[(Flag, bool)],
 ) -> Result<Response, Problem> {
     let is_framed = lines::is_preferred(headers);
     let purpose = if is_framed { Purpose::Pipe } else { Purpose::Page };
     let query = new_query(std::mem::take(&mut parameters.q));
     let request = state.request(&caller, purpose, query, parameters)?;
-    let request =
-        file_order::if_preferred(headers, request).with(Flag::Everywhere, everywhere.is_some());
+    let request = flags.iter().fold(request, |request, &(flag, is_set)| request.with(flag, is_set));
+    let request = file_order::if_preferred(headers, request);
     let (sender, body) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
     let search = Search::spawn(state, caller, request, move |search| {
         let writer = Writer::new(sender.with_slot(&search.state.searches));

@@ -244,7 +244,6 @@ async fn found(
         context: Some(CONTEXT.min(most)),
         page_size: Some(RESULTS.min(largest)),
         ranges_per_file: Some(MATCHES as i64),
-        mode: Some(SearchMode::Auto),
         ..SearchParameters::default()
     };
     let request = request(visitor, Purpose::Page, query, parameters)?.at_most(MAX_RESULTS);

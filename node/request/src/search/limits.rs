@@ -79,8 +79,7 @@ impl Request {
             ..SearchRequest::new(query.text(), visible)
         };
         let output = Output::new(takes_lines, None);
-        let request = Self { purpose, mode, output, ..Self::with_parse(engine, query) };
-        Ok(request.with(super::Flag::Definitions, asked.mode == Some(SearchMode::Auto)))
+        Ok(Self { purpose, mode, output, ..Self::with_parse(engine, query) })
     }
 
     /// Returns an alert if `timeout:` exceeds the maximum.

@@ -83,9 +83,8 @@ pub enum Flag {
     CanRestart = 4,
     /// This part of a search leaves copies that are behind to their owners.
     MayDecline = 8,
-    /// A qualified name gets its definition as a related result. This needs an explicit `mode=auto`, because the tools for
-    /// agents of 0.3.0 drop the matches if they get related results that they did not expect.
-    Definitions = 16,
+    /// A qualified name does not get its definition as a related result.
+    WithoutDefinitions = 16,
 }
 
 impl Request {
