@@ -23,8 +23,11 @@ use aeterna_query::Query;
 use aeterna_repo::catalog::saved::SavedKind;
 
 use crate::execute::RunningSearch;
+use crate::first_pages::{FirstPages, LocalRun, Reader};
 use crate::parsed::ParsedRequest;
 use crate::run::Search;
+use crate::saved::items::{Content, ItemView, SavedItems};
+use crate::saved::resolve_sets;
 use crate::sink::Sink;
 use crate::state::ServerState;
 
@@ -176,9 +179,6 @@ pub mod execute {
 
 pub mod facets {
     use super::*;
-    use crate::first_pages::{FirstPages, LocalRun, Reader};
-    use crate::saved::items::{Content, ItemView, SavedItems};
-    use crate::saved::resolve_sets;
 
     /// Builds the request for [`count`].
     pub fn request(
