@@ -64,11 +64,16 @@ impl Release {
         assert_eq!(self.wrong_answer(search), None);
     }
 
+    /// Describes the first answer that differs. Panics if that answer claims to be complete.
     pub fn wrong_answer(&self, search: impl Fn(&str) -> Reply) -> Option<String> {
         self.answers.iter().find_map(|(query, expected)| {
             let reply = search(&format!("/api/v1/search?pageSize=1000&q={}", escape(query)));
-            (reply.status != 200 || answer(&reply) != *expected)
-                .then(|| format!("{}: {query}: not {expected}: {}", self.name, reply.text()))
+            if reply.status == 200 && answer(&reply) == *expected {
+                return None;
+            }
+            let wrong = format!("{}: {query}: not {expected}: {}", self.name, reply.text());
+            assert_ne!(reply.json()["complete"], true, "{wrong}");
+            Some(wrong)
         })
     }
 
