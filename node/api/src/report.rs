@@ -6,7 +6,7 @@ use aeterna_index::search::{Gap, GapReason, SearchOutcome};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::search::SearchAnswer;
+use crate::search::{Count, Relation, SearchAnswer};
 
 /// The response of a search.
 #[derive(Clone, Debug, Serialize, ToSchema)]
@@ -60,6 +60,14 @@ impl From<&Gap> for Completeness {
             (_, RepositoryNotIndexed) if !gap.items.is_empty() => Self::Indexed,
             _ => Self::Truncated,
         }
+    }
+}
+
+/// Prints a count for a sentence.
+pub fn total(count: Count) -> String {
+    match count.relation {
+        Relation::Eq => format!("{}", count.value),
+        Relation::Gte => format!("at least {}", count.value),
     }
 }
 

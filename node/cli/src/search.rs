@@ -15,11 +15,12 @@ use aeterna_node_api::lines::{FILE_ORDER, LINES_TYPE};
 use aeterna_node_api::pasted::may_be_pasted;
 use aeterna_node_api::qualified::{QualifiedName, take_definitions};
 use aeterna_node_api::question::{SearchMode, remove_repeated};
-use aeterna_node_api::report::{Completeness, Report};
+use aeterna_node_api::reading::{SENTENCE_RANGES, phrase_of_words};
+use aeterna_node_api::report::{Completeness, Report, total};
 use aeterna_node_api::search::{
     Corrected, Count, MAX_LINE_BYTES, MAX_RANGES_PER_FILE, SearchAnswer, SearchParameters, Skipped,
 };
-use aeterna_node_cli_print::listing::{PAGE, total};
+use aeterna_node_cli_print::listing::PAGE;
 use aeterna_node_cli_print::paths::LocalPaths;
 use aeterna_node_cli_print::printer;
 use aeterna_node_cli_print::spool::SpooledAnswer;
@@ -88,9 +89,6 @@ async fn connect(
 /// The start of every serialised answer.
 const START: &[u8] = b"{\"results\":[";
 
-/// Number of matches per file for a sentence, whose short words match thousands of times.
-const SENTENCE_RANGES: i64 = 16;
-
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Order {
     Rank,
@@ -147,22 +145,6 @@ impl Search<'_> {
         cursor: Option<String>,
     ) -> Result<SpooledAnswer, CommandError> {
         self.ask_in(Order::Rank, query, page_size, cursor).await
-    }
-
-    /// Like [`Self::ask`], but asks again if the requests of `others` may have used up a limit on concurrent requests.
-    async fn ask_beside(
-        &self,
-        others: &mut OtherKinds,
-        query: &Query,
-        page_size: Option<u64>,
-        cursor: Option<String>,
-    ) -> Result<SpooledAnswer, CommandError> {
-        let found = self.ask(query, page_size, cursor.clone()).await;
-        let is_refused = matches!(&found, Err(CommandError::Client(error)) if is_over_limit(error));
-        if is_refused && others.wait().await {
-            return self.ask(query, page_size, cursor).await;
-        }
-        found
     }
 
     async fn ask_in(
@@ -249,7 +231,10 @@ impl Search<'_> {
         {
             return Ok(exit);
         }
-        let phrase = if is_for_people { reading::phrase(client, typed).await? } else { None };
+        let phrase = match is_for_people.then(|| phrase_of_words(typed)).flatten() {
+            Some(both) if reading::files(client, &both.0).await?.value > 0 => Some(both),
+            _ => None,
+        };
         let is_sentence = wants_related && phrase.is_none() && reads_as_sentence(typed);
         if is_sentence && let Some(exit) = self.typed_question(typed).await? {
             return Ok(exit);
@@ -266,7 +251,15 @@ impl Search<'_> {
         loop {
             let mut found = match fetched.take() {
                 Some(found) => found,
-                None => self.ask_beside(&mut others, &query, listing.left(), cursor.take()).await?,
+                None => match self.ask(&query, listing.left(), cursor.clone()).await {
+                    // The requests for other kinds may have used up a limit on concurrent requests.
+                    Err(CommandError::Client(error))
+                        if is_over_limit(&error) && others.wait().await =>
+                    {
+                        continue;
+                    }
+                    found => found?,
+                },
             };
             if first_count.is_none() && is_piped_whole && !is_about {
                 found = pipe.begin(&query, found).await?;
@@ -330,8 +323,8 @@ impl Search<'_> {
                 return Ok(exit_status(true, Completeness::Truncated));
             }
             if let Some(apart) = apart {
-                let found = self.ask_beside(&mut others, &apart, Some(1), None).await?;
-                let files = found.rest.stats.document_count;
+                others.wait().await;
+                let files = reading::files(client, &apart).await?;
                 if files != count {
                     // That search stops early, and each file with the phrase has the words too.
                     let files = Count { value: files.value.max(count.value).max(shown), ..files };

@@ -1,12 +1,12 @@
 //! The tool `count`.
 
 use aeterna_node_api::counts::{Counts, FIRST_CURSOR, Trend};
+use aeterna_node_api::reading::instead_of;
 use aeterna_query::Query;
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Call, Failure, ask};
-use super::gaps::describe;
-use super::query::{phrase_of_words, refuse_count, tool_query};
+use super::query::tool_query;
 use super::results::sample;
 use super::tools::Arguments;
 
@@ -20,9 +20,10 @@ pub async fn count(
 ) -> Result<String, Failure> {
     let text = |name| arguments.text(name).unwrap_or_default().to_owned();
     let (mut query, by, since) = (text("query"), text("by"), text("since"));
-    if let Some(shown) = instead_of(api, &tool_query(query.as_str())).await {
+    let first = |query: Query| async move { sample(api, &query, 1).await };
+    if let Some(shown) = instead_of(&tool_query(query.as_str()), true, first).await {
         answer.note(format!("as with `search`, these are the matches of {shown}"));
-        query = shown;
+        query = shown.to_string();
     }
     let (title, values, others, skipped, alerts) = if matches!(&*by, "week" | "month") {
         let trend = trend(api, query, vec![("step", by), ("since", since)]).await?;
@@ -36,7 +37,7 @@ pub async fn count(
     } else {
         return Err(Failure("`since` needs `by` week or month".to_owned()));
     };
-    skipped.iter().for_each(|one| answer.gap(describe(one)));
+    skipped.iter().for_each(|one| answer.gap(one.sentence()));
     if values.iter().any(|one| one.matches.number().is_none()) {
         answer.note("? was not counted".to_owned());
     }
@@ -51,18 +52,6 @@ pub async fn count(
         answer.note(format!("{more} more rows are not shown"));
     }
     Ok(answer.whole())
-}
-
-/// Returns the phrase or the correction that the tool `search` would show. Errors are left to the count.
-async fn instead_of(api: &impl Api, typed: &Query) -> Option<String> {
-    refuse_count(typed).ok()?;
-    if let Some(phrase) = phrase_of_words(typed)
-        && !sample(api, &phrase, 1).await.ok()?.results.is_empty()
-    {
-        return Some(phrase.to_string());
-    }
-    typed.interpretations().queries.first()?;
-    Some(sample(api, typed, 1).await.ok()?.corrected?.query)
 }
 
 async fn trend(

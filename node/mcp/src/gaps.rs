@@ -32,7 +32,7 @@ impl Gaps {
             // If the names cannot be fetched, the server's message still reports the gap.
             answer.gap(match name_files(api, page, skipped).await {
                 Ok(Some(names)) => format!("not searched: {names}"),
-                Ok(None) | Err(_) => describe(skipped),
+                Ok(None) | Err(_) => skipped.sentence(),
             });
             reported.push(skipped.message.clone());
         }
@@ -42,7 +42,7 @@ impl Gaps {
     /// Notes all other gaps of a page.
     pub fn note(&self, found: &SearchAnswer, answer: &mut Answer) {
         let new = found.skipped.iter().filter(|skipped| !self.reported.contains(&skipped.message));
-        new.for_each(|skipped| answer.gap(describe(skipped)));
+        new.for_each(|skipped| answer.gap(skipped.sentence()));
         if !found.complete && found.skipped.is_empty() {
             answer.gap("some files that may match were not searched".to_owned());
         }
@@ -52,21 +52,11 @@ impl Gaps {
 /// Notes the gaps of a search whose empty result is replaced by that of another query.
 pub fn note_replaced(found: &SearchAnswer, answer: &mut Answer) {
     let gaps = found.skipped.iter().filter(|skipped| !is_about_files(skipped));
-    gaps.for_each(|skipped| answer.gap(describe(skipped)));
+    gaps.for_each(|skipped| answer.gap(skipped.sentence()));
 }
 
 fn is_about_files(skipped: &Skipped) -> bool {
     skipped.reason == GapReason::FileNotIndexed.as_str()
-}
-
-pub fn describe(skipped: &Skipped) -> String {
-    match skipped.subjects().as_str() {
-        "" => skipped.message.clone(),
-        subjects if skipped.repositories.is_some() => {
-            format!("{}; repositories: {subjects}", skipped.message)
-        }
-        subjects => format!("{}: {subjects}", skipped.message),
-    }
 }
 
 /// Returns the omitted files with their reasons; `None` unless all of them can be named. A search only counts them, so

@@ -4,7 +4,9 @@ use std::collections::{HashMap, HashSet};
 
 use aeterna_index::search::Intent;
 use aeterna_node_api::pasted::PastedKind;
-use aeterna_node_api::search::{Count, Relation, ResultType, SearchResult};
+use aeterna_node_api::reading::phrase_of_words;
+use aeterna_node_api::report::total;
+use aeterna_node_api::search::{ResultType, SearchResult};
 use aeterna_node_api::worth::LineWorths;
 use aeterna_query::Query;
 
@@ -13,7 +15,7 @@ use super::api::{Api, Failure};
 use super::blame::body;
 use super::cursor::{Cursor, Digest, outdated};
 use super::definitions::{self, Names};
-use super::query::{known_prefix, phrase_of_words};
+use super::query::known_prefix;
 use super::references::Uses;
 use super::results::{Content, Results, Section};
 use super::rows::{self, Context, one_line};
@@ -259,7 +261,7 @@ pub async fn write(
         if let Some(rows) = answer.add(Group { title, rows }, skipped) {
             let shown = match from.is_for_one_file {
                 true => "The file has more matches".to_owned(),
-                false => format!("{position} of {} results so far", describe(results.total)),
+                false => format!("{position} of {} results so far", total(results.total)),
             };
             rest = Some((shown, cursor(rows, from.is_for_one_file)));
             break;
@@ -285,13 +287,6 @@ fn with_message(result: &SearchResult, mut group: Group<Vec<Row>>) -> Group<Vec<
 }
 
 /// Returns `7` or `at least 7`.
-pub fn describe(count: Count) -> String {
-    match count.relation {
-        Relation::Eq => count.value.to_string(),
-        Relation::Gte => format!("at least {}", count.value),
-    }
-}
-
 /// The first content that was seen at each path of each repository.
 #[derive(Debug, Default)]
 struct Versions(HashMap<(String, String), Option<String>>);

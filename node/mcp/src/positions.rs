@@ -11,7 +11,6 @@ use super::api::{Api, Call, Failure, Location, ask};
 use super::correct::first_page;
 use super::cursor::{Cursor, Digest, outdated};
 use super::definitions::{Names, container_heading, exact_query, split_list};
-use super::gaps::describe;
 use super::locate::locate;
 use super::query::{filtered, split_name};
 use super::results::Content;
@@ -96,7 +95,7 @@ async fn find(
     answer: &mut Answer,
 ) -> Result<Navigation, Failure> {
     let found: Navigation = ask(api, Call::position(lookup, position)).await?;
-    found.skipped.iter().for_each(|gap| answer.gap(describe(gap)));
+    found.skipped.iter().for_each(|gap| answer.gap(gap.sentence()));
     if found.next_cursor.is_some() {
         answer.gap(
             "only the nearest files are listed; call `references` without `at` for all".to_owned(),
@@ -132,7 +131,7 @@ async fn of_definitions(
     }
     let query = filtered(&exact_query(&[typed.to_owned()]), arguments.text("filter"))?;
     let page = first_page(api, &query, Content::Lines(0), answer).await?;
-    page.found.skipped.iter().for_each(|gap| answer.gap(describe(gap)));
+    page.found.skipped.iter().for_each(|gap| answer.gap(gap.sentence()));
     let names = Names::exactly(vec![split_name(typed).1]);
     let all = page.found.results.iter();
     let mut all =
@@ -140,7 +139,7 @@ async fn of_definitions(
     // Constructors are named like their type.
     all.retain(|(_, symbol)| symbol.kind != SymbolKind::Constructor.as_str());
     if all.is_empty() {
-        let gaps = page.found.skipped.iter().map(|gap| format!("; {}", describe(gap)));
+        let gaps = page.found.skipped.iter().map(|gap| format!("; {}", gap.sentence()));
         let hints = page.found.alerts.iter().filter(|alert| alert.code == NOT_SIGNED_IN);
         let gaps = gaps.chain(hints.map(|hint| format!("; {}", hint.message)));
         return Err(Failure(format!(

@@ -1,6 +1,5 @@
 //! Builds and inspects the queries that the tools send.
 
-use aeterna_index::search::new_query;
 use aeterna_query::regex::escaped;
 use aeterna_query::tree::{Matcher, Node, ResultType, Scope};
 use aeterna_query::{About, AnyLanguage, ConditionOn, Qualifier, Query, simplify};
@@ -15,12 +14,6 @@ pub fn tool_query(text: impl Into<String>) -> Query {
 
 fn simplified(query: &Query) -> Option<Node> {
     query.tree().ok().map(|tree| simplify(tree.root.clone()))
-}
-
-/// Returns a query of consecutive words as a phrase. This checks languages too, so that the server reports an unknown
-/// one in the query as typed.
-pub fn phrase_of_words(query: &Query) -> Option<Query> {
-    new_query(query.text()).together().map(|readings| tool_query(readings.phrase))
 }
 
 /// Whether each result of a query is a file of a repository.

@@ -5,6 +5,7 @@
 
 use aeterna_index::search::GapReason;
 use aeterna_index::symbols::SymbolKind;
+use aeterna_node_api::report::total;
 use aeterna_node_api::search::{Chunk, Range, SearchResult, Skipped};
 use aeterna_query::{Qualifier, Query, any_of};
 
@@ -13,7 +14,7 @@ use super::api::{Api, Failure};
 use super::correct::{first_page, note_alerts};
 use super::cursor::Cursor;
 use super::definitions::{Names, exact_query};
-use super::listing::{View, describe, write};
+use super::listing::{View, write};
 use super::query::{filtered, is_word_character, split_name, tool_query, word};
 use super::results::{Content, Page, Results, sample};
 use super::rows;
@@ -82,7 +83,7 @@ pub async fn find(
     {
         let files = sample(api, &others, 1).await?.stats.document_count;
         if files.value > 0 {
-            let files = describe(files);
+            let files = total(files);
             answer.note(format!(
                 "files with {name} that never name {name_of_type}: {files}, left out"
             ));

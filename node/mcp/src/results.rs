@@ -6,6 +6,7 @@ use aeterna_index::search::{Intent, reads_as_sentence};
 use aeterna_node_api::pasted::{PastedKind, may_be_pasted};
 use aeterna_node_api::qualified::{QualifiedName, take_definitions};
 use aeterna_node_api::question::SearchMode;
+use aeterna_node_api::reading::SENTENCE_RANGES;
 use aeterna_node_api::search::{
     Count, Relation, ResultType, SearchAnswer, SearchParameters, SearchResult,
 };
@@ -18,8 +19,6 @@ use super::query::{lists_files, restricted, selects};
 
 /// Maximum number of files that are shown for a pasted message or bug report.
 const MAX_PASTED: usize = 5;
-/// Matches per file for a sentence, whose short words match thousands of times.
-const SENTENCE_RANGES: i64 = 16;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Content {

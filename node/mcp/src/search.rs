@@ -1,6 +1,8 @@
 //! The tool `search`, which runs a query exactly, as a phrase, as pasted text or as a question.
 
 use aeterna_index::search::Intent;
+use aeterna_node_api::reading::phrase_of_words;
+use aeterna_node_api::report::total;
 use aeterna_node_api::search::{Count, Relation, SearchResult};
 use aeterna_query::{Query, TokenKind};
 
@@ -8,8 +10,8 @@ use super::answer::Answer;
 use super::api::{Api, Failure};
 use super::correct::{first_page, note_alerts};
 use super::cursor::Cursor;
-use super::listing::{Listing, View, describe, write};
-use super::query::{phrase_of_words, refuse_count};
+use super::listing::{Listing, View, write};
+use super::query::refuse_count;
 use super::results::{Content, Page, Results, best_answers, pasted, sample};
 use super::rows::Context;
 
@@ -57,7 +59,7 @@ async fn as_question(
         Intent::Either if begins_like_a_question(query) => {}
         Intent::Either | Intent::Exact => return Ok(None),
     }
-    if let Some(phrase) = phrase_of_words(query)
+    if let Some((phrase, _)) = phrase_of_words(query)
         && !sample(api, &phrase, 1).await?.results.is_empty()
     {
         return Ok(None);
@@ -129,7 +131,7 @@ pub async fn list(
 
 /// Searches the words of a query as one phrase. Returns `None` for a single word, or if no file contains the phrase.
 async fn as_phrase(api: &impl Api, page: &Page) -> Result<Option<Page>, Failure> {
-    let Some(phrase) = phrase_of_words(&page.query).filter(|_| !page.is_empty()) else {
+    let Some((phrase, _)) = phrase_of_words(&page.query).filter(|_| !page.is_empty()) else {
         return Ok(None);
     };
     let phrase = Page::first(api, &phrase, page.content).await?;
@@ -142,7 +144,7 @@ fn words_apart((words, phrase): (Count, Count)) -> Option<String> {
     let files = match (phrase.relation, more.relation, more.value) {
         (Relation::Eq, Relation::Eq, 0) => return None,
         (Relation::Eq, Relation::Eq, 1) => "1 more file has".to_owned(),
-        (Relation::Eq, _, 1..) => format!("{} more files have", describe(more)),
+        (Relation::Eq, _, 1..) => format!("{} more files have", total(more)),
         _ => "more files may have".to_owned(),
     };
     Some(format!("{files} the words apart: join them with AND"))

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use aeterna_index::search::CountMethod;
 use aeterna_node_api::facets::FacetCounts;
+use aeterna_node_api::reading::other_kinds;
 use aeterna_node_request::problem::Problem;
-use aeterna_query::tree::ResultType;
 use aeterna_query::{About, Qualifier, Query, TicketKind};
 
 use super::amount::Amount;
@@ -77,13 +77,8 @@ fn other_queries(visitor: &Visitor, query: &Query) -> Vec<(About, Query)> {
     }
     let any = About::Tickets(TicketKind::Issue);
     let has_any = !visitor.state.access.visible(&visitor.caller, any).is_empty();
-    let is_for_files =
-        query.options().is_some_and(|options| options.result_type == ResultType::File);
-    if !has_any || !is_for_files || query.about() != About::Code || query.history_kind().is_some() {
-        return Vec::new();
-    }
-    let of_kind = |kind: TicketKind| (About::Tickets(kind), query.with_type(kind.as_str()));
-    TicketKind::ALL.into_iter().map(of_kind).collect()
+    let others = if has_any { other_kinds(query) } else { Vec::new() };
+    others.into_iter().map(|(kind, query)| (About::Tickets(kind), query)).collect()
 }
 
 /// Counts the issues or pull requests that match, by state. `open` includes drafts, `closed` includes merged ones.

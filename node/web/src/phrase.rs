@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use aeterna_node_api::reading::phrase_of_words;
 use aeterna_node_api::search::Count;
 use aeterna_node_search::Search;
 use aeterna_query::Query;
@@ -28,8 +29,7 @@ pub struct Phrase {
 /// Errors give `None`: the search for the words then runs as typed, and reports its own errors.
 pub fn find(search: Search<'_>) -> Option<Phrase> {
     let query = search.request.query();
-    let queries = query.together().filter(|_| search.request.is_first_page())?;
-    let (together, apart) = (query.for_text(&queries.phrase), query.for_text(&queries.apart));
+    let (together, apart) = phrase_of_words(&query).filter(|_| search.request.is_first_page())?;
     let count = |query: &Query, page_size: usize| {
         let probe = search.probe(query.clone(), page_size).with_chunks(false).within(TIME_LIMIT);
         Some(Count::from(search.collect(&probe).ok()?.1.counts.documents))

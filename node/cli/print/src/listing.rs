@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::io::{self, BufWriter, IsTerminal, Stdout};
 
+use aeterna_node_api::report::total;
 use aeterna_node_api::search::{Count, Relation, ResultType, SearchResult};
 use aeterna_query::{About, Query};
 
@@ -191,34 +192,20 @@ impl TruncatedFiles {
     }
 }
 
-pub fn total(count: Count) -> String {
-    match count.relation {
-        Relation::Eq => format!("{}", count.value),
-        Relation::Gte => format!("at least {}", count.value),
-    }
-}
-
 fn rest(query: &Query, count: Count, kind: Option<ResultType>, shown: u64) {
     let value = match count.relation {
         Relation::Eq => count.value,
         Relation::Gte => count.value.max(shown),
     };
     let total = total(Count { value, ..count });
-    let advice = "use --limit N for more, or add count:all for all";
-    if query.about() == About::Any {
-        eprintln!("{shown} of {total} results shown; {advice}");
-        return;
-    }
-    match kind {
-        Some(ResultType::Symbol) => eprintln!("{shown} definitions shown; {advice}"),
-        Some(ResultType::Repository) => eprintln!("{shown} repositories shown; {advice}"),
-        Some(ResultType::Issue) => eprintln!("{shown} of {total} issues shown; {advice}"),
-        Some(ResultType::Pr) => eprintln!("{shown} of {total} pull requests shown; {advice}"),
-        Some(ResultType::Wiki) => eprintln!("{shown} of {total} wiki pages shown; {advice}"),
-        Some(ResultType::User) => eprintln!("{shown} of {total} users shown; {advice}"),
-        Some(ResultType::Org) => eprintln!("{shown} of {total} organisations shown; {advice}"),
-        Some(ResultType::Diff) => eprintln!("{shown} of {total} changed files shown; {advice}"),
-        Some(ResultType::Commit) => eprintln!("{shown} of {total} commits shown; {advice}"),
-        _ => eprintln!("{shown} of {total} files shown; {advice}"),
-    }
+    let what = match (query.about(), kind) {
+        (About::Any, _) => format!("of {total} results"),
+        (_, Some(ResultType::Symbol)) => "definitions".to_owned(),
+        (_, Some(ResultType::Repository)) => "repositories".to_owned(),
+        (About::Tickets(kind), _) => format!("of {total} {}", kind.names().1),
+        (_, Some(ResultType::Diff)) => format!("of {total} changed files"),
+        (_, Some(ResultType::Commit)) => format!("of {total} commits"),
+        _ => format!("of {total} files"),
+    };
+    eprintln!("{shown} {what} shown; use --limit N for more, or add count:all for all");
 }

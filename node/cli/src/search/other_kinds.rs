@@ -1,10 +1,10 @@
 //! Counts the issues, pull requests, wiki pages and accounts that match the query of a code search. The requests run beside
 //! that for the first page, so the command does not wait for them one after the other.
 
+use aeterna_node_api::reading::other_kinds;
+use aeterna_node_api::report::total;
 use aeterna_node_api::search::Count;
-use aeterna_node_cli_print::listing::total;
-use aeterna_query::tree::ResultType;
-use aeterna_query::{About, Query, TicketKind};
+use aeterna_query::Query;
 use reqwest::StatusCode;
 use tokio::task::JoinHandle;
 
@@ -36,27 +36,15 @@ enum Counting {
 impl OtherKinds {
     /// Sends the requests in the background, if the query searches files.
     pub(super) fn start(client: &Client, query: &Query) -> Self {
-        let options = query.options();
-        let finds_files = options.is_none_or(|options| options.result_type == ResultType::File);
-        if !finds_files || query.about() != About::Code || query.history_kind().is_some() {
-            return Self::default();
+        let mut tickets = Vec::new();
+        for (kind, query) in other_kinds(query) {
+            let (client, asked) = (client.clone(), query.clone());
+            let request = tokio::spawn(async move { files(&client, &asked).await });
+            tickets.push(Kind { query, names: kind.names(), count: Counting::Running(request) });
         }
-        let kind = |name: &str, names| Kind {
-            query: query.with_type(name),
-            names,
-            count: Counting::Later,
-        };
-        let mut tickets = Vec::from(TicketKind::ALL.map(|one| kind(one.as_str(), one.names())));
-        // The server will probably refuse a query that is invalid here, and then nothing is counted.
-        if options.is_some() {
-            for kind in &mut tickets {
-                let (client, query) = (client.clone(), kind.query.clone());
-                kind.count =
-                    Counting::Running(tokio::spawn(async move { files(&client, &query).await }));
-            }
-        }
-        let history = kind("diff", ("change in the history", "changes in the history"));
-        Self { history: Some(history), tickets }
+        let names = ("change in the history", "changes in the history");
+        let history = Kind { query: query.with_type("diff"), names, count: Counting::Later };
+        Self { history: (!tickets.is_empty()).then_some(history), tickets }
     }
 
     /// Waits for the requests that run, and returns whether there were any. Those that exceeded a limit on concurrent

@@ -2,16 +2,16 @@
 
 use std::io::{self, IsTerminal};
 
-use aeterna_index::search::new_query;
+use aeterna_node_api::reading;
 use aeterna_node_api::search::{Count, SearchAnswer, SearchParameters};
-use aeterna_query::{Qualifier, Query, Together};
+use aeterna_query::{Qualifier, Query};
 use reqwest::Method;
 
 use crate::client::{Client, ClientError};
 use crate::query::typed_query;
 use crate::terminal::printable;
 
-async fn sample(client: &Client, query: &Query) -> Result<SearchAnswer, ClientError> {
+async fn sample(client: &Client, query: Query) -> Result<SearchAnswer, ClientError> {
     let parameters = SearchParameters {
         q: query.without_option(Qualifier::Count).to_string(),
         page_size: Some(1),
@@ -22,31 +22,11 @@ async fn sample(client: &Client, query: &Query) -> Result<SearchAnswer, ClientEr
 }
 
 pub(super) async fn files(client: &Client, query: &Query) -> Result<Count, ClientError> {
-    Ok(sample(client, query).await?.stats.document_count)
+    Ok(sample(client, query.clone()).await?.stats.document_count)
 }
 
-/// If the words of the query occur as a phrase, returns the queries for the phrase and for the separate words.
-pub(super) async fn phrase(
-    client: &Client,
-    typed: &Query,
-) -> Result<Option<(Query, Query)>, ClientError> {
-    // This checks languages too, so that the server reports an unknown one in the query as typed.
-    let Some(Together { phrase, apart }) = new_query(typed.text()).together() else {
-        return Ok(None);
-    };
-    let (phrase, apart) = (typed_query(phrase), typed_query(apart));
-    Ok((files(client, &phrase).await?.value > 0).then_some((phrase, apart)))
-}
-
-/// Returns the query that a search would show in place of this one. Errors are left to the command's own request.
 async fn instead_of(client: &Client, typed: &Query) -> Option<Query> {
-    if io::stdout().is_terminal()
-        && let Some((phrase, _)) = phrase(client, typed).await.ok()?
-    {
-        return Some(phrase);
-    }
-    typed.interpretations().queries.first()?;
-    Some(typed_query(sample(client, typed).await.ok()?.corrected?.query))
+    reading::instead_of(typed, io::stdout().is_terminal(), |query| sample(client, query)).await
 }
 
 /// Returns the query to count, so that the numbers agree with a search. JSON is always that of the typed query.

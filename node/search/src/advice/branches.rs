@@ -2,7 +2,7 @@
 
 use aeterna_index::search::{Gap, GapReason};
 use aeterna_node_api::search::SearchAnswer;
-use aeterna_query::PastRevision;
+use aeterna_query::{PastRevision, Qualifier};
 use time::OffsetDateTime;
 
 use super::Advisor;
@@ -26,8 +26,9 @@ impl Advisor<'_> {
         if revision.before.is_none() || revision.start == "HEAD" {
             return None;
         }
-        let at_branch = self.typed().text().replace(dated, &revision.start);
-        let (_, response) = self.run(self.probe(self.typed().for_text(&at_branch), 1))?;
+        let scope = self.typed().for_text(&self.typed().repository_scope());
+        let at_branch = scope.with_filter(&Qualifier::Revision.with(&revision.start));
+        let (_, response) = self.run(self.probe(at_branch, 1))?;
         response.skipped.into_iter().find(|gap| {
             gap.reason == GapReason::RevisionNotIndexed
                 && gap.names().any(|name| name == revision.start)

@@ -1,0 +1,42 @@
+//! The queries that pages, commands and tools run for the typed one.
+
+use aeterna_index::search::new_query;
+use aeterna_query::tree::ResultType;
+use aeterna_query::{About, Qualifier, Query, TicketKind, Together};
+
+use crate::search::SearchAnswer;
+
+/// Number of matches per file for a sentence, whose short words match thousands of times.
+pub const SENTENCE_RANGES: i64 = 16;
+
+/// Returns consecutive words as a phrase, and as separate terms. This checks languages too, so that the server reports an
+/// unknown one in the query as typed.
+pub fn phrase_of_words(typed: &Query) -> Option<(Query, Query)> {
+    let Together { phrase, apart } = new_query(typed.text()).together()?;
+    Some((typed.for_text(&phrase), typed.for_text(&apart)))
+}
+
+/// Returns the phrase or the correction that a search shows in place of a query. `sample` fetches a first result; its
+/// errors are left to the caller's own request.
+pub async fn instead_of<E, F: Future<Output = Result<SearchAnswer, E>>>(
+    typed: &Query,
+    prefers_phrase: bool,
+    sample: impl Fn(Query) -> F,
+) -> Option<Query> {
+    let typed = typed.without_option(Qualifier::Count);
+    if let Some((phrase, _)) = phrase_of_words(&typed).filter(|_| prefers_phrase)
+        && !sample(phrase.clone()).await.ok()?.results.is_empty()
+    {
+        return Some(phrase);
+    }
+    typed.interpretations().queries.first()?;
+    Some(typed.for_text(&sample(typed.clone()).await.ok()?.corrected?.query))
+}
+
+/// Returns the same search for each kind of a forge's documents, if the query is valid and searches files.
+pub fn other_kinds(query: &Query) -> Vec<(TicketKind, Query)> {
+    let finds_files = query.options().is_some_and(|all| all.result_type == ResultType::File);
+    let is_of_code = finds_files && query.about() == About::Code && query.history_kind().is_none();
+    let kinds = TicketKind::ALL.into_iter().filter(|_| is_of_code);
+    kinds.map(|kind| (kind, query.with_type(kind.as_str()))).collect()
+}
