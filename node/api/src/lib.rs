@@ -53,6 +53,8 @@ pub mod qualified;
 pub mod query;
 pub mod question;
 #[doc(hidden)]
+pub mod reading;
+#[doc(hidden)]
 pub mod report;
 pub mod repos;
 pub mod requests;
