@@ -44,12 +44,12 @@ pub struct Uses {
 }
 
 impl Uses {
-    fn name(&self) -> &str {
-        self.path.rsplit('/').next().unwrap_or_default()
+    fn name(&self) -> Html {
+        escaped(self.path.rsplit('/').next().unwrap_or_default())
     }
 
-    fn folder(&self) -> &str {
-        self.path.rsplit_once('/').map_or("", |(folder, _)| folder)
+    fn folder(&self) -> Html {
+        escaped(self.path.rsplit_once('/').map_or("", |(folder, _)| folder))
     }
 }
 
@@ -233,7 +233,11 @@ pub fn hover(markdown: &str) -> Html {
         lines.truncate(MAX_HOVER_LINES);
         lines.push("…");
     }
+    escaped(&lines.join("\n"))
+}
+
+fn escaped(text: &str) -> Html {
     let mut html = Html::default();
-    escape(&lines.join("\n"), &mut html);
+    escape(text, &mut html);
     html
 }
