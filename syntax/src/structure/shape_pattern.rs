@@ -277,7 +277,11 @@ impl<'t> Source<'t> {
                 |(one, _): &(Range<usize>, _)| range.start <= one.start && one.end <= range.end;
             let is_lone_name = node.child_count() == 1
                 && node.child(0).is_some_and(|name| name.kind().ends_with("identifier"));
-            if fault.is_some() {
+            // Among the members of a type, Swift's lexer does not accept the stand-in of `$$$`.
+            let is_members = self.syntax.0.name() == "Swift"
+                && depth > 0
+                && self.variables.iter().any(|one| one.0 == range && stands_for_several(one.1));
+            if fault.is_some() || is_members {
                 return false;
             } else if depth > MAX_DEPTH {
                 fault = Some(self.fault("it is nested too deeply"));
