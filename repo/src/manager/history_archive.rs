@@ -116,7 +116,10 @@ pub(super) async fn finish_restore(
     Ok(mirrors::request_full_upload(inner, id)?)
 }
 
-async fn has_mirror(inner: &Arc<Inner>, repository: &Repository) -> Result<bool, ManagerError> {
+pub(super) async fn has_mirror(
+    inner: &Arc<Inner>,
+    repository: &Repository,
+) -> Result<bool, ManagerError> {
     let (inner, repository) = (Arc::clone(inner), repository.clone());
     blocking::run("check-mirror", move || Ok(mirrors::is_complete(&inner, &repository)?)).await
 }

@@ -132,9 +132,8 @@ async fn index(
         restored => restored.map(|()| None)?,
     };
     history_archive::finish_restore(inner, &record.repository, &mut archive, false).await?;
-    if archive.as_ref().is_some_and(|archive| archive.phase == ArchivePhase::Restoring) {
-        // Index the archived contents first, as the remote may be slow or gone.
-        let message = "indexing the archived contents before fetching";
+    if indexes_before_fetch(inner, job, &record, archive.as_ref()).await? {
+        let message = "it is fetched next; its stored contents are indexed meanwhile";
         index_mirror(inner, (&record, &wanted), message, cancel).await?;
         inner.set_state(id, State::Cloning, "fetching started").await?;
     }
@@ -182,6 +181,24 @@ async fn index(
     Ok(())
 }
 
+/// Returns whether a job indexes the restored mirror first, because the remote may be slow or gone. This applies to an
+/// archive, and to a repository that a cluster's index lacks, as after an import.
+async fn indexes_before_fetch(
+    inner: &Arc<Inner>,
+    job: &Job,
+    Record { repository, .. }: &Record,
+    archive: Option<&Archive>,
+) -> Result<bool, ManagerError> {
+    if archive.is_some_and(|archive| archive.phase == ArchivePhase::Restoring) {
+        return Ok(true);
+    }
+    let is_missing = inner.cluster.is_some()
+        && job.kind == JobKind::Sync
+        && repository.indexed_at.is_some()
+        && inner.index.shard_of(repository.id)?.revisions(repository.id).is_none();
+    Ok(is_missing && history_archive::has_mirror(inner, repository).await?)
+}
+
 /// In a cluster, requests the upload of a mirror that was just fetched, which then runs beside the indexing. Returns the
 /// time of the request.
 fn begin_upload(inner: &Inner, id: RepositoryId) -> Result<Option<Instant>, ManagerError> {
@@ -223,7 +240,13 @@ async fn index_mirror(
         attempts: 0,
         next_attempt_at: None,
     };
-    index_fetched(inner, (&job, wanted), (&Arc::new(fetched), None), cancel).await
+    let is_complete = history_archive::has_mirror(inner, &record.repository).await?;
+    index_fetched(inner, (&job, wanted), (&Arc::new(fetched), None), cancel).await?;
+    // Nothing is lost then, even if the index now has later commits or more parts than the record.
+    if is_complete {
+        inner.visibility.clear_outdated(id);
+    }
+    Ok(())
 }
 
 async fn index_fetched(
