@@ -22,7 +22,7 @@ pub struct Release {
     pub name: String,
     folder: PathBuf,
     /// Recorded answer to each query.
-    answers: BTreeMap<String, Value>,
+    pub answers: BTreeMap<String, Value>,
 }
 
 impl Release {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Instant;
@@ -63,6 +64,7 @@ fn kill_when(command: &mut Command, mut is_time: impl FnMut() -> bool) {
 fn a_killed_import_is_repeated_and_alerts_report_only_new_code() {
     let (database, folder) = (Database::new(), tempfile::tempdir().unwrap());
     let (data, receiver) = (folder.path().join("single"), WebhookReceiver::start());
+    fs::create_dir(&data).unwrap();
     let options = ServerOptions::set(&[LOOPBACK]);
     let mut server = Server::start_in(&data, &options);
     let [shop, old, secret] =
@@ -128,6 +130,7 @@ fn an_import_checks_both_sides_first_and_leaves_the_folder_as_it_was() {
     let (database, folder) = (Database::new(), tempfile::tempdir().unwrap());
     let (data, cluster) = (folder.path().join("single"), cluster_in(folder.path(), &database));
     let elsewhere = format!("base_path={}", data.join("repositories/below").display());
+    fs::create_dir(&data).unwrap();
     let options = ServerOptions::set(&[&elsewhere]);
     let mut server = Server::start_in(&data, &options);
     server.add(&Git::with_files("shop", &[("a.txt", b"a needle\n")]).url());
@@ -159,7 +162,11 @@ fn an_import_checks_both_sides_first_and_leaves_the_folder_as_it_was() {
 #[test]
 fn the_servers_of_all_releases_move_into_three_nodes() {
     let [key, secret, address, bucket] = server(S3);
-    for release in Release::all() {
+    for mut release in Release::all() {
+        // The first release did not read Latin-1, and the cluster's index is new.
+        let latin =
+            json!({"complete": true, "documents": 1, "paths": ["market/fruit:docs/latin1.txt"]});
+        release.answers.insert("café".to_owned(), latin);
         let (database, (copy, data)) = (Database::new(), release.unpack("single"));
         let settings = [
             format!("database_url={}", database.url()),
@@ -197,4 +204,40 @@ fn the_servers_of_all_releases_move_into_three_nodes() {
         }
         assert_eq!(database.session().run("SELECT COUNT(*) FROM codesearch_pushes"), [0]);
     }
+}
+
+#[test]
+fn imported_repositories_are_searched_whole_without_their_remotes() {
+    let (database, folder) = (Database::new(), tempfile::tempdir().unwrap());
+    let mut server = Server::start();
+    server.add(&Git::with_files("silent", &[("a.txt", b"needle\n")]).url());
+    let large = Git::new("large");
+    for number in 0..8 {
+        large.write(&format!("{number}.txt"), format!("needle {number}\n").repeat(25).as_bytes());
+    }
+    large.commit("first");
+    server.add(&large.url());
+    assert_eq!(server.stop(), 0);
+    drop(large);
+
+    let mut cluster = cluster_in(folder.path(), &database);
+    assert_says(&mut import(&cluster, server.data()), 0, "Done.");
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    database.session().execute(format!(
+        "UPDATE codesearch_repositories SET url = 'http://{}/a/b' WHERE name = 'owner/silent'",
+        silent.local_addr().unwrap()
+    ));
+    for setting in [
+        "cluster.part_bytes=1024",
+        "indexing.workers=2",
+        "git.allow_http=true",
+        "git.connect_timeout_seconds=600",
+        "git.stall_timeout_seconds=600",
+    ] {
+        cluster.set_for_restarts(setting);
+    }
+    cluster.start_all();
+    wait_for_documents(&cluster, 9);
+    cluster.wait_until("complete", || cluster.search(0, "needle", "").json()["complete"] == true);
+    assert_eq!(database.session().run("SELECT MAX(parts) FROM codesearch_repositories"), [2]);
 }

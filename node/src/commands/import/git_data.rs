@@ -92,7 +92,7 @@ impl GitData {
                 let reason = format!("its mirror {} is missing; {ELSEWHERE}", path.display());
                 return self.skip(&repository, &reason);
             }
-            (None, Err(error)) => return self.skip(&repository, &error.to_string()),
+            (None, Err(error)) => return self.skip(&repository, &describe(error)),
         };
         self.uploads.push(Upload { repository, content, bytes });
         Ok(())
@@ -193,10 +193,20 @@ impl Upload {
                 Err(format!("{error}; set TMPDIR to a folder with more space").into())
             }
             Err(ManagerError::Git(error @ (GitError::Bundle { .. } | GitError::Mirror { .. }))) => {
-                Ok(Some(error.to_string()))
+                Ok(Some(describe(error)))
             }
             Err(ManagerError::Cold(error)) if error.is_lost() => Ok(Some(error.to_string())),
             Err(error) => Err(error.into()),
         }
+    }
+}
+
+/// Leaves out the promise of a new clone, which only a running server keeps.
+fn describe(error: GitError) -> String {
+    match error {
+        GitError::Mirror { path, detail } => {
+            format!("its mirror {} is damaged: {detail}", path.display())
+        }
+        error => error.to_string(),
     }
 }
