@@ -116,7 +116,7 @@ pub fn searchable_shards(
     local.stale.extend(warning(in_copies, "changes that the replica lacks"));
     local
         .stale
-        .extend(warning(lost, "changes that were lost with a node, and are being indexed again"));
+        .extend(warning(lost, "changes that the index lacks, and that are being indexed again"));
     (local, visible)
 }
 
