@@ -139,6 +139,7 @@ impl Interpreter<'_> {
         if !matches!(filter.attribute, Attribute::Author | Attribute::Updated) {
             self.kind_qualifiers.of_issues.push(term.position.clone());
         }
+        self.filters.push((Filter::Ticket(filter.clone()), term.position.clone()));
         Node::Filter(Filter::Ticket(filter))
     }
 

@@ -3,7 +3,8 @@
 use std::ops::Range;
 
 use super::about::About;
-use super::lex::{Name, Term, Token};
+use super::group::Raw;
+use super::lex::{Name, Term};
 use super::options::ParseOptions;
 use super::parse::{find_pattern_type, read};
 use super::qualifiers::Qualifier;
@@ -38,33 +39,18 @@ pub struct Condition {
 #[must_use]
 pub fn conditions(input: &str, options: &ParseOptions<'_>) -> Vec<Condition> {
     let read = find_pattern_type(input).map(|pattern_type| read(input, pattern_type, options));
-    let Ok(Ok((tokens, _))) = read else { return Vec::new() };
-    if About::asked_by(&tokens) != About::Code {
-        return Vec::new();
+    match read {
+        Ok(Ok((tokens, raw))) if About::asked_by(&tokens) == About::Code => required(raw),
+        _ => Vec::new(),
     }
-    let mut found = Vec::new();
-    // For each open group: the number of conditions before it, and whether every result must satisfy the group.
-    let mut groups = vec![(0, true)];
-    let mut is_negated = false;
-    for token in tokens {
-        let negates = matches!(token, Token::Not(_));
-        match token {
-            Token::Or(_) => groups.iter_mut().last().into_iter().for_each(|group| group.1 = false),
-            Token::Open(_) => groups.push((found.len(), !is_negated)),
-            Token::Close(_) => close(&mut groups, &mut found),
-            Token::Term(term) if !is_negated => found.extend(condition(term)),
-            Token::Term(_) | Token::And(_) | Token::Not(_) => {}
-        }
-        is_negated = negates;
-    }
-    close(&mut groups, &mut found);
-    found
 }
 
-/// Closes the last group, and removes its conditions if results need not satisfy them.
-fn close(groups: &mut Vec<(usize, bool)>, found: &mut Vec<Condition>) {
-    if let Some((before, false)) = groups.pop() {
-        found.truncate(before);
+fn required(raw: Raw) -> Vec<Condition> {
+    match raw {
+        Raw::And(parts) => parts.into_iter().flat_map(required).collect(),
+        Raw::Group(inner) => required(*inner),
+        Raw::Term(term) => Vec::from_iter(condition(term)),
+        Raw::Or(_) | Raw::Not(_) => Vec::new(),
     }
 }
 

@@ -38,7 +38,8 @@ fn a_query_that_cannot_match_says_why() {
         ),
         ("type:issue state:open needle", "no issues are indexed;"),
         ("is:pr repo:bank", "no pull requests are indexed for `repo:bank`;"),
-        ("type:pr state:open state:merged", "no document satisfies both"),
+        ("type:pr state:open state:merged", "`state:open` and `state:merged` conflict"),
+        ("type:any state:open needle", "no issues are indexed;"),
     ] {
         let ran = server.cli(&["search", query]);
         assert!(ran.code == 1 && ran.stderr.contains(note), "{query}: {ran:?}");

@@ -27,7 +27,16 @@ pub fn advise(search: Search<'_>, answer: &mut SearchAnswer) {
     let request = search.request;
     let stats = &answer.stats;
     let is_empty = stats.document_count.value == 0 && stats.match_count.value == 0;
-    if request.cursor.is_some() || request.query().about() == About::Any {
+    if request.cursor.is_some() {
+        return;
+    }
+    if request.query().about() == About::Any {
+        // Code is the first kind, unless a qualifier such as `state:` rules it out.
+        if is_empty
+            && let Ok([(About::Tickets(kind), _), ..]) = request.query().of_each_kind().as_deref()
+        {
+            answer.alerts.extend(Advisor::after(search).unindexed_kind(*kind));
+        }
         return;
     }
     answer.alerts.extend(unindexed::alert(search));

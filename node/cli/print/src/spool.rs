@@ -72,8 +72,9 @@ impl SpooledAnswer {
         }
         let rest: SearchAnswer = serde_json::from_slice(json).map_err(unreadable)?;
         let Reported { query, completeness } = serde_json::from_slice(json).map_err(unreadable)?;
-        let completeness =
-            completeness.unwrap_or_else(|| Completeness::decode(rest.complete, &rest.skipped));
+        let completeness = completeness
+            .filter(|value| rest.complete || *value != Completeness::Complete)
+            .unwrap_or_else(|| Completeness::decode(rest.complete, &rest.skipped));
         Ok(Self { body, is_framed: false, rest, query, completeness, results, has_lines: false })
     }
 

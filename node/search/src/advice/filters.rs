@@ -72,10 +72,12 @@ impl Advisor<'_> {
         (is_certain || !results.is_empty()).then_some(!results.is_empty())
     }
 
-    fn unindexed_kind(&self, kind: TicketKind) -> Option<SearchNotice> {
+    pub(super) fn unindexed_kind(&self, kind: TicketKind) -> Option<SearchNotice> {
         let scope = self.typed().repository_scope();
         let all = self.typed().for_text(&scope).with_type(kind.as_str());
-        let is_missing = self.search.request.visible.is_empty() || !self.finds(all)?;
+        let visible = self.search.state.access.visible(self.search.caller, all.about());
+        let is_missing =
+            visible.is_empty() || all.about() == self.typed().about() && !self.finds(all)?;
         let place = if scope.is_empty() { String::new() } else { format!(" for `{scope}`") };
         let message = format!(
             "no {} are indexed{place}; they come from a connected forge, see `aeterna connect --help`",
