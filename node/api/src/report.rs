@@ -14,8 +14,9 @@ use crate::search::{Count, Relation, SearchAnswer};
 pub struct Report {
     #[serde(flatten)]
     pub answer: SearchAnswer,
-    /// The query that was run. It differs from `q` for pasted text and with `mode=question`.
-    pub query: String,
+    /// The query that was run, unless that is `q`. They differ for pasted text and with `mode=question`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub query: Option<String>,
     pub completeness: Completeness,
 }
 

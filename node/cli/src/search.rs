@@ -204,8 +204,7 @@ impl Search<'_> {
             rest.related.extend_from_slice(&found.rest.related);
         }
         rest.next_cursor = None;
-        let query = found.query.unwrap_or_else(|| query.to_string());
-        let report = Report { answer: rest, query, completeness: gaps.completeness };
+        let report = Report { answer: rest, query: found.query, completeness: gaps.completeness };
         out.write_all(&api_json(&report)[START.len()..])?;
         out.write_all(b"\n")?;
         out.flush()?;

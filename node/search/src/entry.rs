@@ -58,6 +58,7 @@ impl Search<'_> {
             self.add_definitions(&mut report.answer);
         }
         self.add_notices(&mut report.answer);
+        report.query.take_if(|run| run == query.text() && !self.request.has(Flag::Shortened));
         Ok(report)
     }
 
@@ -69,7 +70,7 @@ impl Search<'_> {
         let mut answer = self.pasted_alone(&pasted.text)?;
         self.add_notices(&mut answer);
         let completeness = Completeness::decode(answer.complete, &answer.skipped);
-        let query = pasted.literal.map_or(query, |literal| literal.query).to_string();
+        let query = pasted.literal.map(|literal| literal.query.to_string());
         Some(Report { answer, query, completeness })
     }
 
@@ -147,7 +148,7 @@ impl Search<'_> {
         skipped.iter_mut().for_each(|one| one.items.truncate(LISTED_ITEMS));
         let completeness = Completeness::from(&response);
         let answer = SearchAnswer::from_outcome(response, self.shards());
-        let query = self.request.query.clone();
+        let query = Some(self.request.query.clone());
         Ok(Report { answer: SearchAnswer { skipped, ..answer }, query, completeness })
     }
 

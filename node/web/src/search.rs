@@ -266,6 +266,7 @@ async fn found(
             request.with_query(phrase.as_ref().map_or(query, |phrase| phrase.together.clone()));
         let mut report = search.with(&request).answer(&mut results)?;
         report.answer.results = results.take();
+        report.query.get_or_insert_with(|| request.query.clone());
         Ok((report, phrase.map_or(Reading::AsTyped, Reading::Phrase)))
     })
     .await
@@ -305,7 +306,7 @@ async fn shown(
 ) -> Result<Results, Problem> {
     let exactly = matches!(reading, Reading::Question)
         .then(|| links::search(typed.with_pattern_type(PatternType::Literal).text()));
-    let mut query = typed.for_text(&query);
+    let mut query = typed.for_text(query.as_deref().unwrap_or(typed.text()));
     // All of a malformed query has matched as text, so no part of it may become a filter.
     if query.is_literal() && !answer.results.is_empty() && !query.grouped().choices().is_empty() {
         query = query.for_text(&with_groups(query.text(), &query.parse_options()));

@@ -33,7 +33,7 @@ pub struct SpooledAnswer {
     is_framed: bool,
     /// All fields except the results.
     pub rest: SearchAnswer,
-    /// The query that was run. A server of an earlier release does not name it.
+    /// The query that was run in place of the one that was sent.
     pub query: Option<String>,
     pub completeness: Completeness,
     pub results: u64,
