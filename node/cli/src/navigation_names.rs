@@ -146,9 +146,14 @@ pub fn only_position(found: &Navigation) -> Result<PositionParameters, CommandEr
     }
     let (name, count) = (found.name.as_deref().unwrap_or_default(), found.results.len());
     let bound = if found.complete { "" } else { "at least " };
-    let mut lines = vec![format!(
-        "`{name}` has {bound}{count} definitions; give one of these positions, or narrow it with `TYPE.{name}` or `--repo`:"
-    )];
+    let mut advice = "give one of these positions".to_owned();
+    if found.results.windows(2).any(|two| two[0].container != two[1].container) {
+        advice.push_str(&format!(", or `TYPE.{name}`"));
+    }
+    if found.results.windows(2).any(|two| two[0].repository != two[1].repository) {
+        advice.push_str(", or add `--repo`");
+    }
+    let mut lines = vec![format!("`{name}` has {bound}{count} definitions; {advice}:")];
     for Place { repository, path, line, column, container, text, .. } in
         found.results.iter().take(MAX_CHOICES)
     {

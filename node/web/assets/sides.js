@@ -49,7 +49,7 @@ if (reader) {
   addHandle('panel', 'Width of the definitions and uses', -1);
   if ($('#outline')) addHandle('outline', 'Width of the definitions', -1);
   reader.addEventListener('pointerover', ({ target }) => {
-    const link = target.closest('#tree a, .uses a');
+    const link = target.closest('#tree a, #panel a');
     if (link) link.title = link.scrollWidth > link.clientWidth ? link.textContent : '';
   });
 }

@@ -25,7 +25,7 @@ const MAX_LINK_BYTES: usize = 2_000;
 /// Estimated bytes of markup around a file's diff.
 const FILE_MARKUP_BYTES: usize = 400;
 /// Estimated bytes of markup around an entry of the file list.
-const ENTRY_MARKUP_BYTES: usize = 70;
+const ENTRY_MARKUP_BYTES: usize = 90;
 /// With fewer bytes left on a page, the next file starts on the next page.
 const MIN_ROOM_BYTES: usize = 4_000;
 const FILES_OF_PAGE: usize = 50;
@@ -51,7 +51,8 @@ pub struct DiffPage {
 
 pub struct ListedFile {
     pub status: String,
-    pub path: Html,
+    pub name: Html,
+    pub folder: Html,
     pub link: String,
 }
 
@@ -126,14 +127,15 @@ pub async fn page(
 }
 
 fn list(files: &[ChangedFile], offset: usize, link: impl Fn(usize) -> String) -> Vec<ListedFile> {
-    let entries = files.iter().zip(offset..).map(|(file, number)| ListedFile {
-        status: file.status.clone(),
-        path: path_of(file.new.as_ref().or(file.old.as_ref())),
-        link: link(number),
+    let entries = files.iter().zip(offset..).map(|(file, number)| {
+        let path = file.new.as_ref().or(file.old.as_ref()).map_or("", |entry| &entry.path);
+        let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
+        let [folder, name] = [folder, name].map(|part| shortened(part, MAX_PATH_BYTES));
+        ListedFile { status: file.status.clone(), name, folder, link: link(number) }
     });
     let mut bytes = 0;
     let fitting = entries.take_while(|entry| {
-        bytes += entry.path.0.len() + entry.link.len() + ENTRY_MARKUP_BYTES;
+        bytes += entry.name.0.len() + entry.folder.0.len() + entry.link.len() + ENTRY_MARKUP_BYTES;
         bytes <= MAX_LIST_BYTES
     });
     fitting.collect()

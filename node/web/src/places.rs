@@ -179,7 +179,7 @@ impl Origin<'_> {
         let mut groups = Vec::new();
         for places in found.results.chunk_by(|one, next| one.confidence == next.confidence) {
             let confidence = places[0].confidence;
-            let files = self.files(places, query, |place| line_of(place, name));
+            let files = self.files(places, query, |place| line_of(place, &place.text, name));
             groups.push(Group {
                 is_open: confidence != Confidence::SameName || groups.is_empty(),
                 ..Group::of_uses(confidence, files, found.complete, found.next_cursor.is_some())
@@ -191,8 +191,7 @@ impl Origin<'_> {
     /// Lists the implementations by path, with tests last.
     pub fn implementations(&self, found: &Navigation) -> Option<Group> {
         let name = found.name.as_deref().unwrap_or_default();
-        let line = |place: &Place| Line { owner: owner(place, name), ..line_of(place, name) };
-        let mut files = self.files(&found.results, "", line);
+        let mut files = self.files(&found.results, "", |place| implementation(place, name));
         files.sort_by_cached_key(|file| (file.is_test, file.path.clone()));
         (!files.is_empty()).then_some(Group {
             rank: 0,
@@ -205,18 +204,21 @@ impl Origin<'_> {
     }
 }
 
-fn line_of(place: &Place, name: &str) -> Line {
-    let code = signature::line(&place.text, name, place.language.as_deref().unwrap_or_default());
+fn line_of(place: &Place, text: &str, name: &str) -> Line {
+    let code = signature::line(text, name, place.language.as_deref().unwrap_or_default());
     Line { number: place.line, owner: None, code }
 }
 
-/// Returns the name of a subtype, or that of the type which overrides the member `name`.
-fn owner(place: &Place, name: &str) -> Option<String> {
+/// Renders a subtype from its name on, or a member after the name of its type.
+fn implementation(place: &Place, name: &str) -> Line {
     let [start, end] = [place.column, place.end_column].map(|at| at.saturating_sub(1) as usize);
     let own: String = place.text.chars().take(end).skip(start).collect();
     // Columns do not apply to a line whose start was cut.
-    let is_subtype = !own.is_empty() && own != name && !place.text.starts_with('…');
-    if is_subtype { Some(own) } else { place.container.clone() }
+    if own.is_empty() || own == name || place.text.starts_with('…') {
+        return Line { owner: place.container.clone(), ..line_of(place, &place.text, name) };
+    }
+    let rest: String = place.text.chars().skip(end).collect();
+    Line { owner: Some(own), ..line_of(place, &rest, name) }
 }
 
 pub fn kind(kind: &str, container: Option<&str>) -> String {
