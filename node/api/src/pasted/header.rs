@@ -70,9 +70,13 @@ impl Header {
                 && (words == 0
                     || line[end - field.len()..].split(' ').take(2).any(|it| it.contains(':')));
             let level = level_in(field, header.has_time && header.severity.is_none());
+            let follows_program = line[..end - field.len()].ends_with(": ");
             let ends_prefix = header.has_time && field.ends_with("]:")
                 || field == "|" && line[..end].contains(|c: char| c.is_ascii_digit());
-            if ends_prefix || has_time || level.is_some() && (words == 0 || header.has_time) {
+            if ends_prefix
+                || has_time
+                || level.is_some() && (words == 0 || header.has_time || follows_program)
+            {
                 header.length = end;
                 header.has_time |= has_time;
                 header.severity = level.or(header.severity);

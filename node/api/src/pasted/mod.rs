@@ -188,6 +188,7 @@ impl PastedText {
             || outline.author != Author::Program
             || plain.len() < text.len()
             || plain.contains(['\n', '：'])
+            || plain.ends_with("...")
             || plain.contains(": ");
         let certainty = match message.is_log || has_frame(&plain) {
             true => Certainty::Log,

@@ -10,7 +10,7 @@ use crate::frames::has_frame;
 /// Minimum number of words in a line of prose.
 const SENTENCE_WORDS: usize = 3;
 /// A text may be a report if it has this many words of prose: with a title, without one, or in a single line.
-const PROSE_WITH_TITLE: usize = 8;
+const PROSE_WITH_TITLE: usize = 5;
 const PROSE_WITHOUT_TITLE: usize = 25;
 const PROSE_IN_ONE_LINE: usize = 40;
 const PRONOUNS: [&str; 8] = ["I", "I'm", "I've", "I’m", "my", "We", "we", "our"];
@@ -65,7 +65,9 @@ impl Outline {
                 message.severity = Severity::Error;
             }
             previous = line;
-            prose.add(line, !has_place && !is_source && !message.is_log);
+            // A title may begin like an error, or with a tag such as `[bug]`.
+            let is_printed = message.is_log || prose.lines > 0 && !message.header.is_empty();
+            prose.add(line, !has_place && !is_source && !is_printed);
             if is_frame || is_source || !message.text.contains(char::is_alphabetic) {
                 continue;
             }
@@ -107,7 +109,7 @@ fn is_frame(text: &str, has_place: bool) -> bool {
         || text.starts_with("... ")
         || text.split_once(": ").is_some_and(|(number, _)| number.parse::<u16>().is_ok())
         || has_place && ["from ", "File \"", "#"].iter().any(|start| text.starts_with(start))
-        || has_place && text.contains(":in ")
+        || has_place && (text.contains(":in ") || text.contains(" +0x"))
 }
 
 /// The evidence that a person wrote a text.
@@ -116,6 +118,7 @@ struct Prose {
     lines: usize,
     words: usize,
     has_title: bool,
+    has_sentences: bool,
     /// Whether the text has Markdown, or speaks in the first person.
     is_personal: bool,
     is_in_fence: bool,
@@ -141,6 +144,7 @@ impl Prose {
         let is_sentence = words >= SENTENCE_WORDS && 2 * words >= word_count(text);
         if may_be_prose && is_sentence && !is_code && !self.is_in_fence {
             self.words += words;
+            self.has_sentences |= text.contains(". ");
             self.has_title |= self.lines == 1;
             self.is_personal |= text.split_whitespace().any(|word| PRONOUNS.contains(&word));
         }
@@ -148,7 +152,8 @@ impl Prose {
 
     fn author(&self) -> Author {
         let needed = match self.lines {
-            1 => PROSE_IN_ONE_LINE,
+            1 if self.has_sentences => PROSE_IN_ONE_LINE,
+            1 => return Author::Program,
             _ if self.is_personal => SENTENCE_WORDS,
             _ if self.has_title => PROSE_WITH_TITLE,
             _ => PROSE_WITHOUT_TITLE,

@@ -32,7 +32,7 @@ const MAX_HELD_LINES: usize = 250_000;
 type Key = (String, String);
 
 pub(super) struct Lookup<'a> {
-    side: &'a Side<'a>,
+    pub(super) side: &'a Side<'a>,
     sources: HashMap<Key, Rc<[Source]>>,
     definitions: HashMap<Key, Vec<Symbol>>,
     held_lines: usize,
@@ -49,10 +49,6 @@ impl<'a> Lookup<'a> {
             held_lines: 0,
             limit_reached: None,
         }
-    }
-
-    pub(super) fn context_lines(&self) -> usize {
-        self.side.search.request.context_lines
     }
 
     /// Returns the files that have the name of a frame's file. If there are many, the likely ones come first.

@@ -180,10 +180,14 @@ fn places(
                 Some(_) if candidate.fit.trust < Trust::Sure => continue,
                 _ => candidate.fit.trust,
             };
-            let has_support = is_alone || candidate.votes > 0;
+            // Every program has an `app.py` to crash in.
+            let is_of_any =
+                candidate.fit.is_common && !lookup.side.pasted.outline().messages.is_empty();
+            let has_support = is_alone && !is_of_any || candidate.votes > 0;
             if evidence >= needed(frame, Fit { trust, ..candidate.fit }, has_support)
                 && (frame.line.is_some() || evidence == Evidence::Definition)
-                && let Some(result) = source.result_at(line, lookup.context_lines())
+                && let Some(result) =
+                    source.result_at(line, lookup.side.search.request.context_lines)
             {
                 versions.push(Place {
                     result,

@@ -6,6 +6,8 @@ use aeterna_query::SymbolKind;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
+use crate::pasted::is_comment;
+
 /// This expression matches the first character of each line. A result would lack the line of an empty match.
 pub(super) const EVERY_LINE: &str = "^(?:(?s:.)|(?-u:.))";
 /// Shorter lines, such as `pass`, occur too often to identify a place.
@@ -119,6 +121,11 @@ impl Source {
         let nearest = printed.min(self.lines.last().map_or(1, |line| line.start.line));
         let without_evidence = if index.is_some() { Evidence::Unknown } else { Evidence::TooShort };
         let Some(function) = &frame.function else { return Ok((nearest, without_evidence)) };
+        // No program stops at an empty line or in a comment.
+        let index = index.filter(|index| {
+            let text = self.lines[*index].text.trim();
+            !text.is_empty() && !is_comment(text)
+        });
         // Ruby prints a built-in constructor with the line that calls it.
         let calls = |index: usize| {
             let text = &self.lines[index].text;
@@ -309,6 +316,7 @@ mod tests {
             ("2, in total\nweb-1 |     return till.sum(cart)", (9, Evidence::SameText)),
             ("2, in total     return till.sum(cart) KeyError: 1", (9, Evidence::SameText)),
             ("2, in total    return till.sum(cart)KeyError: 1", (9, Evidence::SameText)),
+            ("10, in total", (3, Evidence::Definition)),
             ("8, in pay", (11, Evidence::Definition)),
             ("1, in <module>", (1, Evidence::Unknown)),
             ("6, in refund", (6, Evidence::Unmentioned)),

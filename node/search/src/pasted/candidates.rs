@@ -175,7 +175,9 @@ fn statement_before(code: &str) -> &str {
 /// Plain words may as well be a question or keywords, so a literal must explain them.
 fn is_literal(fit: &Fit) -> bool {
     let is_most = fit.words >= 2 && fit.share > 0.9 || fit.words >= 3 && fit.share >= 0.5;
-    fit.is_whole && fit.is_tight && is_most || fit.words >= MANY_WORDS
+    // The line may have gained a word since.
+    let is_nearly = fit.words >= 3 && fit.share > 0.9 && fit.lacking < 0.3;
+    fit.is_whole && fit.is_tight && is_most || is_nearly || fit.words >= MANY_WORDS
 }
 
 /// Returns the best line of each message, then those for its other clauses, and then their close rivals. Weak fits are

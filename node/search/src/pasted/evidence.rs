@@ -24,6 +24,7 @@ pub(super) struct Weights {
     tight: f32,
     /// The message begins with the line's text, and the rest may be a cause that it quotes.
     leading: f32,
+    clause_start: f32,
     single_word: f32,
     outside_strings: f32,
     comment: f32,
@@ -59,7 +60,8 @@ pub(super) static WEIGHTS: Weights = Weights {
     clause_share: 0.5,
     lacking: -1.5,
     tight: 0.3,
-    leading: 0.5,
+    leading: 0.3,
+    clause_start: 0.2,
     single_word: -0.4,
     outside_strings: -0.5,
     comment: -1.0,
@@ -147,12 +149,15 @@ impl Context<'_> {
 }
 
 pub(super) fn of_text(fit: &Fit) -> f32 {
+    // A short prefix such as `app: error:` only passes on the message.
+    let substance = ((fit.score - THREE_WORDS / 2.0) / THREE_WORDS).max(fit.share).min(1.0);
     WEIGHTS.length * (fit.score.max(1.0) / THREE_WORDS).ln()
         + WEIGHTS.share * fit.share
         + WEIGHTS.clause_share * fit.clause_share
         + WEIGHTS.lacking * fit.lacking
-        + WEIGHTS.tight * f32::from(fit.is_tight)
-        + WEIGHTS.leading * f32::from(fit.is_leading)
+        + WEIGHTS.tight * substance * f32::from(fit.is_tight)
+        + WEIGHTS.leading * substance * f32::from(fit.is_leading)
+        + WEIGHTS.clause_start * f32::from(fit.is_leading || fit.begins_clause)
         + WEIGHTS.single_word * f32::from(fit.words < 2)
 }
 
@@ -203,7 +208,7 @@ fn language_type(file: &SearchResult) -> Option<LanguageType> {
     Some(Language::from_name(file.language.as_deref()?)?.language_type())
 }
 
-pub(super) fn is_comment(line: &str) -> bool {
+pub(crate) fn is_comment(line: &str) -> bool {
     ["//", "# ", "* ", "/*"].iter().any(|start| line.trim_start().starts_with(start))
 }
 

@@ -45,6 +45,8 @@ pub(super) struct Fit {
     pub lacking: f32,
     /// Whether the first word of the message is covered, or fills a hole.
     pub is_leading: bool,
+    /// Whether the covered text begins a clause, as a wrapped error does.
+    pub begins_clause: bool,
     /// Whether the message has every word of the literals that it shares a word with.
     pub is_whole: bool,
     /// Whether the template has a hole wherever the message has other text.
@@ -86,6 +88,9 @@ pub(super) fn fit(message: &Message<'_>, template: &Template<'_>) -> Option<Fit>
         lacking,
         is_leading: words_before
             .is_none_or(|index| index == 0 && (has_hole_before || word(&first) == Some(0))),
+        begins_clause: !message.tokens[..first.message].iter().any(|token| {
+            token.word.is_some() && is_word(token.text) && clauses.contains(&token.clause)
+        }),
         is_whole: template.is_string && lacking == 0.0,
         is_tight: is_tight(message, template, &pairs),
         pairs,

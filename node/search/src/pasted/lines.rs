@@ -12,7 +12,7 @@ use aeterna_query::regex::escaped;
 use aeterna_query::{Qualifier, all_of, any_of};
 
 use super::candidates::{Line, Sought, ranked, read};
-use super::evidence::{Context, WEIGHTS};
+use super::evidence::{Context, WEIGHTS, stem};
 use super::message::{Message, Run};
 use super::side::{Content, Side};
 
@@ -115,12 +115,16 @@ impl Finder<'_> {
         Ok(())
     }
 
-    /// In the file that its logger names, a message is found even by one common word.
+    /// In the file that its logger or its innermost frame names, a message is found even by one common word.
     fn search_named_files(&mut self) -> Result<(), String> {
+        let innermost = self.context.frames.first().copied().map(stem);
         let condition = |one: &Sought<'_>| {
             let is_settled = one.best().is_some_and(|best| best.is_named || best.fit.words > 3);
-            let (origin, words) = (one.message.log.origins.first()?, one.message.rarest_words());
-            let path = Qualifier::Path.matching(&format!(r"(^|/){}\.\w+$", escaped(&origin.stem)));
+            let logger = one.message.log.origins.first().map(|origin| origin.stem.as_str());
+            let name =
+                logger.or(innermost.filter(|_| one.message.log.severity == Severity::Error))?;
+            let words = one.message.rarest_words();
+            let path = Qualifier::Path.matching(&format!(r"(^|/){}\.\w+$", escaped(name)));
             let terms = any_of(words.iter().map(|word| Qualifier::Content.quoting(word)));
             (!is_settled && !words.is_empty()).then(|| any_of([all_of([path, terms])]))
         };
@@ -157,7 +161,11 @@ impl Finder<'_> {
 /// Returns whether a search for runs of this length may find a better line.
 fn is_open(sought: &Sought<'_>, length: usize) -> bool {
     match sought.best().filter(|best| best.is_in_code) {
-        Some(best) if length <= 2 && best.fit.is_leading && best.fit.is_whole => false,
+        Some(best)
+            if length <= 2 && best.fit.is_leading && best.fit.is_whole && best.fit.words > 3 =>
+        {
+            false
+        }
         Some(best) => {
             length > 1 && sought.message.unexplained_weight() >= WORTH_SEARCHING * best.fit.score
         }

@@ -23,6 +23,8 @@ const RAREST_WORDS: usize = 3;
 const CLAUSE_WORDS: usize = 3;
 /// Letters of a word count up to this number, so that one long name does not outweigh a sentence.
 const MAX_WEIGHED_LETTERS: usize = 8;
+/// Many messages have these words, and so do the lines that only pass them on.
+const USUAL_WORDS: [&str; 3] = ["error", "failed", "warning"];
 const STOP_WORDS: [&str; 22] = [
     "a", "an", "and", "are", "as", "at", "be", "by", "for", "from", "in", "is", "it", "no", "not",
     "of", "on", "or", "the", "to", "was", "with",
@@ -35,7 +37,7 @@ enum Role {
     Text,
     /// The key in `key=value`, which a logger may have added.
     Key,
-    /// A qualified name, or a word in quotes.
+    /// A qualified name, a constant, or a word in quotes.
     Name,
     Value,
 }
@@ -56,13 +58,14 @@ impl Role {
         let name = bare(word);
         let is_quoted = word.starts_with(['\'', '`', '<']) || word.contains('"');
         let is_qualified = name.matches('.').count() > 1 || name.contains("::");
+        let is_constant = name.contains('_') && !name.contains(char::is_lowercase);
         if !word.contains(char::is_alphabetic)
             || word.starts_with('/')
             || word.matches('/').count() > 1
             || word.contains(|c: char| c.is_ascii_digit() || c == '\\')
         {
             Self::Value
-        } else if is_quoted || is_qualified || word.len() > MAX_WORD_BYTES {
+        } else if is_quoted || is_qualified || is_constant || word.len() > MAX_WORD_BYTES {
             Self::Name
         } else {
             Self::Text
@@ -115,6 +118,7 @@ pub(super) struct Message<'m> {
 pub(super) fn weight(token: &str) -> f32 {
     match is_word(token) {
         true if token.starts_with(is_unspaced) => 4.5,
+        true if USUAL_WORDS.iter().any(|word| word.eq_ignore_ascii_case(token)) => 4.5,
         true => (token.chars().take(MAX_WEIGHED_LETTERS).count() + 2) as f32,
         false => 1.0,
     }
@@ -244,8 +248,10 @@ impl<'m> Message<'m> {
         };
         let is_telling = |word: &&str| !STOP_WORDS.iter().any(|one| one.eq_ignore_ascii_case(word));
         let telling = run.chunks(1).filter_map(text).filter(is_telling).count();
-        // A pair such as "for the" or "to read" is in most files, but a message may begin with "Listening on".
-        let is_first = run.first()?.place == self.words.first()?.place;
+        // A pair such as "for the" or "to read" is in most files, but a clause may begin with "Listening on".
+        let first = run.first()?;
+        let is_first =
+            self.words.iter().find(|word| word.clause == first.clause)?.place == first.place;
         let needed = if run.len() == 2 && !is_first { 2 } else { 1 };
         let parts: Vec<&str> = run.chunk_by(|_, next| !next.follows_gap).filter_map(text).collect();
         let least = if parts.len() == 1 { MIN_RUN_BYTES } else { MIN_BYTES_BESIDE_VALUE };

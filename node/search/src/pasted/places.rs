@@ -1,7 +1,7 @@
 //! Decides what a pasted text leads to, and joins the lines of its messages with those of its frames.
 
 use aeterna_node_api::frames::{FRAME_MOVED, FRAMES_LEFT_OUT};
-use aeterna_node_api::pasted::{Author, Certainty, Outline, PastedKind, Severity};
+use aeterna_node_api::pasted::{Author, Certainty, Outline, PastedKind};
 use aeterna_node_api::search::{SearchNotice, SearchResult};
 use aeterna_query::Qualifier;
 
@@ -60,7 +60,8 @@ pub(super) fn find(side: &Side<'_>) -> Found {
     found
 }
 
-/// Prose of an unknown author is a report, unless code prints its first line or half of its lines.
+/// Prose of an unknown author is a report, unless it belongs to an error that was found, or code prints its first line
+/// or half of its lines.
 fn is_report(outline: &Outline, lines: &[Line], trace: &Found) -> bool {
     let is_printed = |index: &usize| {
         lines.iter().any(|line| line.message == *index && line.is_clear() && line.fit.share >= 0.5)
@@ -69,7 +70,17 @@ fn is_report(outline: &Outline, lines: &[Line], trace: &Found) -> bool {
     let begins_with_error = outline.messages.first().is_some_and(|it| !it.header.is_empty());
     match outline.author {
         Author::Person => !(0..count).all(|index| is_printed(&index)),
-        Author::Unknown if begins_with_error && !trace.related.is_empty() => false,
+        Author::Unknown
+            if !trace.related.is_empty() && (begins_with_error || count <= MAX_WITH_FRAMES) =>
+        {
+            false
+        }
+        Author::Unknown
+            if begins_with_error
+                && lines.first().is_some_and(|it| it.result.score >= WEIGHTS.likely) =>
+        {
+            false
+        }
         Author::Unknown => !is_printed(&0) && 2 * (0..count).filter(is_printed).count() < count,
         _ => false,
     }
@@ -91,11 +102,12 @@ fn of_messages(side: &Side<'_>, lines: Vec<Line>) -> (PastedKind, Found) {
 /// The text may as well have been typed: as a question, or as a phrase whose matches are wanted.
 fn is_better_than_matches(side: &Side<'_>, best: &Line) -> bool {
     let pasted = side.pasted;
-    let is_failure = pasted.outline().messages.iter().any(|one| one.severity == Severity::Error);
+    let has_header = !pasted.message().header.is_empty();
     let least = match pasted.certainty() {
         Certainty::Log => WEIGHTS.weak,
-        Certainty::Marked if is_failure => WEIGHTS.weak,
-        _ => WEIGHTS.likely,
+        Certainty::Marked if has_header => WEIGHTS.weak,
+        Certainty::Marked if best.is_in_code => WEIGHTS.likely,
+        _ => WEIGHTS.clear,
     };
     if best.result.score < least {
         return false;
