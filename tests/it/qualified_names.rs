@@ -5,7 +5,9 @@ use serde_json::{Value, json};
 use crate::harness::{Git, Server, ServerOptions};
 use crate::mcp::Agent;
 
-const FILES: [(&str, &[u8]); 5] = [
+const FILES: [(&str, &[u8]); 7] = [
+("src/time/mod.rs", b"mod sleep;\n"),
+("src/time/sleep.rs", b"fn sleep() {}\nfn sleep_until_dawn() {}\n"),
 ("NEWS.md", b"Basket.checkout is faster now.\n"),
 ("shop/cart.py", b"class Till:\n  def checkout(self): pass\nclass Basket:\n  def checkout_all(self): pass\n  def checkout(self): pass\n"),
 ("tests/fakes.py", b"class Basket:\n  def checkout(self): pass\n"),
@@ -37,6 +39,8 @@ fn a_qualified_name_leads_to_its_definition() {
         ("prices.ParseList", "pkg/prices/parser.go:2"),
         (r"Acme\Client", "src/Client.php:3"),
         ("$client->send()", "src/Client.php:4"),
+        ("shop::time::sleep", "src/time/sleep.rs:1"),
+        ("x.sleep_until_dawn", "src/time/sleep.rs:2"),
         ("Other.checkout", ""),
         ("other.Basket.checkout", ""),
     ] {

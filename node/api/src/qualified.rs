@@ -42,6 +42,8 @@ impl QualifiedName {
         let text = text.trim_matches(['`', '@', ';']);
         let called = text.strip_suffix(')').and_then(|call| call.rsplit_once('('));
         let text = called.map_or(text, |(name, _)| name);
+        // The `!` of a macro in Rust is no part of its name, unlike that of a method in Ruby.
+        let text = if text.contains(['.', '#']) { text } else { text.trim_end_matches('!') };
         let mut outer = components(text);
         let name = outer.pop()?;
         let before = &text[..text.rfind(&name)?];
@@ -84,6 +86,7 @@ mod tests {
             "A.b",
             "A::b()",
             "A#b",
+            "A::b!",
             "$A->b()",
             r"\A\b",
             "A<T>::b",

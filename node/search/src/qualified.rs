@@ -25,6 +25,8 @@ const DEFINITIONS_PER_FILE: usize = 100;
 const MAX_SHOWN: usize = 3;
 /// Length from which a variable may stand for a type or a file whose name starts like it.
 const MIN_ABBREVIATION: usize = 3;
+/// Length from which a name identifies a definition whatever variable or subclass stands before it.
+const MIN_DISTINCTIVE: usize = 14;
 
 /// The evidence that a definition is meant. Earlier fields weigh more.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,14 +41,20 @@ struct Fit {
 /// The relation of the last qualifier to a definition, from weak to strong.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Link {
+    /// It has no visible relation, but the name is distinctive.
+    None,
     /// It names the repository of a member, which may be inherited.
     Project,
     /// It names the file of a member, or abbreviates its type or file.
     Similar,
+    /// It ends the name of the container, as `json` ends `basic_json`.
+    Suffix,
     /// It names the repository or a folder of a definition that a package may export.
     Exported,
     /// It names the container or the package in another case, or other qualifiers differ.
     Container,
+    /// It names the folder that directly holds the file of a definition without a container.
+    Package,
     Declared,
 }
 
@@ -83,16 +91,19 @@ impl Search<'_> {
         let nearby =
             any_of([within(last), Qualifier::Path.with(last), Qualifier::Repository.with(last)]);
         let mut found: Vec<(Fit, SearchResult)> = Vec::new();
-        for (place, is_declared) in [(within(&outer.join(".")), true), (nearby, false)] {
+        let anywhere = (name.len() >= MIN_DISTINCTIVE).then(|| (String::new(), false));
+        let places = [(within(&outer.join(".")), true), (nearby, false)];
+        for (place, is_declared) in places.into_iter().chain(anywhere) {
             let query = self
                 .request
                 .query()
-                .with_term(position.clone(), &format!("({is_named} ({place}))"));
+                .with_term(position.clone(), &format!("({})", all_of([&is_named, &place])));
             let request = self.probe(query, CANDIDATES).with_chunks(true);
             let (results, outcome) = self.collect(&request.with_ranges(DEFINITIONS_PER_FILE))?;
             *gaps = outcome.skipped.into_iter().map(Skipped::from_gap).collect();
             found.extend(results.into_iter().filter_map(|one| narrowed(one, wanted, is_declared)));
-            if found.iter().any(|(fit, _)| fit.is_main && fit.link >= Link::Container) {
+            let enough = if is_declared { Link::Declared } else { Link::Project };
+            if found.iter().any(|(fit, _)| fit.is_main && fit.link >= enough) {
                 break;
             }
         }
@@ -130,6 +141,10 @@ fn narrowed(
             return None;
         }
         let link = link(&file, symbol, &wanted.outer, is_declared)?;
+        // A package often exports a function from a module of the same name.
+        let is_lower_module =
+            is_of(SymbolKind::Module) && symbol.name.starts_with(char::is_lowercase);
+        let link = if is_lower_module { link.min(Link::Package) } else { link };
         let is_prominent = !(is_of(SymbolKind::Field) || is_of(SymbolKind::Module));
         (is_main || link >= Link::Container).then_some(Fit { is_main, link, is_prominent })
     };
@@ -167,9 +182,12 @@ fn link(file: &SearchResult, symbol: &Symbol, outer: &[String], is_declared: boo
     let is_similar = |name: &String| *name == last || is_variable && name.starts_with(&last);
     match container {
         Some(container) if container == last => Some(Link::Container),
+        Some(container) if is_variable && container.ends_with(&last) => Some(Link::Suffix),
+        None if file.path.rsplit('/').nth(1) == Some(written.as_str()) => Some(Link::Package),
         None if is_declared || is_place(&last) => Some(Link::Exported),
         _ if container.iter().chain(path.last()).any(is_similar) => Some(Link::Similar),
-        _ => repository.contains(&last).then_some(Link::Project),
+        _ if repository.contains(&last) => Some(Link::Project),
+        _ => (symbol.name.len() >= MIN_DISTINCTIVE).then_some(Link::None),
     }
 }
 
