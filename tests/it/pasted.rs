@@ -258,6 +258,12 @@ fn pages_and_terminals_show_the_line_first() {
         let first = shown.stdout.lines().find(|line| line.starts_with(char::is_numeric));
         assert!(shown.code == 0 && first.is_some_and(|first| first.contains(line)), "{shown:?}");
     }
+    let report =
+        on_terminal(&server, "'No shop session is open\nI expected one after signing in.'");
+    assert!(
+        report.stdout.contains("fit this report") && report.stdout.contains("shop.py"),
+        "{report:?}"
+    );
     let piped = server.cli(&["search", "error: bad status:late here"]);
     assert_eq!((piped.code, piped.stdout.as_str()), (1, ""));
     assert!(piped.stderr.contains("text from a log"), "{piped:?}");

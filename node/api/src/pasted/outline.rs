@@ -14,7 +14,7 @@ const PROSE_WITH_TITLE: usize = 5;
 const PROSE_WITHOUT_TITLE: usize = 25;
 const PROSE_IN_ONE_LINE: usize = 40;
 const PRONOUNS: [&str; 8] = ["I", "I'm", "I've", "I’m", "my", "We", "we", "our"];
-const MARKUP: [&str; 4] = ["```", "## ", "### ", "#### "];
+const HEADINGS: [&str; 3] = ["## ", "### ", "#### "];
 
 /// Who wrote a text, as far as its form tells.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -67,7 +67,9 @@ impl Outline {
             previous = line;
             // A title may begin like an error, or with a tag such as `[bug]`.
             let is_printed = message.is_log || prose.lines > 0 && !message.header.is_empty();
-            prose.add(line, !has_place && !is_source && !is_printed);
+            // A paragraph may mention a place.
+            let is_paragraph = word_count(line) >= PROSE_IN_ONE_LINE;
+            prose.add(line, (!has_place || is_paragraph) && !is_source && !is_printed);
             if is_frame || is_source || !message.text.contains(char::is_alphabetic) {
                 continue;
             }
@@ -129,7 +131,8 @@ impl Prose {
         self.lines += 1;
         let text = line.trim();
         let is_bold = text.strip_prefix("**").is_some_and(|it| it.starts_with(char::is_alphabetic));
-        self.is_personal |= is_bold || MARKUP.iter().any(|mark| text.starts_with(mark));
+        self.is_personal |=
+            is_bold || text.contains("```") || HEADINGS.iter().any(|mark| text.starts_with(mark));
         self.is_in_fence ^= text.matches("```").count() == 1;
         let is_code = line.starts_with(['\t', '/', '#'])
             || line.starts_with("  ")

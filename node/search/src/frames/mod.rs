@@ -65,7 +65,7 @@ pub(crate) fn find(side: &Side<'_>) -> Result<Found, String> {
     let files = lookup.files(&frames, &paths)?;
     let (mut found, mut missing) = (Found::default(), 0);
     let mut failure = lookup.limit_reached.take();
-    let (page, mut unconfirmed) = (side.page(), Vec::new());
+    let (page, mut unconfirmed, mut shown) = (side.page(), Vec::new(), HashSet::new());
     let mut all: Vec<_> = frames.iter().zip(candidates(&paths, &files)).collect();
     // If the page is too short, it keeps the innermost frames.
     if outline.ends_with_failure {
@@ -81,7 +81,7 @@ pub(crate) fn find(side: &Side<'_>) -> Result<Found, String> {
             true => named.and_then(|named| follow_function(&mut lookup, frame, &candidates, named)),
             false => named,
         };
-        let places = match followed {
+        let mut places = match followed {
             Ok(places) => places,
             Err(reason) => {
                 failure = Some(reason);
@@ -89,6 +89,10 @@ pub(crate) fn find(side: &Side<'_>) -> Result<Found, String> {
             }
         };
         missing += usize::from(places.is_empty());
+        // Several frames of one function may have moved to its definition.
+        places.retain(|it| {
+            shown.insert((it.result.repository_id.clone(), it.result.path.clone(), it.line))
+        });
         if found.alerts.len() < MAX_MOVED {
             found.alerts.extend(places.first().and_then(|place| moved(frame, place)));
         }
@@ -243,8 +247,9 @@ fn moved(frame: &Frame, place: &Place) -> Option<SearchNotice> {
     let printed = frame.line.filter(|line| *line != place.line)?;
     let (path, line) = (&place.result.path, place.line);
     let name = frame.path.rsplit('/').next()?;
+    let other = if path.ends_with(name) { String::new() } else { format!(" of `{path}`") };
     let message = format!(
-        "line {printed} of `{name}` does not fit its frame, as the trace is of another version; showing `{path}:{line}`"
+        "line {printed} of `{name}` does not fit its frame, as the trace is of another version; showing line {line}{other}"
     );
     Some(alert(FRAME_MOVED, message))
 }

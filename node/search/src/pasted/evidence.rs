@@ -20,6 +20,7 @@ pub(super) struct Weights {
     clause_share: f32,
     /// Share of the line's literals that the message lacks.
     lacking: f32,
+    whole: f32,
     /// The line has a hole wherever the message has other text.
     tight: f32,
     /// The message begins with the line's text, and the rest may be a cause that it quotes.
@@ -54,11 +55,12 @@ pub(super) struct Weights {
     pub weak: f32,
 }
 
-pub(super) static WEIGHTS: Weights = Weights {
+pub(super) const WEIGHTS: Weights = Weights {
     length: 1.0,
     share: 1.0,
     clause_share: 0.5,
     lacking: -1.5,
+    whole: 0.15,
     tight: 0.3,
     leading: 0.3,
     clause_start: 0.2,
@@ -155,6 +157,7 @@ pub(super) fn of_text(fit: &Fit) -> f32 {
         + WEIGHTS.share * fit.share
         + WEIGHTS.clause_share * fit.clause_share
         + WEIGHTS.lacking * fit.lacking
+        + WEIGHTS.whole * f32::from(fit.is_whole)
         + WEIGHTS.tight * substance * f32::from(fit.is_tight)
         + WEIGHTS.leading * substance * f32::from(fit.is_leading)
         + WEIGHTS.clause_start * f32::from(fit.is_leading || fit.begins_clause)

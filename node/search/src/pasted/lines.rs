@@ -25,7 +25,8 @@ const MAX_RUNS_OF_MESSAGE: usize = 16;
 /// A second search leaves out the runs whose files have filled the page of the first.
 const SEARCHES_PER_LENGTH: usize = 2;
 /// Numbers of files of a search for runs of at least three words, and for shorter ones.
-static FILES: [usize; 2] = [200, 40];
+const FILES: usize = 200;
+const FILES_FOR_SHORT_RUNS: usize = 40;
 /// Limits of one search: matches in each file, and lines of context, in which a string may continue.
 const MATCHES: usize = 24;
 const CONTEXT_LINES: usize = 3;
@@ -90,11 +91,11 @@ struct Finder<'a> {
 impl Finder<'_> {
     fn search(&mut self, shortest: usize) -> Result<(), String> {
         for length in [5, 3].into_iter().filter(|length| *length >= shortest) {
-            self.search_runs(length, MAX_MESSAGES, FILES[0])?;
+            self.search_runs(length, MAX_MESSAGES, FILES)?;
         }
         self.search_named_files()?;
         for length in [2, 1].into_iter().filter(|length| *length >= shortest) {
-            self.search_runs(length, MAX_THOROUGH, FILES[1])?;
+            self.search_runs(length, MAX_THOROUGH, FILES_FOR_SHORT_RUNS)?;
         }
         Ok(())
     }

@@ -218,6 +218,11 @@ impl<'m> Message<'m> {
     /// Returns at most `most` runs of `length` words that are not explained yet. Shorter clauses are runs too, since a run
     /// across a colon may come from two places.
     pub(super) fn runs(&self, length: usize, most: usize) -> Vec<Run> {
+        // The punctuation of "Starting..." makes it much rarer.
+        if let ([word], 2) = (&self.words[..], length) {
+            let text = &self.text[word.place.clone()];
+            return Vec::from_iter((text.len() >= MIN_RUN_BYTES).then(|| Run::of(&[text])));
+        }
         if length == 1 {
             // The word may be all that the code prints.
             let is_short = self.words.len() <= 2;

@@ -69,7 +69,7 @@ fn is_report(outline: &Outline, lines: &[Line], trace: &Found) -> bool {
     let count = outline.messages.len();
     let begins_with_error = outline.messages.first().is_some_and(|it| !it.header.is_empty());
     match outline.author {
-        Author::Person => !(0..count).all(|index| is_printed(&index)),
+        Author::Person => count == 0 || !(0..count).all(|index| is_printed(&index)),
         Author::Unknown
             if !trace.related.is_empty() && (begins_with_error || count <= MAX_WITH_FRAMES) =>
         {
