@@ -341,6 +341,8 @@ fn pasted_text_leads_to_its_lines() {
              owner/shop:app/lease.py (related: stack trace)\n{line}"
         )
     );
+    let report = shop.search("A volume is leased twice\nI set count:2 for it\nand saw two nodes.");
+    assert!(report.starts_with("owner/shop:app/lease.py (related: fits this report)"), "{report}");
     let spelled = shop.search("Semaphroe");
     assert!(
         spelled.contains("5:class Semaphore") && spelled.contains("no match as typed"),

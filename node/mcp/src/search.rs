@@ -29,13 +29,17 @@ pub async fn search(
     mut answer: Answer,
     from: Option<Cursor>,
 ) -> Result<Listing, Failure> {
-    refuse_count(query)?;
+    // Pasted lines may have `count:` by accident.
+    if !query.text().contains('\n') {
+        refuse_count(query)?;
+    }
     let content = Content::Lines(context.before.max(context.after));
     if let Some((page, kind)) = pasted(api, query, content).await {
         note_alerts(api, &page, &mut answer).await?;
         let results = Results::of_pasted(api, page, kind, &mut answer).await?;
         return write(api, results, view, answer, from).await;
     }
+    refuse_count(query)?;
     let results = match as_question(api, query, content).await? {
         Some(page) => {
             note_alerts(api, &page, &mut answer).await?;
