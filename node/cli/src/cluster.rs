@@ -22,6 +22,8 @@ const WATCH_EVERY: Duration = Duration::from_secs(1);
 const LISTED_SHARDS: usize = 6;
 /// Columns and rows of a terminal that does not report its size.
 const DEFAULT_SCREEN: (usize, usize) = (80, 24);
+/// Rows are erased one by one, because tmux copies a screen that is cleared at once into its history.
+const ERASE_ROW_ABOVE: &str = "\r\x1b[A\x1b[2K";
 const MORE_LINES: &str = "… (a larger window shows more)";
 
 pub async fn status(args: &ClusterStatusArgs) -> Result<Exit, CommandError> {
@@ -96,12 +98,8 @@ pub fn redraw(before: &str, now: &str) -> io::Result<()> {
 }
 
 fn replacement(before: &str, now: &str, screen: (usize, usize)) -> String {
-    let (text, _) = fit(now, screen);
-    match fit(before, screen) {
-        (_, 0) => text,
-        // Move the cursor up to the previous output, and clear the screen from there.
-        (_, rows) => format!("\r\x1b[{rows}A\x1b[J{text}"),
-    }
+    let ((_, rows), (text, _)) = (fit(before, screen), fit(now, screen));
+    ERASE_ROW_ABOVE.repeat(rows) + &text
 }
 
 /// Returns the lines that fit on the screen, and the number of rows that they take when they wrap. Rows that scroll off
@@ -278,7 +276,10 @@ mod tests {
     fn redrawing_erases_every_row_of_wrapped_lines() {
         assert_eq!(replacement("", "new\n", (4, 24)), "new\n");
         for (before, rows) in [("1234\n", 1), ("12345\n", 2), ("123456789\n\n…234\n", 5)] {
-            assert_eq!(replacement(before, "new\n", (4, 24)), format!("\r\x1b[{rows}A\x1b[Jnew\n"));
+            assert_eq!(
+                replacement(before, "new\n", (4, 24)),
+                ERASE_ROW_ABOVE.repeat(rows) + "new\n"
+            );
         }
     }
 
