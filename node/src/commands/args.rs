@@ -128,7 +128,7 @@ pub enum Command {
     Folders(aeterna_node_cli::folders::FoldersArgs),
     /// Link people to their accounts on forges.
     Account(aeterna_node_cli::account_links::AccountArgs),
-    /// Run a cluster on this machine, or show a cluster's status.
+    /// Try a cluster on this machine, show its status, or move a server into one.
     Cluster(ClusterArgs),
     /// Verify cold storage.
     Storage(StorageArgs),

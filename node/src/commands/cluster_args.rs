@@ -56,6 +56,7 @@ pub struct ClusterRecoverArgs {
 
 #[derive(Debug, Args)]
 #[command(
+    arg_required_else_help = true,
     after_help = "Prints the nodes, and then each change of the cluster until Ctrl-C. A terminal gets a table of the nodes, \
 and a pipe gets one JSON line for each.
 
