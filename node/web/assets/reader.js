@@ -206,6 +206,32 @@ if (reader) {
   new ResizeObserver(() => document.documentElement.style.setProperty('--bar', `${bar.offsetHeight}px`)).observe(bar);
 }
 
+// In blame, a copy of the topmost line's commit stays below the bar. The code scrolls sideways, so nothing inside it can
+// stick to the window.
+
+if (code?.matches('.blamed')) {
+  const [pinned, groups] = [element('div', { id: 'pinned', ariaHidden: true }), [...code.children]];
+  // This gives a group its true height before it is laid out.
+  for (const group of groups) group.style.setProperty('--runs', group.children.length);
+  let shown;
+  const pin = () => {
+    const { top } = pinned.getBoundingClientRect();
+    const isBelow = (one) => one.getBoundingClientRect().bottom > top;
+    const run = [...groups.find(isBelow)?.children ?? []].find(isBelow);
+    const box = run?.getBoundingClientRect();
+    pinned.style.setProperty('--room', `${box?.top < top ? box.bottom - top : 0}px`);
+    pinned.style.setProperty('--scrolled', `${code.scrollLeft}px`);
+    if (run === shown) return;
+    shown = run;
+    pinned.classList.toggle('tall', Boolean(run?.querySelector('.numbers > :nth-child(3)')));
+    pinned.replaceChildren(run?.querySelector('.beside')?.cloneNode(true) ?? '');
+    for (const link of $$('a', pinned)) link.tabIndex = -1;
+  };
+  code.before(pinned);
+  addEventListener('scroll', pin, { capture: true, passive: true });
+  new ResizeObserver(pin).observe(code);
+}
+
 // Lines and ranges: #L10-L20.
 
 function selectedLines() {
@@ -335,28 +361,6 @@ if (code) {
     const wanted = target.value.trim().toLowerCase();
     for (const item of $$('#outline li')) item.hidden = !item.textContent.toLowerCase().includes(wanted);
   });
-}
-
-// In blame, a copy of the topmost line's commit stays below the bar. The code scrolls sideways, so nothing inside it can
-// stick to the window.
-
-if (code?.matches('.blamed')) {
-  const [pinned, runs] = [element('div', { id: 'pinned', ariaHidden: true }), [...code.children]];
-  let shown;
-  const pin = () => {
-    const { top } = pinned.getBoundingClientRect();
-    const run = runs.find((one) => one.getBoundingClientRect().bottom > top);
-    const box = run?.getBoundingClientRect();
-    pinned.style.setProperty('--room', `${box?.top < top ? box.bottom - top : 0}px`);
-    pinned.style.setProperty('--scrolled', `${code.scrollLeft}px`);
-    if (run === shown) return;
-    shown = run;
-    pinned.replaceChildren(run?.querySelector('.beside')?.cloneNode(true) ?? '');
-    for (const link of $$('a', pinned)) link.tabIndex = -1;
-  };
-  code.before(pinned);
-  addEventListener('scroll', pin, { capture: true, passive: true });
-  new ResizeObserver(pin).observe(code);
 }
 
 // The matches of the query.
@@ -556,7 +560,7 @@ function firstName() {
   const top = $('.bar', reader).getBoundingClientRect().bottom;
   const line = $('.numbers a.on')?.getBoundingClientRect().top;
   const from = line > top && line < innerHeight ? line - 2 : top;
-  const texts = $$('.text').filter((text) => text.parentNode.getBoundingClientRect().bottom > from);
+  const texts = $$('.text').filter((text) => text.closest('.code > *').getBoundingClientRect().bottom > from);
   const isBelow = (word) => rangeOf(word).getBoundingClientRect().top >= from;
   return namesOf(texts.find((text) => namesOf(text).some(isBelow))).find(isBelow);
 }

@@ -149,7 +149,8 @@ pub fn message(text: &str) -> Html {
 /// Renders a whole file in blocks of linked line numbers and code.
 ///
 /// `beside` has an annotation for each run of lines, in order, with the number of the run's last line. A run begins a
-/// new block, and each of its blocks has the annotation.
+/// new block, and each of its blocks has the annotation. These blocks are grouped, so that the browser can skip the
+/// layout of as many lines at once as in a plain file.
 pub fn file(code: &Code<'_>, beside: &[(usize, Html)]) -> Html {
     let mut page = Html(String::with_capacity(code.text.len() * 2));
     let mut starts = vec![0];
@@ -160,16 +161,16 @@ pub fn file(code: &Code<'_>, beside: &[(usize, Html)]) -> Html {
     if starts.len() > 1 && starts.last() == Some(&code.text.len()) {
         starts.pop();
     }
-    let mut first = 0;
+    let mut first: usize = 0;
     while first < starts.len() {
         let run = beside.get(beside.partition_point(|(last, _)| *last <= first));
-        let last =
-            run.map_or(usize::MAX, |(last, _)| *last).clamp(first + 1, first + LINES_OF_BLOCK);
-        let lines = &starts[first..last.min(starts.len())];
-        page.0.push_str(match run.is_some() && lines.len() < LINES_OF_BLOCK {
-            true => "<div class=\"block short\">",
-            false => "<div class=\"block\">",
-        });
+        let group_end = (first + 1).next_multiple_of(LINES_OF_BLOCK).min(starts.len());
+        let last = run.map_or(group_end, |(last, _)| *last).clamp(first + 1, group_end);
+        let lines = &starts[first..last];
+        if !beside.is_empty() && first.is_multiple_of(LINES_OF_BLOCK) {
+            page.0.push_str("<div class=\"runs\">");
+        }
+        page.0.push_str("<div class=\"block\">");
         page.0.push_str(run.map_or("", |(_, annotation)| &annotation.0));
         page.0.push_str("<pre class=\"numbers\">");
         for number in first + 1..=first + lines.len() {
@@ -184,7 +185,10 @@ pub fn file(code: &Code<'_>, beside: &[(usize, Html)]) -> Html {
         let end = starts.get(first + lines.len()).copied().unwrap_or(code.text.len());
         code.write(lines[0]..end, &mut page);
         page.0.push_str("</pre></div>\n");
-        first += lines.len();
+        if !beside.is_empty() && last == group_end {
+            page.0.push_str("</div>");
+        }
+        first = last;
     }
     page
 }
@@ -244,7 +248,8 @@ mod tests {
         let page = file(&Code { text: text.as_bytes(), styles: &Vec::new(), marks: &[] }, &runs);
         let blocks =
             page.0.split('@').skip(1).map(|block| (&block[..3], block.matches("x\n").count()));
-        assert_eq!(Vec::from_iter(blocks), [("ann", 2), ("bob", 200), ("bob", 97), ("eve", 1)]);
+        assert_eq!(Vec::from_iter(blocks), [("ann", 2), ("bob", 198), ("bob", 99), ("eve", 1)]);
+        assert_eq!(["<div", "</div"].map(|tag| page.0.matches(tag).count()), [6, 6]);
     }
 
     #[test]
