@@ -199,12 +199,7 @@ impl Gathering<'_> {
         match part {
             _ if self.lacks_feature(&self.plan.assignments[source], &part) => {
                 self.refuse_file_order(&part)?;
-                let what = match self.request.query().history_kind() {
-                    Some(_) => "search the history",
-                    None => "answer this query",
-                };
-                let why = format!("it runs an earlier release, which cannot {what}");
-                return self.failed(source, NodeFailure::Broken(why));
+                return self.failed(source, NodeFailure::Outdated);
             }
             NodeMessage::Begin(begin) => return self.handle_begin(source, begin),
             NodeMessage::InParts(found) => self.gather.in_parts(source, found),

@@ -121,6 +121,7 @@ impl From<NodeFailure> for PartFailure {
             NodeFailure::Refused(failure) => Self::Refused(failure.into()),
             NodeFailure::Silent => Self::Silent,
             NodeFailure::Broken(why) => Self::Broken(why),
+            NodeFailure::Outdated => Self::Broken("it runs an earlier release".to_owned()),
         }
     }
 }

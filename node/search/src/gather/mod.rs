@@ -114,6 +114,8 @@ pub(crate) enum NodeFailure {
     Silent,
     /// The call failed or was interrupted.
     Broken(String),
+    /// The node runs an earlier release, which lacks a feature of the query.
+    Outdated,
 }
 
 impl NodeFailure {
@@ -121,7 +123,7 @@ impl NodeFailure {
         match self {
             Self::Refused(_) => "refused",
             Self::Silent => "silent",
-            Self::Broken(_) => "broken",
+            Self::Broken(_) | Self::Outdated => "broken",
         }
     }
 
@@ -133,6 +135,7 @@ impl NodeFailure {
         match self {
             Self::Silent => format!("{node} does not answer"),
             Self::Broken(why) => format!("{node} does not answer: {why}"),
+            Self::Outdated => format!("{node} needs an upgrade to answer this query"),
             Self::Refused(error) => format!("{node} refuses: {error}"),
         }
     }

@@ -153,6 +153,7 @@ pub(super) fn failure_status(failed: NodeFailure) -> Status {
         NodeFailure::Refused(error) => refusal_status(error.into()),
         NodeFailure::Silent => Status::deadline_exceeded("no answer"),
         NodeFailure::Broken(what) => Status::unavailable(what),
+        NodeFailure::Outdated => Status::unavailable("it runs an earlier release"),
     }
 }
 
