@@ -1,54 +1,26 @@
 //! Tests that searching parts of an index separately and gathering the results gives the same as one search.
 
 use std::collections::VecDeque;
-use std::ops::{ControlFlow, Range};
+use std::ops::Range;
 use std::path::Path;
-use std::sync::Mutex;
 use std::time::Duration;
 
 use aeterna_index::search::{
     Finding, Gap, GapReason, GatheredPage, Gatherer, Place, Progress, RankKey, Ranked, Relation,
-    SearchOutcome, SearchRequest, SourceEnd, SourceSummary, Step, cursor_at, new_query,
-    results_per_page,
+    SearchEvent, SearchOutcome, SearchRequest, SourceEnd, SourceSummary, Step, cursor_at,
+    new_query, results_per_page,
 };
 use aeterna_index::{ContentId, HistoryUpdate, LastChange, NoProgress, RepositoryInfo, ShardSet};
 use aeterna_testkit::Random;
 
 use crate::generate::{self, Queries};
 use crate::naive::Naive;
-use crate::released_results::{Receiver, search_into};
 use crate::support::{
     Memory, Stored, file, info, items, options, replace, request, search, settle,
 };
 use crate::world::World;
 
 const SHARDS: u32 = 6;
-
-/// Buffers a part's output: its results in `Debug` form, its pinned cursor, and its pauses.
-#[derive(Default)]
-struct Kept(Mutex<VecDeque<Ranked>>, Mutex<String>, Mutex<VecDeque<(usize, SourceEnd)>>);
-
-impl Receiver for Kept {
-    fn write(&self, found: Finding, into: &mut Vec<u8>) {
-        into.extend_from_slice(format!("{found:?}").as_bytes());
-    }
-
-    fn send(&self, ranked: Vec<Ranked>) -> ControlFlow<()> {
-        self.0.lock().unwrap().extend(ranked);
-        ControlFlow::Continue(())
-    }
-
-    fn pause(&self, so_far: &SearchOutcome) -> ControlFlow<()> {
-        let sent = self.0.lock().unwrap().len();
-        self.2.lock().unwrap().push_back((sent, over_the_wire(so_far.clone())));
-        ControlFlow::Continue(())
-    }
-
-    fn pinned(&self, cursor: &str, _closed: &[u32]) -> bool {
-        *self.1.lock().unwrap() = cursor.to_owned();
-        false
-    }
-}
 
 /// Everything that a part sends over the network.
 #[derive(Default)]
@@ -90,19 +62,28 @@ fn over_the_wire(response: SearchOutcome) -> SourceEnd {
 }
 
 pub fn part(set: &ShardSet, request: &SearchRequest) -> Part {
-    let output = Kept::default();
-    let response = search_into(set, request, &output).unwrap();
+    let write = |found: Finding, into: &mut Vec<u8>| into.extend(format!("{found:?}").bytes());
     let encoded = |ranked: Ranked| {
         let key = RankKey::decode(&ranked.key.encode()).unwrap();
         Ranked { key, ..ranked }
     };
-    Part {
-        pinned: output.1.into_inner().unwrap(),
-        ranked: output.0.into_inner().unwrap().into_iter().map(encoded).collect(),
-        ending: Some(over_the_wire(response)),
-        pauses: output.2.into_inner().unwrap(),
-        delivered: 0,
-        is_paused: false,
+    let (mut search, mut part) = (set.run(request, &write), Part::default());
+    loop {
+        match search.next().transpose().unwrap() {
+            Some(SearchEvent::Pinned { cursor, .. }) => part.pinned = cursor,
+            Some(SearchEvent::Results(ranked)) => {
+                part.ranked.extend(ranked.into_iter().map(encoded))
+            }
+            Some(SearchEvent::InParts(_) | SearchEvent::Progress(_)) => {}
+            None => {
+                let ending = over_the_wire(search.response().unwrap());
+                if !search.can_resume() {
+                    return Part { ending: Some(ending), ..part };
+                }
+                part.pauses.push_back((part.ranked.len(), ending));
+                search.resume();
+            }
+        }
     }
 }
 
