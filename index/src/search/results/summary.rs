@@ -241,12 +241,11 @@ impl Together {
         if self.skipped.iter().any(Gap::hides_documents) {
             self.mark_incomplete();
         }
-        if let Some(facets) = &mut self.facets {
-            self.unlisted_languages.retain(|one| {
-                let Some(count) = facets.language.get_mut(&one.value) else { return true };
-                *count = count.saturating_add(one.count);
-                false
-            });
+        let mut unlisted = HashMap::<String, u64>::new();
+        for FacetValue { value, count } in self.unlisted_languages {
+            let listed = self.facets.as_mut().and_then(|all| all.language.get_mut(&value));
+            let sum = listed.unwrap_or_else(|| unlisted.entry(value).or_default());
+            *sum = sum.saturating_add(count);
         }
         // An alert about an unknown attribute is wrong if one source has a repository with the attribute.
         let is_for_all = |(alert, times): &(Alert, usize)| {
@@ -267,7 +266,7 @@ impl Together {
             content_elsewhere: self.elsewhere,
             facets: self.facets.and_then(AllFacets::listed),
             folders: by_subfolder(&folders),
-            unlisted_languages: self.unlisted_languages,
+            unlisted_languages: most_frequent(unlisted, usize::MAX),
             is_estimate: self.is_estimate,
             next: None,
             pinned: String::new(),
