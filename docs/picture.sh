@@ -36,7 +36,8 @@ until "$program" repo events aeterna/aeterna --server "$url" | grep -q symbols-r
 picture web 560 "$url/search?q=hand_over"
 stop
 
-"$program" cluster dev --demo >"$folder/out" 2>"$folder/log" &
+# Without rebalancing, the events end with the recovery. The page shows the load, so use an idle machine.
+"$program" cluster dev --demo --set rebalance.auto=false >"$folder/out" 2>"$folder/log" &
 server=$!
 until url=$(grep -o -m 1 '^http://[0-9.:]*' "$folder/out"); do
     kill -0 "$server"
