@@ -154,6 +154,8 @@ async function throughImplementations(page) {
   await page.waitForSelector('#panel [aria-current]:has-text("Job8")');
   assert.deepEqual(await classes(), ['Job1', 'Job8']);
   assert.deepEqual([await width('#tree'), await width('#panel')], [tree + 50, panel + 24]);
+  // The panel takes the focus in the first frame after the page has loaded.
+  await page.evaluate(() => new Promise((done) => { requestAnimationFrame(done); }));
   await page.locator('#tree-handle').press('Enter');
   assert.equal(await width('#tree'), tree);
 }
