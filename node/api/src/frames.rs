@@ -136,7 +136,7 @@ fn with_line(before: &str, line: u32, after: &str) -> Option<Frame> {
     frame.function = match extension {
         _ if is_ruby => names::of_ruby(after),
         "java" | "kt" | "kts" | "scala" | "groovy" | "clj" if !has_folder => {
-            let method = head.strip_suffix('(').and_then(names::of_jvm);
+            let method = head.strip_suffix('(').map(str::trim_end).and_then(names::of_jvm);
             method.and_then(|method| {
                 frame.set_package(method.package);
                 method.function

@@ -15,6 +15,7 @@ const TRACES: [(&str, &[&str]); 10] = [
 \tat shop.Till.open(Unknown Source)
 \tat shop.CartKt$pay$1.invokeSuspend(Cart.kt:9)
 \tat shop.Cart$.$anonfun$sum$1(Cart.scala:7)
+\tat shop.Till.close (Till.java:8)
 \t... 6 more",
         &[
             "java/lang/Integer.java:668 parseInt",
@@ -25,6 +26,7 @@ const TRACES: [(&str, &[&str]); 10] = [
             "shop/Till.java open",
             "shop/Cart.kt:9 pay",
             "shop/Cart.scala:7 sum",
+            "shop/Till.java:8 close",
         ],
     ),
     (

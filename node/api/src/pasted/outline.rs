@@ -53,12 +53,21 @@ impl Outline {
         let (mut seen, mut previous, mut is_reversed) = (HashSet::new(), "", false);
         let mut logged: Option<Severity> = None;
         for line in text.lines().filter(|line| !line.trim().is_empty()) {
+            // People put the error of a trace in bold.
+            let bold = line.strip_prefix("**").and_then(|rest| rest.strip_suffix("**"));
+            let line = bold.filter(|error| has_frames && error.contains(": ")).unwrap_or(line);
             // A trace may have lost its line breaks.
             let start = line.split("\tat ").next().filter(|start| start.contains(": "));
             let mut message = LogMessage::of_line(start.unwrap_or(line), has_frames);
             let has_place = has_frames && has_frame(line);
             let is_frame = has_frames && is_frame(&message.text, has_place);
-            let is_source = previous.contains("\", line ") && line.contains("    ") && !has_place;
+            // Journals and web pages drop the indentation of Python's source lines.
+            let is_unindented = !previous.contains("  File ")
+                && message.severity != Severity::Error
+                && !message.text.contains(": ");
+            let is_source = previous.contains("\", line ")
+                && (line.contains("    ") || is_unindented)
+                && !has_place;
             outline.has_trace |= has_place && (is_frame || !message.is_log || line.contains(r"\n"));
             is_reversed |= line.contains("\", line ") || line.contains("most recent call last");
             if previous.contains(" panicked at ") {
@@ -172,6 +181,15 @@ impl Prose {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_trace_may_be_unindented_or_have_a_bold_error() {
+        let outline = Outline::read(
+            "File \"cart.py\", line 3, in total\nreturn sum(prices) + tax\n**ValueError: the cart is empty**",
+        );
+        assert_eq!(outline.joined().text, "the cart is empty");
+        assert_eq!(outline.author, Author::Program);
+    }
 
     fn read(text: &str) -> LogMessage {
         Outline::read(text).joined()
