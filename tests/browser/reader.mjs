@@ -14,6 +14,7 @@ const DESKTOP = { width: 1280, height: 800 };
 const shop = `${url}/r/owner/shop/-`;
 
 async function assertNoBarriers(page, state) {
+  await page.waitForSelector('#panel [aria-busy]', { state: 'detached' });
   assert.deepEqual(await findBarriers(page, modules), [], state);
   assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${state} is too wide`);
 }
@@ -53,6 +54,7 @@ async function withKeys(page) {
   await page.waitForURL(/\/blame\/src\/long\.rs.*#L210-L212$/);
   await waitInView(page, '#L210');
   await press(page, 'l', '9', '9', 'Enter');
+  await waitInView(page, '#L99.on');
   await waitInView(page, '#pinned b');
 
   await press(page, 'w');
