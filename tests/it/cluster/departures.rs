@@ -23,6 +23,7 @@ fn leave(cluster: &mut Cluster, leaving: &[usize], witness: usize) {
         served && leader.is_some_and(|leader| !is_gone(leader))
     });
     for node in leaving {
+        super::wait_until_gone(cluster, witness, *node);
         let removed = cluster.cli(witness, &["node", "remove", &cluster.nodes[*node].name]);
         assert_eq!(removed.code, 0, "{removed:?}\n{:#}", cluster.status(witness));
     }

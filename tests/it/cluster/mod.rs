@@ -210,6 +210,7 @@ fn with_copies_of_shards_no_answer_misses_anything_when_a_node_is_killed() {
             let owns_nothing = |status: &Value| status["nodes"][victim]["shardsOwned"] == 0;
             cluster.wait_for(via, "taken over", owns_nothing);
             // Otherwise the node would be expected back for a while.
+            wait_until_gone(&cluster, via, victim);
             let removed = cluster.cli(via, &["node", "remove", &cluster.nodes[victim].name]);
             assert_eq!(removed.code, 0, "{removed:?}");
             cluster.settled(via, 2);
@@ -231,6 +232,15 @@ fn with_copies_of_shards_no_answer_misses_anything_when_a_node_is_killed() {
             nodes.len() == 2 && nodes.iter().all(has_all) && !status["raft"]["leader"].is_null()
         });
     }
+}
+
+/// Each node notices a loss by itself, so `witness` may do so later than the leader.
+fn wait_until_gone(cluster: &Cluster, witness: usize, node: usize) {
+    cluster.wait_for(witness, "gone", |status| {
+        let all = status["nodes"].as_array().unwrap();
+        let listed = all.iter().find(|one| one["name"] == cluster.nodes[node].name);
+        listed.is_none_or(|one| matches!(one["state"].as_str(), Some("left" | "dead")))
+    });
 }
 
 #[test]

@@ -271,6 +271,7 @@ fn a_node_is_drained_stopped_and_forgotten() {
     cluster.wait_for(0, "gone", |status| {
         matches!(node_3(status)["state"].as_str(), Some("left" | "dead"))
     });
+    super::wait_until_gone(&cluster, 1, 2);
     let removed = code_search(&cluster, 1, &["node", "remove", "node-3"]);
     assert_eq!(removed.code, 0, "{removed:?}");
     cluster.wait_for(0, "no longer listed", |status| node_3(status).is_null());
