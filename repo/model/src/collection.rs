@@ -6,10 +6,15 @@ use aeterna_index::RepositoryId;
 use aws_lc_rs::digest::{Context, SHA256};
 use uuid::Uuid;
 
+#[doc(hidden)]
+pub use crate::compat::is_of_pull_requests;
 pub use crate::compat::{collection, is_of_documents, is_of_issues, tenant_of};
 
 pub const ISSUES: &str = "issues";
 pub const ACCOUNTS: &str = "accounts";
+/// The files that open pull requests change. Their titles and comments belong to [`ISSUES`].
+#[doc(hidden)]
+pub const PULL_REQUESTS: &str = "pull-requests";
 
 /// Returns the id that takes the place of an [`account`] whose profile needs a sign-in.
 #[doc(hidden)]

@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use crate::collection::ISSUES;
+use crate::collection::{ISSUES, PULL_REQUESTS};
 
 /// Separates the tenant from the collection. Names cannot contain this character.
 const SEPARATOR: char = '\u{1f}';
@@ -25,6 +25,10 @@ pub fn tenant_of(tenant: &str) -> &str {
 
 pub fn is_of_issues(tenant: &str) -> bool {
     tenant.split_once(SEPARATOR).is_some_and(|(_, name)| name == ISSUES)
+}
+
+pub fn is_of_pull_requests(tenant: &str) -> bool {
+    tenant.split_once(SEPARATOR).is_some_and(|(_, name)| name == PULL_REQUESTS)
 }
 
 pub fn is_of_documents(tenant: &str) -> bool {
