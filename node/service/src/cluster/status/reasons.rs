@@ -50,13 +50,18 @@ impl Cluster {
         for one in &impaired {
             yellow(format!("{} has stepped aside: {}", one.node, one.reason));
         }
-        self.database_warning(view, &impaired).into_iter().for_each(&mut yellow);
+        let database = self.database_warning(view, &impaired);
+        let read_only = match database {
+            Some(_) => "are read-only until their owners can reach the database",
+            None => "are read-only until their owners have taken them over",
+        };
+        database.into_iter().for_each(&mut yellow);
         self.connections_warning(view).into_iter().for_each(&mut yellow);
         for (count, what) in [
             (from_cold_storage, "are searched from cold storage while they are restored"),
             (with_replica.len(), "are searched in replicas until an owner has opened them"),
             (of("suspected"), "are owned by nodes that are slow to answer or gone"),
-            (of("read-only"), "are read-only until their owners can reach the database"),
+            (of("read-only"), read_only),
         ] {
             if count > 0 {
                 yellow(format!("{count} of {shards} shards {what}"));
