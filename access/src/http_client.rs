@@ -42,7 +42,7 @@ pub fn builder(
     trust: Trust<'_>,
     guard: Option<Guard>,
 ) -> Result<ClientBuilder, String> {
-    #[allow(clippy::disallowed_methods)]
+    #[allow(clippy::disallowed_methods, reason = "all clients are built here")]
     let builder = ClientBuilder::new().user_agent("aeterna").redirect(Policy::none()).no_proxy();
     let mut builder = match trust {
         Trust::Default => builder.tls_backend_preconfigured(trusted::client_config_of_readable()?),

@@ -36,9 +36,9 @@ pub fn send_sync(item: TokenStream) -> TokenStream {
             const fn is_send_and_sync<T: ::core::marker::Send + ::core::marker::Sync>() {}
             #(is_send_and_sync::<#types>();)*
         };
-        #[allow(unsafe_code)]
+        #[allow(unsafe_code, reason = "every field is checked above")]
         unsafe impl ::core::marker::Send for #ident {}
-        #[allow(unsafe_code)]
+        #[allow(unsafe_code, reason = "every field is checked above")]
         unsafe impl ::core::marker::Sync for #ident {}
     };
     expanded.into()
