@@ -91,8 +91,10 @@ fn nodes_answer_and_restore_while_the_database_is_away() {
     assert_eq!(results(&answer), wanted);
     let status = cluster.get(via, "/api/v1/cluster").json();
     assert_eq!(status["status"], "yellow", "{status}");
-    let reasons = status["reasons"].to_string();
-    assert!(reasons.contains("until their owners can reach the database"), "{reasons}");
+    cluster.wait_until("the database is named", || {
+        let reasons = cluster.get(via, "/api/v1/cluster").json()["reasons"].to_string();
+        reasons.contains("until their owners can reach the database")
+    });
     let last = status.get("lastFailure").map(ToString::to_string).unwrap_or_default();
     assert!(!last.contains("Activate"), "that it waits is no failure: {last}");
 
