@@ -71,6 +71,8 @@ impl fmt::Display for Filter {
             Self::Language(name) => write!(f, "(language = {name:?})"),
             Self::Archived(inclusion) => write!(f, "(archived {inclusion})"),
             Self::Fork(inclusion) => write!(f, "(fork {inclusion})"),
+            Self::PullRequest(None) => f.write_str("(pull-request)"),
+            Self::PullRequest(Some(number)) => write!(f, "(pull-request = {number})"),
             Self::Test => f.write_str("(test)"),
             Self::Vendored => f.write_str("(vendored)"),
             Self::Generated => f.write_str("(generated)"),

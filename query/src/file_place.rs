@@ -35,7 +35,7 @@ impl FilePlace {
         let is_qualifier = |word: &str| {
             let name = word.trim_start_matches('-').split_once(':');
             name.is_some_and(|(name, value)| {
-                !value.starts_with('\\') && qualifiers::find(name).is_some()
+                !value.starts_with('\\') && qualifiers::find_with_value(name, value).is_some()
             })
         };
         let mut plain = words(text).filter(|(_, word)| !is_qualifier(word));

@@ -51,6 +51,8 @@ impl Interpreter<'_> {
                 let name = text.trim_start_matches('@').split(" <").next().unwrap_or_default();
                 return self.attribute(Attribute::Author, name, term);
             }
+            Qualifier::Author if self.pull_requests => self.login(term)?,
+            Qualifier::PullRequest => Filter::PullRequest(super::other_code::number(text)),
             Qualifier::Author => self.author(term)?,
             Qualifier::Updated => return self.updated(term, dates::parse_range),
             Qualifier::Before => return self.updated(term, dates::parse_before),
@@ -357,6 +359,18 @@ impl Interpreter<'_> {
             ));
         }
         Ok(Filter::Author(name.clone()))
+    }
+
+    fn login(&self, term: &Term) -> Result<Filter, QueryError> {
+        let login = term.value.text.trim_start_matches('@');
+        if term.value.form == Form::Slashes || login.is_empty() {
+            return Err(QueryError::new(
+                ErrorCode::InvalidValue,
+                term.value.position.clone(),
+                "with `pr:`, `author:` is the whole login of the pull request's author",
+            ));
+        }
+        Ok(Filter::Author(login.to_owned()))
     }
 
     fn state(&mut self, term: &Term) -> Result<Node, QueryError> {

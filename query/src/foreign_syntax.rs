@@ -237,8 +237,9 @@ pub(super) fn with_slashes(source: &str) -> String {
 fn separate(text: &str) -> String {
     let word = |(_, word): (usize, &str)| {
         let value = word.trim_start_matches('-').split_once(':');
-        if value.is_some_and(|(name, value)| !value.is_empty() && qualifiers::find(name).is_some())
-        {
+        if value.is_some_and(|(name, value)| {
+            !value.is_empty() && qualifiers::find_with_value(name, value).is_some()
+        }) {
             return Some(word.to_owned());
         }
         let bare = word.trim_matches(['(', ')', '"']);

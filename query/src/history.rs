@@ -5,9 +5,11 @@ use super::error::{ErrorCode, QueryError};
 use super::interpret::Interpreter;
 use super::lex::{Form, Name, Term, Token};
 use super::options::ParseOptions;
+use super::other_code::{may_have_pull_request, pull_request_term};
 use super::parse::Source;
 use super::past::is_commit_id;
 use super::qualifiers::Qualifier;
+use super::structure::terms;
 use super::tree::{Case, Node, Scope};
 
 /// Kind of results of a history query.
@@ -36,10 +38,11 @@ impl HistoryKind {
     }
 
     pub(super) fn asked_by(tokens: &[Token]) -> Option<Self> {
-        tokens.iter().find_map(|token| match token {
-            Token::Term(term) => Self::of_term(term),
-            _ => None,
-        })
+        let is_of_lines = |term: &Term| {
+            matches!(term.name, Name::Known(Qualifier::Field(Field::Added | Field::Removed)))
+        };
+        let is_implied = pull_request_term(tokens).is_some() && terms(tokens).any(is_of_lines);
+        terms(tokens).find_map(Self::of_term).or(is_implied.then_some(Self::Diff))
     }
 }
 
@@ -62,7 +65,9 @@ impl Source<'_> {
 /// `added:` are qualifiers only in history queries.
 pub(super) fn may_be_of_history(input: &str) -> bool {
     let lower = input.to_ascii_lowercase();
-    lower.contains("type:diff") || lower.contains("type:commit")
+    lower.contains("type:diff")
+        || lower.contains("type:commit")
+        || lower.contains("pr:") && may_have_pull_request(input)
 }
 
 /// The part of a commit that a pattern searches.
@@ -155,8 +160,11 @@ impl Interpreter<'_> {
                     _ => "leave it out",
                 };
                 let written = &self.input[position.clone()];
-                let message =
-                    format!("`{written}` does not apply to `type:{}`; {advice}", kind.as_str());
+                let searched = match self.pull_requests {
+                    true => "the changed lines of pull requests".to_owned(),
+                    false => format!("`type:{}`", kind.as_str()),
+                };
+                let message = format!("`{written}` does not apply to {searched}; {advice}");
                 return Err(QueryError::new(
                     ErrorCode::NotSupportedHere,
                     position.clone(),

@@ -26,6 +26,7 @@ pub(super) struct Interpreter<'a> {
     pub is_ast: bool,
     pub about: About,
     pub history: Option<HistoryKind>,
+    pub pull_requests: bool,
     pub kind_qualifiers: KindQualifiers,
     pub query_options: QueryOptions,
     pub alerts: Vec<Alert>,
@@ -114,7 +115,7 @@ impl Interpreter<'_> {
             Name::Known(Qualifier::Field(field)) if self.history.is_some() => {
                 self.field(*field, term, case).map(Some)
             }
-            Name::Known(Qualifier::Author) if self.history.is_some() => {
+            Name::Known(Qualifier::Author) if self.history.is_some() && !self.pull_requests => {
                 self.field(Field::Author, term, case).map(Some)
             }
             // In searches of code, these names are plain text.
@@ -145,6 +146,7 @@ impl Interpreter<'_> {
                 | Qualifier::Select
                 | Qualifier::Count
                 | Qualifier::Timeout
+                | Qualifier::Submodules
                 | Qualifier::Case
                 | Qualifier::PatternType => self.option(*qualifier, term, place).map(|()| None),
                 _ => self.filter(*qualifier, term, place).map(Some),

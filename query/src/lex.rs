@@ -245,13 +245,13 @@ impl Lexer<'_> {
         if self.is_boundary(value_start) {
             return none;
         }
-        if let Some(qualifier) = qualifiers::find(name) {
+        let word = value.split(char::is_whitespace).next().unwrap_or(value);
+        if let Some(qualifier) = qualifiers::find_with_value(name, word) {
             return (Name::Known(qualifier), value_start);
         }
         if let Some(field) = Field::named(name).filter(|_| may_be_of_history(self.input)) {
             return (Name::Known(Qualifier::Field(field)), value_start);
         }
-        let word = value.split(char::is_whitespace).next().unwrap_or(value);
         if name.eq_ignore_ascii_case("in") && RegionSet::named(word.trim_end_matches(')')).is_some()
         {
             return (Name::Known(Qualifier::In), value_start);

@@ -41,6 +41,7 @@ mod lex;
 mod line_ends;
 mod names;
 mod options;
+mod other_code;
 mod outline;
 mod parse;
 mod parts;

@@ -131,6 +131,7 @@ fn role(qualifier: Option<Qualifier>) -> Role {
             | Qualifier::Select
             | Qualifier::Count
             | Qualifier::Timeout
+            | Qualifier::Submodules
             | Qualifier::Case
             | Qualifier::PatternType,
         ) => Role::Option,

@@ -14,6 +14,7 @@ use super::history::HistoryKind;
 use super::interpret::{Interpreter, quote};
 use super::lex::{Broken, Form, Name, PatternType, Term, Token, Value, split_name, tokens};
 use super::options::ParseOptions;
+use super::other_code::{pull_request_term, submodules_term};
 use super::predicates;
 use super::qualifiers::{self, Qualifier};
 use super::question;
@@ -230,6 +231,8 @@ fn interpret(
     if pattern_type == PatternType::Question {
         question::check(input, tokens)?;
     }
+    let pull_requests = pull_request_term(tokens).is_some();
+    let submodules = submodules_term(tokens).map(|(_, is_included)| is_included);
     let mut interpreter = Interpreter {
         input,
         options,
@@ -237,6 +240,7 @@ fn interpret(
         is_ast: pattern_type == PatternType::Ast,
         about: About::asked_by(tokens),
         history: HistoryKind::asked_by(tokens),
+        pull_requests,
         kind_qualifiers: KindQualifiers::default(),
         query_options: QueryOptions::default(),
         alerts: Vec::new(),
@@ -244,6 +248,8 @@ fn interpret(
         unknown_attributes: Vec::new(),
     };
     let mut root = interpreter.scope(raw, Case::Insensitive, false)?;
+    interpreter.check_pull_requests(tokens, &root, pattern_type)?;
+    interpreter.check_submodules(tokens)?;
     interpreter.check_structure(tokens, pattern_type)?;
     interpreter.check_history(tokens)?;
     interpreter.check_kind_qualifiers()?;
@@ -261,7 +267,7 @@ fn interpret(
     Ok(Tree {
         root,
         options: query_options,
-        mode: Mode { pattern_type, about, history },
+        mode: Mode { pattern_type, about, history, pull_requests, submodules },
         question: question::question_text(input),
         values: terms(tokens).filter_map(ValueTerm::read).flatten().collect(),
         alerts,
@@ -331,7 +337,7 @@ fn phrase(input: &str) -> Vec<Token> {
         let unsigned = word.strip_prefix('-').unwrap_or(word);
         let qualifier = split_name(unsigned)
             .filter(|(_, value)| !value.is_empty())
-            .and_then(|(name, _)| qualifiers::find(name));
+            .and_then(|(name, value)| qualifiers::find_with_value(name, value));
         if qualifier.is_some()
             && let Ok(own) = tokens(word, PatternType::Literal)
         {

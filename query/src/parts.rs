@@ -48,6 +48,7 @@ impl Query {
         let mode = self.mode();
         let is_plain = mode.about == About::Code
             && mode.history.is_none()
+            && !mode.pull_requests
             && mode.pattern_type == PatternType::Literal;
         if !is_plain {
             return None;

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use super::lex::split_name;
 use super::parse::{parse_once, words};
-use super::qualifiers::Qualifier;
+use super::qualifiers::{Qualifier, find_with_value};
 use super::query::Query;
 use super::question::split;
 use super::tokens::tokens;
@@ -77,10 +77,12 @@ impl Query {
 
     fn role_of(&self, terms: &str, is_typed: bool) -> Role {
         let first = terms.trim_start_matches("NOT ").trim_start_matches(['(', '-']);
-        let name = first.split_once(':').map_or("", |(name, _)| name);
+        let (name, rest) = first.split_once(':').unwrap_or_default();
+        let value = rest.split(char::is_whitespace).next().unwrap_or_default();
         let is_always = ALWAYS_FILTERS.iter().any(|known| known.eq_ignore_ascii_case(name));
         // Nobody types a qualifier as in `File:x`.
-        let is_qualifier = name.starts_with(char::is_lowercase) && Qualifier::named(name).is_some();
+        let is_qualifier =
+            name.starts_with(char::is_lowercase) && find_with_value(name, value).is_some();
         if !(is_always || is_typed && is_qualifier) {
             return Role::Text;
         }

@@ -57,6 +57,7 @@ impl Tree {
             Node::Or(children) => Node::Or(all(children)),
             Node::Not(child) => Node::Not(Box::new(self.normal(*child))),
             Node::Pattern(pattern) => Node::Pattern(self.normal_pattern(pattern)),
+            Node::Filter(Filter::PullRequest(None)) if self.mode.pull_requests => Node::All,
             // `type:` implies the branch of tickets.
             node if self.mode.about.filter().as_ref() == Some(&node) => Node::All,
             Node::Filter(Filter::Repository(NameMatch::Regex(source))) => {
@@ -123,6 +124,9 @@ impl Tree {
         let mut terms = Vec::new();
         terms.extend((mode.about != About::Code).then(|| format!("type:{}", mode.about.as_str())));
         terms.extend(mode.history.map(|kind| format!("type:{}", kind.as_str())));
+        terms.extend(mode.pull_requests.then(|| "pr:open".to_owned()));
+        let submodules = mode.submodules.map(|is_included| if is_included { "yes" } else { "no" });
+        terms.extend(submodules.map(|value| format!("submodules:{value}")));
         if options.result_type != ResultType::File {
             terms.push(format!("type:{}", options.result_type));
         }
@@ -234,6 +238,8 @@ fn print_filter(filter: &Filter) -> Option<String> {
         Filter::Language(name) => quoted("lang", name),
         Filter::Archived(inclusion) => format!("archived:{inclusion}"),
         Filter::Fork(inclusion) => format!("fork:{inclusion}"),
+        Filter::PullRequest(None) => "pr:open".to_owned(),
+        Filter::PullRequest(Some(number)) => format!("pr:{number}"),
         Filter::Test => "is:test".to_owned(),
         Filter::Vendored => "is:vendored".to_owned(),
         Filter::Generated => "is:generated".to_owned(),

@@ -41,16 +41,20 @@ pub enum Qualifier {
     In,
     /// Valid only in history queries.
     Field(Field),
+    /// Only with `open` or a number; otherwise `pr:` is text.
+    PullRequest,
+    /// Only with `yes` or `no`; otherwise `submodules:` is text.
+    Submodules,
 }
 
 impl Qualifier {
-    /// Finds a qualifier by any of its names, ignoring case. `in:` and the fields of commits are not found, as they
-    /// are text in most queries.
+    /// Finds a qualifier by any of its names, ignoring case. `in:`, `pr:`, `submodules:` and the fields of commits are
+    /// not found, as they are text in most queries.
     pub fn named(name: &str) -> Option<Self> {
         find(name)
     }
 
-    /// Lists the names of all qualifiers but `in:`, which is one only before the name of a region.
+    /// Lists the names of all qualifiers but `in:`, `pr:` and `submodules:`, which depend on their values.
     pub fn all_names() -> impl Iterator<Item = &'static str> {
         let fields = Field::ALL.into_iter().map(Field::as_str).filter(|name| find(name).is_none());
         NAMES.into_iter().map(|(name, _)| name).chain(["set", "context"]).chain(fields)
@@ -61,6 +65,8 @@ impl Qualifier {
         match self {
             Self::Set => "set",
             Self::In => "in",
+            Self::PullRequest => "pr",
+            Self::Submodules => "submodules",
             Self::Field(field) => field.as_str(),
             _ => NAMES.iter().find(|(_, known)| *known == self).map_or("", |(name, _)| *name),
         }
@@ -95,6 +101,8 @@ impl Qualifier {
                     | Self::Topic
                     | Self::Case
                     | Self::PatternType
+                    | Self::PullRequest
+                    | Self::Submodules
             )
     }
 
@@ -185,6 +193,11 @@ pub(super) fn find(name: &str) -> Option<Qualifier> {
         .iter()
         .find(|(known, _)| known.eq_ignore_ascii_case(name))
         .map(|(_, qualifier)| *qualifier)
+}
+
+/// Like [`find`], but also finds `pr:` and `submodules:` before a valid value.
+pub(super) fn find_with_value(name: &str, value: &str) -> Option<Qualifier> {
+    find(name).or_else(|| super::other_code::qualifier(name, value))
 }
 
 /// Returns the qualifiers of which `name` may be a misspelling, the nearest first. Names of four or five letters may

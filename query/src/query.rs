@@ -108,7 +108,13 @@ impl Query {
     /// Returns how the words are read, and what is searched.
     pub fn mode(&self) -> Mode {
         let pattern_type = self.0.source.pattern_type(&self.parse_options());
-        Mode { pattern_type, about: self.about(), history: self.history_kind() }
+        Mode {
+            pattern_type,
+            about: self.about(),
+            history: self.history_kind(),
+            pull_requests: self.searches_pull_requests(),
+            submodules: self.submodules(),
+        }
     }
 
     /// Returns the kind of documents that the query searches; code by default.

@@ -132,9 +132,9 @@ fn group_at(input: &str, start: usize) -> Option<(Vec<Token>, usize)> {
 }
 
 pub(super) fn is_option(token: &Token) -> bool {
-    use Qualifier::{Case, Count, PatternType, Select, Timeout, Type};
+    use Qualifier::{Case, Count, PatternType, Select, Submodules, Timeout, Type};
     let Token::Term(Term { name: Name::Known(qualifier), .. }) = token else { return false };
-    matches!(qualifier, Type | Select | Count | Timeout | Case | PatternType)
+    matches!(qualifier, Type | Select | Count | Timeout | Case | PatternType | Submodules)
 }
 
 /// Returns the position of a qualifier that asks for results other than files of code.
@@ -171,7 +171,11 @@ pub(crate) fn plain_words<'a>(input: &'a str, options: &ParseOptions<'_>) -> Vec
     let Parts { tokens: qualifiers, words } = split(input);
     let is_exact = |token: &Token| match token {
         Token::Term(Term { name: Name::Known(qualifier), value, .. }) => match qualifier {
-            Qualifier::PatternType | Qualifier::Symbol | Qualifier::Content | Qualifier::In => true,
+            Qualifier::PatternType
+            | Qualifier::Symbol
+            | Qualifier::Content
+            | Qualifier::In
+            | Qualifier::PullRequest => true,
             Qualifier::Case => !value.text.eq_ignore_ascii_case("no"),
             _ => false,
         },

@@ -60,8 +60,12 @@ pub struct Mode {
     pub pattern_type: PatternType,
     /// The kind of documents. It is code for a search of the history.
     pub about: About,
-    /// Set by `type:diff` and `type:commit`.
+    /// Set by `type:diff` and `type:commit`, and by `added:` or `removed:` together with `pr:`.
     pub history: Option<HistoryKind>,
+    /// Whether the files that open pull requests change are searched instead of branches and tags. Set by `pr:`.
+    pub pull_requests: bool,
+    /// Set by `submodules:`.
+    pub submodules: Option<bool>,
 }
 
 /// Text to search for, and where.
@@ -175,7 +179,7 @@ pub enum Filter {
     License(String),
     /// A topic of the repository, ignoring case.
     Topic(String),
-    /// A part of the last author's name or address, ignoring case.
+    /// A part of the last author's name or address, ignoring case. With `pr:`, the login of the pull request's author.
     Author(String),
     /// The document's last change is in this range.
     Updated(DateRange),
@@ -193,6 +197,8 @@ pub enum Filter {
     Ticket(TicketFilter),
     /// The document is a test, by the conventions for paths in its language.
     Test,
+    /// The open pull request with this number changes the file. `None` stands for any open pull request.
+    PullRequest(Option<u64>),
 }
 
 impl Filter {

@@ -30,8 +30,12 @@ impl Default for TypingPatterns {
         let names = in_any_case(Qualifier::all_names());
         let (within, regions) =
             (in_any_case([Qualifier::In.name()]), in_any_case(RegionSet::ALL.names()));
+        let [pr, open, submodules, yes, no] =
+            ["pr", "open", "submodules", "yes", "no"].map(|word| in_any_case([word]));
+        let by_value =
+            format!(r"{pr}(?=:(?:{open}|#?[1-9]\d*)\b)|{submodules}(?=:(?:{yes}|{no})\b)");
         Self {
-            qualifier: format!(r"(?<=^|[\s(])-?(?:{names}|{within}(?=:(?:{regions}))):"),
+            qualifier: format!(r"(?<=^|[\s(])-?(?:{names}|{within}(?=:(?:{regions}))|{by_value}):"),
             quoted: format!(r#"{OPEN_QUOTE}"?"#),
             regex: r"(?<=^|[\s(:-])/(?!\*)(?:\\.|[^/\\])+/(?=$|[\s)])",
             operator: r"(?<=^|[\s()])(?:AND|OR|NOT)(?=$|[\s(])",

@@ -66,6 +66,7 @@ const OF_CODE: &[&str] = &[
 ];
 const OF_COMMITS: &[&str] = &["message:fix", "message:0123abc", "committer:/^ann/"];
 const OF_DIFFS: &[&str] = &["added:x", "removed:\"a b\""];
+const OF_PULL_REQUESTS: &[&str] = &["pr:7", "pr:#8", "author:@ann", "added:x"];
 const OF_TICKETS: &[&str] = &[
     "label:\"a;b\"",
     "is:open",
@@ -106,6 +107,8 @@ fn queries() -> impl Strategy<Value = String> {
     prop_oneof![
         3 => between(of_code, &[repositories, files, text, OF_CODE], ""),
         1 => between(&["type:path", "select:symbol.function"], &[repositories, files, text], ""),
+        1 => between(&["submodules:yes", "submodules:no"], &[repositories, files, text], ""),
+        1 => between(&["pr:open", "pr:open type:diff"], &[repositories, text, OF_PULL_REQUESTS], ""),
         1 => between(&["type:commit"], &[repositories, files, text, OF_COMMITS], ""),
         1 => between(&["type:diff"], &[repositories, files, text, OF_COMMITS, OF_DIFFS], ""),
         1 => between(&["type:issue", "is:pr", "type:any"], &[repositories, text, OF_TICKETS], ""),
@@ -126,6 +129,8 @@ fn plain(node: Node) -> Node {
             }
             Node::Pattern(pattern)
         }
+        // The mode implies it.
+        Node::Filter(aeterna_query::tree::Filter::PullRequest(None)) => Node::All,
         other => other,
     })
 }
