@@ -132,6 +132,8 @@ pub use mailmap::Mailmap;
 pub use options::{NoProgress, ProgressSink, ShardOptions, yield_to_searches};
 pub use owners::{CodeOwners, OwnersFile};
 pub use remote::{RemoteFile, RemoteFiles};
+#[doc(hidden)]
+pub use shard::pull_requests::{PullRequest, PullRequests};
 pub use shard::{
     Applied, Changed, CommitNode, CommitUpdate, Coverage, Damage, ExclusionRules, Exclusions,
     Exported, ExportedFile, History, HistoryCut, HistoryGaps, HistoryUpdate, LastChange,

@@ -447,6 +447,7 @@ fn record_update(
         coverage: Some(coverage),
         exclusions: super::Exclusions::default(),
         owners_file: None,
+        pull_requests: None,
         history_archive: None,
     };
     manifest.repositories.insert(id, state);

@@ -11,6 +11,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::commits::Coverage;
 use super::exclusions::Exclusions;
 use super::history::HistoryEntry;
+use super::pull_requests::SharedPullRequests;
 use crate::IndexError;
 use crate::document::{BranchKind, ForgeTexts, RepositoryId, RepositoryInfo, RevisionName};
 use crate::owners::OwnersFile;
@@ -81,6 +82,9 @@ pub(crate) struct RepositoryState {
     /// The archive that has its commits, while the index of commits does not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) history_archive: Option<String>,
+    /// Set if its revisions hold the files that pull requests change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) pull_requests: Option<SharedPullRequests>,
 }
 
 impl RepositoryState {

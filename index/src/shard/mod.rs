@@ -32,6 +32,7 @@ mod merge;
 mod own_contents;
 pub(crate) mod owners;
 pub(crate) mod past;
+pub(crate) mod pull_requests;
 mod renumbering;
 mod restoring;
 mod scratch;

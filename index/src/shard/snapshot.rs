@@ -221,9 +221,11 @@ impl Snapshot {
         Ok(self.mailmaps.get_or_init(|| all))
     }
 
-    /// Returns the default branch, or the first indexed revision if that branch is not indexed.
+    /// Returns the default branch, or the first indexed revision if that branch is not indexed. Pull requests have none, so
+    /// their `CODEOWNERS` and `.mailmap` never apply.
     pub(crate) fn main_revision(&self, id: RepositoryId) -> Option<&RevisionName> {
-        let state = self.manifest.repositories.get(&id)?;
+        let state =
+            self.manifest.repositories.get(&id).filter(|state| state.pull_requests.is_none())?;
         let default = state.info.default_branch.as_ref();
         let default = default.filter(|name| state.revisions.contains_key(*name));
         default.or_else(|| state.revisions.keys().find(|name| !self.is_past(id, name)))

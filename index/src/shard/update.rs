@@ -365,6 +365,7 @@ fn update_revisions(manifest: &mut Manifest, entry: &Entry<'_>) {
             coverage: None,
             exclusions: super::Exclusions::default(),
             owners_file: None,
+            pull_requests: None,
             history_archive: None,
         });
     state.info = update.repository.clone();

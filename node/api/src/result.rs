@@ -12,6 +12,7 @@ use serde::Serialize;
 use time::OffsetDateTime;
 
 use super::changes::{Change, MatchedHunk};
+use super::origin::PullRequest;
 use super::search::{ForgePage, SearchResult};
 use super::{json, time_of};
 #[allow(deprecated)]
@@ -62,7 +63,13 @@ fn write_before_chunks(found: &Finding, into: &mut Vec<u8>) {
         (None, MatchKind::Symbol) => "symbol",
         (None, MatchKind::Repository) => "repository",
     };
-    write_string(into, "{\"type\":", kind);
+    match found.pull_request.as_deref() {
+        Some(pull_request) => {
+            field(into, "{\"pullRequest\":", &PullRequest::from(pull_request));
+            write_string(into, ",\"type\":", kind);
+        }
+        None => write_string(into, "{\"type\":", kind),
+    }
     write_string(into, ",\"repository\":", &found.repository.name);
     write_string(into, ",\"repositoryId\":", &found.repository.whole().to_string());
     match ticket {
@@ -183,6 +190,7 @@ mod tests {
     use aeterna_index::{ContentId, RepositoryId, RepositoryInfo};
 
     use super::*;
+    use crate::origin::{FoundResult, Submodule};
     use crate::search::SearchResult;
 
     fn position(offset: u64) -> Position {
@@ -246,6 +254,20 @@ mod tests {
         let mut found = Finding::new(MatchKind::Repository, repository());
         found.description = "Plans \"x\"".to_owned();
         found
+    }
+
+    #[test]
+    fn results_name_their_pull_request_or_submodule() {
+        let (mut found, mut included, mut changed) = (full(), Vec::new(), Vec::new());
+        write_finding(&found, &mut included);
+        Submodule::new("o/parent", "lib").add_to(&mut included);
+        found.pull_request =
+            Some(Box::new(aeterna_index::PullRequest { number: 7, ..Default::default() }));
+        write_finding(&found, &mut changed);
+        let read = [&included, &changed].map(|written| FoundResult::from_json(written).unwrap());
+        assert_eq!(read[0].origin.submodule, Some(Submodule::new("o/parent", "lib")));
+        assert_eq!(read[1].origin.pull_request.as_ref().map(|one| one.number), Some(7));
+        assert_eq!(read.map(|one| json(&one)), [included, changed]);
     }
 
     #[test]

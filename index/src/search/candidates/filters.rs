@@ -76,6 +76,7 @@ impl Finder<'_, '_> {
             CompiledFilter::ExcludedLanguage(name) => {
                 self.query.of_files(self.view, self.detected_as(name))
             }
+            CompiledFilter::PullRequest(filter) => self.of_pull_requests(filter),
             CompiledFilter::Other(filter) => self.other_filter(filter)?,
         })
     }

@@ -123,6 +123,7 @@ impl From<Match> for Finding {
             match_count: found.match_count,
             symbol: found.symbol,
             score: found.score,
+            pull_request: None,
         }
     }
 }

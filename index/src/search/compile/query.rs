@@ -20,6 +20,7 @@ use crate::ticket::Test;
 use crate::trigram::fold;
 
 use super::wording::Wording;
+use crate::search::candidates::pull_requests::PullRequestFilter;
 use crate::search::question::Question;
 use crate::search::rank::weights::Weights;
 use crate::search::results::response::{Alert, SearchFailure};
@@ -158,6 +159,7 @@ pub(crate) enum CompiledFilter {
     Ticket(Test),
     /// A language under a NOT. It excludes no file that only may be in this language.
     ExcludedLanguage(&'static str),
+    PullRequest(PullRequestFilter),
     Other(Filter),
 }
 
@@ -179,6 +181,8 @@ pub(crate) struct Compiled {
     pub(crate) options: QueryOptions,
     pub(crate) about: About,
     pub(crate) history: Option<HistoryKind>,
+    /// Whether the query has `pr:`.
+    pub(crate) pull_requests: bool,
     pub(crate) alerts: Vec<Alert>,
     /// Filters on attributes of repositories, each with the alert for when no repository has the attribute.
     pub(crate) unknown_attributes: Vec<(Filter, Alert)>,
@@ -225,7 +229,10 @@ pub(crate) fn compile_query(text: &str) -> Result<Compiled, SearchFailure> {
 pub(crate) fn compile(query: &Query) -> Result<Compiled, SearchFailure> {
     let parsed = query.tree()?;
     parsed.refuse_predicates()?;
-    let root = simplify(parsed.root.clone());
+    let root = simplify(match parsed.mode.pull_requests {
+        true => Node::And(vec![parsed.root.clone(), Node::Filter(Filter::PullRequest(None))]),
+        false => parsed.root.clone(),
+    });
     let question = parsed.question.as_deref().filter(|words| !words.is_empty()).map(Question::new);
     let tree = match &question {
         Some(question) if root == Node::All => question.to_string(),
@@ -239,6 +246,7 @@ pub(crate) fn compile(query: &Query) -> Result<Compiled, SearchFailure> {
         options: parsed.options.clone(),
         about: query.about(),
         history: parsed.mode.history,
+        pull_requests: parsed.mode.pull_requests,
         alerts: parsed.alerts.iter().cloned().map(Alert::from).collect(),
         unknown_attributes: parsed
             .unknown_attributes
@@ -323,7 +331,7 @@ impl Compiled {
             Node::Not(child) => Expr::Not(Box::new(self.lower(*child, !positive)?)),
             Node::Pattern(pattern) => self.lower_pattern(pattern, positive)?,
             Node::Filter(filter) => {
-                self.filters.push(compile_filter(filter, positive)?);
+                self.filters.push(compile_filter(filter, positive, self.pull_requests)?);
                 Expr::Filter(self.filters.len() - 1)
             }
         })
@@ -496,7 +504,11 @@ fn in_content(pattern: &Pattern, text: &str) -> Pattern {
     Pattern::new(matcher, pattern.case, Scope::Content, pattern.position.clone())
 }
 
-fn compile_filter(filter: Filter, positive: bool) -> Result<CompiledFilter, SearchFailure> {
+fn compile_filter(
+    filter: Filter,
+    positive: bool,
+    in_pull_requests: bool,
+) -> Result<CompiledFilter, SearchFailure> {
     if let Some(matcher) = filter.repository_matcher() {
         return Ok(CompiledFilter::Repository(matcher?));
     }
@@ -508,7 +520,12 @@ fn compile_filter(filter: Filter, positive: bool) -> Result<CompiledFilter, Sear
         | NameMatch::Regex(written)) = name;
         return Ok(CompiledFilter::Revision(matcher, written));
     }
+    let pull_request = |number, author| {
+        CompiledFilter::PullRequest(PullRequestFilter { number, author, positive })
+    };
     Ok(match filter {
+        Filter::PullRequest(number) => pull_request(number, None),
+        Filter::Author(login) if in_pull_requests => pull_request(None, Some(fold(&login))),
         Filter::Ticket(attribute) => CompiledFilter::Ticket(Test::new(&attribute)),
         Filter::Language(name) if !positive => CompiledFilter::ExcludedLanguage(name),
         other => CompiledFilter::Other(other),

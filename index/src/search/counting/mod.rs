@@ -92,7 +92,7 @@ pub(crate) fn count(
 }
 
 fn is_decided_by_filters(query: &Compiled) -> bool {
-    query.atoms.is_empty() && query.history.is_none()
+    query.atoms.is_empty() && query.history.is_none() && !query.pull_requests
 }
 
 /// Searches documents for all of their matches. Returns `None` if that is too expensive.

@@ -144,6 +144,9 @@ pub(crate) fn reasons(running: Running) -> Vec<Gap> {
     skipped.extend(files_left_out::reasons(segments));
     skipped.extend(structure::reason(segments));
     skipped.extend(owners::reason(running));
+    if query.pull_requests {
+        skipped.extend(super::pull_requests::reasons(running));
+    }
     if query.history.is_some() {
         skipped.extend(history::reasons(running));
     }

@@ -5,4 +5,5 @@ pub(super) mod files_left_out;
 pub(super) mod gap;
 pub(super) mod left_out;
 pub(super) mod parts;
+mod pull_requests;
 pub(super) mod unindexed;

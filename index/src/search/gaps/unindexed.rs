@@ -5,6 +5,7 @@ use std::sync::Arc;
 use aeterna_query::tree::Filter;
 
 use crate::document::{ForgeTexts, RepositoryId, RepositoryInfo};
+use crate::search::candidates::pull_requests::PullRequestFilter;
 use crate::search::compile::query::{Compiled, CompiledFilter, Expr};
 use crate::search::gaps::gap::{Gap, GapReason};
 use crate::search::results::repositories::info_passes;
@@ -51,7 +52,9 @@ pub(crate) fn missed(
         ),
     ];
     let skipped = kinds.into_iter().map(|(why, message)| {
-        Gap::new(GapReason::RepositoryNotIndexed, message).with_names(names(why, SKIPPED_ITEMS))
+        let subject = if query.pull_requests { "the pull requests of " } else { "" };
+        Gap::new(GapReason::RepositoryNotIndexed, [subject, message].concat())
+            .with_names(names(why, SKIPPED_ITEMS))
     });
     let archived = names(NotInIndex::Archived, SKIPPED_ITEMS + 1);
     let required = request.require_complete.then(|| Gap::of_archived(&archived)).flatten();
@@ -79,11 +82,21 @@ pub(crate) fn may_match(
     expr: &Expr,
     one: (&RepositoryInfo, &ForgeTexts),
 ) -> Option<bool> {
+    may_match_in(query, expr, one, &|_| None)
+}
+
+/// Like [`may_match`], for the files of a pull request. `passes` returns whether it passes a filter, if that is known.
+pub(super) fn may_match_in(
+    query: &Compiled,
+    expr: &Expr,
+    one: (&RepositoryInfo, &ForgeTexts),
+    passes: &dyn Fn(&PullRequestFilter) -> Option<bool>,
+) -> Option<bool> {
     let (info, texts) = one;
     let all = |children: &[Expr], decisive: bool| {
         let mut result = Some(!decisive);
         for child in children {
-            match may_match(query, child, one) {
+            match may_match_in(query, child, one, passes) {
                 Some(value) if value == decisive => return Some(decisive),
                 None => result = None,
                 Some(_) => {}
@@ -96,10 +109,11 @@ pub(crate) fn may_match(
         Expr::Nothing => Some(false),
         Expr::And(children) => all(children, false),
         Expr::Or(children) => all(children, true),
-        Expr::Not(child) => may_match(query, child, one).map(|matches| !matches),
+        Expr::Not(child) => may_match_in(query, child, one, passes).map(|matches| !matches),
         Expr::Atom(_) => None,
         Expr::Filter(number) => match &query.filters[*number] {
             CompiledFilter::Repository(name) => Some(name.is_match(&info.name)),
+            CompiledFilter::PullRequest(filter) => passes(filter),
             // Known only after the repository was fetched.
             CompiledFilter::Revision(..)
             | CompiledFilter::Ticket(_)

@@ -15,6 +15,8 @@ use crate::shard::{Gap as HistoryGap, HistoryCut};
 
 const READING: &str =
     "the history of these repositories is still being read; ask again in a moment";
+const READING_PULL_REQUESTS: &str =
+    "the pull requests of these repositories are still being read; ask again in a moment";
 pub(crate) const LIMITED: &str =
     "these repositories have more commits than are indexed (`history.max_commits`); add `after:`";
 pub(crate) const MISSING: &str =
@@ -31,7 +33,10 @@ const OMITTED: &str = "some changes that may match are not indexed, as they are 
 pub(crate) fn reasons(running: Running) -> Vec<Gap> {
     let Running { query, request, snapshots, segments, .. } = running;
     let mut lists = [
-        Gap::new(GapReason::IndexStale, READING),
+        Gap::new(
+            GapReason::IndexStale,
+            if query.pull_requests { READING_PULL_REQUESTS } else { READING },
+        ),
         Gap::new(GapReason::HistoryCut, LIMITED),
         Gap::new(GapReason::HistoryCut, MISSING),
         Gap::new(GapReason::IndexStale, OUTDATED),
@@ -98,12 +103,15 @@ fn earliest(query: &Compiled, expr: &Expr) -> i64 {
     from.unwrap_or(i64::MIN)
 }
 
-/// Names a changed file by its repository, commit and path.
+/// Names a changed file by its repository, its commit or pull request, and its path.
 fn change(segment: &SegmentCandidates, document: u32) -> Option<String> {
     let view = &segment.view;
     let commit = segment.commit_of(document).ok()?.id(view).ok()?;
     let repository = view.documents.get(document).repository;
     let info = segment.snapshot.infos.get(&view.segment.meta.repositories[repository as usize])?;
     let path = String::from_utf8_lossy(file_path(view.path(document))?);
-    Some(format!("{}@{:.12}:{path}", info.name, commit.to_string()))
+    Some(match segment.pull_requests_with(document).first() {
+        Some(pull_request) => format!("{}#{}:{path}", info.name, pull_request.number),
+        None => format!("{}@{:.12}:{path}", info.name, commit.to_string()),
+    })
 }

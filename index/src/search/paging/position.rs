@@ -50,6 +50,7 @@ impl FilePosition {
         finds_files
             && query.about() == About::Code
             && query.history_kind().is_none()
+            && !query.searches_pull_requests()
             && !query.is_question()
     }
 

@@ -141,6 +141,7 @@ impl<'a> Scorer<'a> {
             passage: Some(passage),
             score: signals.score(),
             written: None,
+            pull_requests: Box::default(),
         })
     }
 

@@ -56,8 +56,8 @@ impl Collector {
     }
 
     pub(crate) fn add_matches(&mut self, verified: &Verified) {
-        self.matches += verified.matches();
-        self.lines += verified.lines;
+        self.matches += verified.matches() * verified.occurrences();
+        self.lines += verified.lines * verified.occurrences();
     }
 
     /// Counts all documents of a search, each as often as its weight says. It also counts them by folder.
@@ -72,7 +72,7 @@ impl Collector {
             self.add_document(running, verified, weight)?;
             if has_folders {
                 let path = running.segments[verified.segment as usize].view.path(verified.document);
-                folders.push((folder_of(path), weight));
+                folders.push((folder_of(path), weight * verified.occurrences()));
             }
         }
         self.folders = by_subfolder(&folders);
@@ -130,6 +130,14 @@ impl Collector {
         verified: &Verified,
         weight: u64,
     ) -> Result<(), IndexError> {
+        if running.query.pull_requests && running.request.facets {
+            for one in
+                running.pull_requests_of(verified).iter().filter(|one| !one.author.is_empty())
+            {
+                self.count_author(&one.author, weight);
+            }
+        }
+        let weight = weight * verified.occurrences();
         self.documents += weight;
         let repository = running.repository_of(verified);
         *self.repositories.entry(repository).or_default() += weight;
@@ -154,6 +162,9 @@ impl Collector {
             if set.contains(verified.document) {
                 *self.further_languages.entry(language.name()).or_default() += weight;
             }
+        }
+        if running.query.pull_requests {
+            return Ok(());
         }
         let mailmaps = segment.snapshot.mailmaps()?;
         if running.query.history.is_some() {

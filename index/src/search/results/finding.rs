@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use super::response::{Chunk, FacetValue, MatchKind, SymbolHit};
+use crate::PullRequest;
 use crate::document::{ContentId, RepositoryInfo};
 use crate::search::history::FoundChange;
 use crate::ticket::Ticket;
@@ -49,6 +50,9 @@ pub struct Finding {
     pub values: Option<Vec<FacetValue>>,
     /// The issue, pull request, wiki page or account.
     pub ticket: Option<Box<Ticket>>,
+    /// The open pull request that changes the file, for `pr:`. `commit` is then its head, and `branches` is empty.
+    #[doc(hidden)]
+    pub pull_request: Option<Box<PullRequest>>,
     /// The path under which the index stores the ticket.
     pub(crate) stored_path: Option<Box<StoredPath>>,
     /// Score by which results are sorted, highest first.
@@ -83,6 +87,7 @@ impl Finding {
             change: None,
             values: None,
             ticket: None,
+            pull_request: None,
             stored_path: None,
             score: 0.0,
         }

@@ -74,6 +74,7 @@ impl Running<'_> {
             && !mode.repositories
             && query.about == About::Code
             && query.history.is_none()
+            && !query.pull_requests
             && query.question.is_none()
     }
 }

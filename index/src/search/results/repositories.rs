@@ -79,8 +79,13 @@ impl Running<'_> {
         let mut branches: Vec<String> = state.revisions.keys().cloned().collect();
         branches.order_by_key(|name| Some(name) != repository.default_branch.as_ref());
         let revision = branches.first().and_then(|name| state.revisions.get(name));
+        let mut commit = revision.map(|revision| revision.commit.clone()).unwrap_or_default();
+        if self.query.pull_requests {
+            // These branches and commits exist only on this server.
+            (commit, branches) = Default::default();
+        }
         Some(Finding {
-            commit: revision.map(|revision| revision.commit.clone()).unwrap_or_default(),
+            commit,
             indexed_at: SystemTime::UNIX_EPOCH
                 + Duration::from_millis(revision.map_or(0, |revision| revision.indexed_at)),
             description: state.texts.description.clone(),
@@ -174,6 +179,9 @@ fn passes(filter: &CompiledFilter, state: &RepositoryState) -> bool {
                 name.is_match(revision) || default == Some(revision) && name.is_match("HEAD")
             })
         }
+        CompiledFilter::PullRequest(filter) => state.pull_requests().is_some_and(|list| {
+            list.open.iter().any(|one| filter.passes(one) == filter.positive) == filter.positive
+        }),
         CompiledFilter::Ticket(_) | CompiledFilter::ExcludedLanguage(_) => false,
         CompiledFilter::Other(filter) => {
             info_passes(filter, &state.info, &state.texts).unwrap_or(false)

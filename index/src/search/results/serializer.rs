@@ -114,5 +114,5 @@ impl<'a> Serializer<'a> {
 pub(super) fn estimated_bytes(running: Running, verified: &Verified) -> u64 {
     let context = 2 * running.request.context_lines.min(MAX_ESTIMATED_CONTEXT) as u64;
     let matches = verified.count.min(running.matches_of_result() as u64);
-    RESULT_BYTES + matches * (MATCH_BYTES + context * LINE_BYTES)
+    (RESULT_BYTES + matches * (MATCH_BYTES + context * LINE_BYTES)) * verified.occurrences()
 }

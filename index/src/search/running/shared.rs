@@ -200,13 +200,13 @@ impl<'a> Running<'a> {
             result.decode_ticket();
         }
         if self.mode.symbols {
-            return Ok(self.symbol_results(&result));
+            return Ok(self.for_each_pull_request(verified, self.symbol_results(&result)));
         }
         if self.query.history.is_some() {
             self.describe_change(verifier, verified, &mut result)?;
         }
         self.describe_values(verifier, verified, &mut result)?;
-        Ok(vec![result])
+        Ok(self.for_each_pull_request(verified, vec![result]))
     }
 
     /// Returns whether [`Self::results_of`] would only add chunks to [`Self::describe`], as they are cut from the units.
@@ -216,6 +216,7 @@ impl<'a> Running<'a> {
             && !self.mode.symbols
             && self.query.about == About::Code
             && self.query.history.is_none()
+            && !self.query.pull_requests
             && self.query.counted.is_none()
             && view.encoded(view.documents.get(verified.document).blob).is_none()
     }

@@ -157,6 +157,7 @@ fn at_cursor(
 fn hash(request: &SearchRequest, query: &Query, count: u32, growth: Growth) -> u64 {
     // Nodes compare this hash, so one of an earlier release is not asked for a query that it would misread.
     let history = match query.history_kind().is_some() {
+        _ if query.searches_pull_requests() => "\0pull requests",
         true if needs_ancestry(query) => "\0history\0ancestry",
         true => "\0history",
         false if query.has_structure() => "\0structure",

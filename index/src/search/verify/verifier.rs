@@ -7,14 +7,14 @@ use aeterna_query::HistoryKind;
 
 use super::matches::Matches;
 use super::scan::Scan;
-use crate::IndexError;
 use crate::search::candidates::order::Candidate;
 use crate::search::candidates::segment::SegmentCandidates;
-use crate::search::compile::query::{Atom, Compiled, Expr};
+use crate::search::compile::query::{Atom, Compiled, CompiledFilter, Expr};
 use crate::search::results::unit_cache::{Key, UnitCache, spare_buffer};
 use crate::search::running::pace::{Pace, Stopped};
 use crate::segment::symbols::StoredSymbol;
 use crate::segment::tables::{Blob, Piece};
+use crate::{IndexError, PullRequest};
 
 /// Number of decompressed units that a thread caches. Neighbouring documents share units, and all patterns of a query
 /// are searched in the same ones.
@@ -60,10 +60,12 @@ pub(crate) struct Verified {
     pub(crate) score: f32,
     /// The serialized result, if it was made during verification.
     pub(crate) written: Option<Vec<u8>>,
+    /// The numbers of the pull requests in which the document matches, if the query has `pr:`.
+    pub(crate) pull_requests: Box<[u64]>,
 }
 
 impl Verified {
-    fn without_matches(segment: u32, document: u32) -> Self {
+    fn without_matches(segment: u32, document: u32, pull_requests: &[u64]) -> Self {
         Self {
             segment,
             document,
@@ -74,7 +76,13 @@ impl Verified {
             passage: None,
             score: 0.0,
             written: None,
+            pull_requests: pull_requests.into(),
         }
+    }
+
+    /// Returns how often the document counts: once for each of its pull requests.
+    pub(crate) fn occurrences(&self) -> u64 {
+        self.pull_requests.len().max(1) as u64
     }
 
     pub(crate) fn candidate(&self) -> Candidate {
@@ -122,6 +130,10 @@ pub(crate) struct Verifier<'a> {
     pub(crate) found: Vec<Option<AtomMatches>>,
     /// For each atom, the cached matches of the last content, keyed by segment and content number.
     shared: Vec<Option<((u32, u32), AtomMatches)>>,
+    /// The pull request for which the query is being evaluated.
+    pull_request: Option<&'a PullRequest>,
+    /// The numbers of the pull requests in which the last document matched.
+    matched_in: Vec<u64>,
 }
 
 impl<'a> Verifier<'a> {
@@ -145,6 +157,8 @@ impl<'a> Verifier<'a> {
             whole_of: None,
             found: Vec::new(),
             shared: vec![None; query.atoms.len()],
+            pull_request: None,
+            matched_in: Vec::new(),
         }
     }
 
@@ -193,7 +207,7 @@ impl<'a> Verifier<'a> {
         }
         let mut verified = Verified {
             path_ranges: self.path_ranges(segment, document)?,
-            ..Verified::without_matches(segment, document)
+            ..Verified::without_matches(segment, document, &self.matched_in)
         };
         self.merge_hits(&mut verified)?;
         Ok(Some(verified))
@@ -207,7 +221,8 @@ impl<'a> Verifier<'a> {
         document: u32,
     ) -> Result<Option<Verified>, Interrupted> {
         self.stops_early = true;
-        Ok(self.satisfies(segment, document)?.then(|| Verified::without_matches(segment, document)))
+        let matches = self.satisfies(segment, document)?;
+        Ok(matches.then(|| Verified::without_matches(segment, document, &self.matched_in)))
     }
 
     /// Returns whether the first match decides an atom. Other atoms select among their matches.
@@ -239,16 +254,27 @@ impl<'a> Verifier<'a> {
         }
         self.found.clear();
         self.found.resize(self.query.atoms.len(), None);
-        self.holds(&self.query.expr, segment, document)
+        if !self.query.pull_requests {
+            return self.holds(&self.query.expr, segment, document);
+        }
+        self.matched_in.clear();
+        for pull_request in self.segments[segment as usize].pull_requests_with(document) {
+            self.pull_request = Some(pull_request);
+            if self.holds(&self.query.expr, segment, document)? {
+                self.matched_in.push(pull_request.number);
+            }
+        }
+        Ok(!self.matched_in.is_empty())
     }
 
     fn holds(&mut self, expr: &'a Expr, segment: u32, document: u32) -> Result<bool, Interrupted> {
         Ok(match expr {
             Expr::All => true,
             Expr::Nothing => false,
-            Expr::Filter(number) => {
-                self.segments[segment as usize].filters[*number].contains(document)
-            }
+            Expr::Filter(number) => match (self.pull_request, &self.query.filters[*number]) {
+                (Some(one), CompiledFilter::PullRequest(filter)) => filter.passes(one),
+                _ => self.segments[segment as usize].filters[*number].contains(document),
+            },
             Expr::Not(child) => !self.holds(child, segment, document)?,
             Expr::Atom(number) => {
                 self.find(*number, segment, document)?;

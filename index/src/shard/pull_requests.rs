@@ -1,0 +1,123 @@
+//! Records the open pull requests of a repository whose revisions hold the files that they change.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use super::Shard;
+use super::manifest::RepositoryState;
+use crate::IndexError;
+use crate::document::{RepositoryId, RevisionName};
+
+const BRANCH_PREFIX: &str = "pull/";
+
+/// An open pull request.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct PullRequest {
+    pub number: u64,
+    pub title: String,
+    /// The author's login.
+    pub author: String,
+    pub url: String,
+    /// The latest commit on the forge.
+    pub head: String,
+    /// The commit with only the changed files of `head`. The [branch](Self::branch) is searched while it is at this commit.
+    pub tip: String,
+    /// The reason why its files are not indexed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub left_out: Option<String>,
+}
+
+impl PullRequest {
+    /// Returns the name of the revision that has its files.
+    pub fn branch(&self) -> RevisionName {
+        format!("{BRANCH_PREFIX}{}", self.number)
+    }
+}
+
+/// The open pull requests of one repository.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct PullRequests {
+    /// Sorted by number.
+    pub open: Vec<PullRequest>,
+    /// Whether the forge has more than these.
+    pub has_unlisted: bool,
+}
+
+impl PullRequests {
+    pub fn get(&self, number: u64) -> Option<&PullRequest> {
+        self.open.get(self.open.binary_search_by_key(&number, |one| one.number).ok()?)
+    }
+
+    /// Reverses [`PullRequest::branch`].
+    pub fn of_branch(&self, name: &str) -> Option<&PullRequest> {
+        self.get(name.strip_prefix(BRANCH_PREFIX)?.parse().ok()?)
+    }
+}
+
+/// Each commit of a shard clones its manifest, and the clones share this list.
+#[derive(Clone, Debug)]
+pub(crate) struct SharedPullRequests(Arc<PullRequests>);
+
+impl Serialize for SharedPullRequests {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        PullRequests::serialize(&self.0, serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for SharedPullRequests {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Ok(Self(Arc::new(PullRequests::deserialize(deserializer)?)))
+    }
+}
+
+impl RepositoryState {
+    pub(crate) fn pull_requests(&self) -> Option<&PullRequests> {
+        self.pull_requests.as_ref().map(|shared| &*shared.0)
+    }
+
+    /// Returns the pull request whose current files a revision holds.
+    pub(crate) fn pull_request_in(&self, revision: &str) -> Option<&PullRequest> {
+        let found = self.pull_requests()?.of_branch(revision)?;
+        (found.left_out.is_none() && self.revisions.get(revision)?.commit == found.tip)
+            .then_some(found)
+    }
+
+    /// Whether it has the files of pull requests without their list. An owner of an earlier release drops the list.
+    pub(crate) fn lacks_pull_requests(&self) -> bool {
+        self.pull_requests.is_none()
+            && self.revisions.keys().any(|name| name.starts_with(BRANCH_PREFIX))
+    }
+}
+
+impl Shard {
+    /// Returns the pull requests that were set for a repository.
+    #[doc(hidden)]
+    pub fn pull_requests(&self, id: RepositoryId) -> Option<Arc<PullRequests>> {
+        let shared = self.snapshot().manifest.repositories.get(&id)?.pull_requests.clone()?;
+        Some(shared.0)
+    }
+
+    /// Sets the pull requests that `pr:` selects in a repository. Does nothing for an unknown repository.
+    ///
+    /// # Errors
+    /// When the manifest cannot be written, or the shard is closed.
+    #[doc(hidden)]
+    pub fn set_pull_requests(
+        &self,
+        id: RepositoryId,
+        list: PullRequests,
+    ) -> Result<(), IndexError> {
+        if self.pull_requests(id).as_deref() == Some(&list) {
+            return Ok(());
+        }
+        let _writing = self.writing()?;
+        let _commit = self.commit.lock();
+        let mut manifest = self.snapshot().manifest.clone();
+        let Some(state) = manifest.repositories.get_mut(&id) else { return Ok(()) };
+        state.pull_requests = Some(SharedPullRequests(Arc::new(list)));
+        self.commit_manifest(manifest)
+    }
+}

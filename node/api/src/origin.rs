@@ -1,0 +1,127 @@
+//! The fields that name the pull request or the submodule of a result.
+//!
+//! The server writes them at the start of a result's JSON, so that reading other results needs no second pass.
+
+use std::ops::{Deref, DerefMut};
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::json;
+use crate::search::SearchResult;
+
+/// The start of a result that has no [`Origin`].
+const USUAL_START: &[u8] = b"{\"type\":";
+
+/// An open pull request.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct PullRequest {
+    /// Number of the pull request in its repository.
+    pub number: u64,
+    pub title: String,
+    /// Login name of the author; empty for a deleted user.
+    pub author: String,
+    /// URL of its page on the forge.
+    pub url: String,
+}
+
+#[doc(hidden)]
+impl From<&aeterna_index::PullRequest> for PullRequest {
+    fn from(stored: &aeterna_index::PullRequest) -> Self {
+        Self {
+            number: stored.number,
+            title: stored.title.clone(),
+            author: stored.author.clone(),
+            url: stored.url.clone(),
+        }
+    }
+}
+
+/// The place at which a searched repository includes the repository of a result.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = ResultSubmodule)]
+#[non_exhaustive]
+pub struct Submodule {
+    /// Name of the outermost parent repository.
+    pub repository: String,
+    /// Path of the submodule's folder in that repository. The result's `path` continues it.
+    pub path: String,
+}
+
+impl Submodule {
+    pub fn new(repository: impl Into<String>, path: impl Into<String>) -> Self {
+        Self { repository: repository.into(), path: path.into() }
+    }
+
+    /// Adds the field `submodule` to the JSON of a result.
+    pub fn add_to(&self, result: &mut Vec<u8>) {
+        if let Some(fields) = result.strip_prefix(b"{") {
+            let own = json(self);
+            let parts: [&[u8]; 4] = [b"{\"submodule\":", &own, b",", fields];
+            *result = parts.concat();
+        }
+    }
+}
+
+/// The pull request or the submodule that has a result.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = ResultOrigin)]
+#[non_exhaustive]
+pub struct Origin {
+    /// The pull request that changes the file, for `pr:`. `commit` is then its head, and `branches` is empty.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pull_request: Option<PullRequest>,
+    /// Set if the file was found as a part of another repository. `commit` is then the pinned commit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub submodule: Option<Submodule>,
+}
+
+impl Origin {
+    /// Reads these fields from the JSON of a result, as the server has written it.
+    pub fn from_json(result: &[u8]) -> serde_json::Result<Self> {
+        if result.starts_with(USUAL_START) {
+            Ok(Self::default())
+        } else {
+            serde_json::from_slice(result)
+        }
+    }
+}
+
+/// A result with all of its fields. [`SearchResult`] cannot get new ones.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct FoundResult {
+    #[serde(flatten)]
+    pub origin: Origin,
+    #[serde(flatten)]
+    pub result: SearchResult,
+}
+
+impl FoundResult {
+    /// Reads a result as the server has written it. This is faster than deserialising the type.
+    pub fn from_json(result: &[u8]) -> serde_json::Result<Self> {
+        Ok(Self { origin: Origin::from_json(result)?, result: serde_json::from_slice(result)? })
+    }
+}
+
+impl From<SearchResult> for FoundResult {
+    fn from(result: SearchResult) -> Self {
+        Self { origin: Origin::default(), result }
+    }
+}
+
+impl Deref for FoundResult {
+    type Target = SearchResult;
+
+    fn deref(&self) -> &SearchResult {
+        &self.result
+    }
+}
+
+impl DerefMut for FoundResult {
+    fn deref_mut(&mut self) -> &mut SearchResult {
+        &mut self.result
+    }
+}
