@@ -46,6 +46,7 @@ pub mod limits;
 pub mod lines;
 pub mod links;
 pub mod navigation;
+pub mod origin;
 pub mod pasted;
 pub mod problem;
 #[doc(hidden)]
