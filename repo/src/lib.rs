@@ -82,3 +82,7 @@ pub use stage::{Stage, UnknownStage};
 
 #[doc(hidden)]
 pub use compat::manager::*;
+#[doc(hidden)]
+pub use manager::{
+    MAX_LISTED_PULL_REQUESTS, OpenPullRequest, OpenPullRequests, PULL_REQUEST_BRANCHES,
+};

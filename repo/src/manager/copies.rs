@@ -10,7 +10,7 @@ use aeterna_repo_boxed::boxed;
 use tokio::task::JoinSet;
 
 use super::RepoManager;
-use super::commit_index::has_history;
+use super::commit_index::reads_commits;
 use super::comparison::compare_with_catalog;
 use super::inner::Inner;
 use crate::ManagerError;
@@ -55,7 +55,7 @@ impl RepoManager {
 }
 
 async fn history_of_pushes(inner: &Inner, shards: &[u32], visible: &Visible) {
-    let (Some(cluster), Some(1..)) = (&inner.cluster, inner.max_commits.get()) else { return };
+    let Some(cluster) = &inner.cluster else { return };
     let mut polled = BTreeSet::new();
     loop {
         let step = inner.backlog.commits_read.notified();
@@ -81,7 +81,7 @@ fn lacks_push(inner: &Inner, shard: &Shard, visible: &Visible) -> bool {
             && shard
                 .indexed_at(id)
                 .is_some_and(|at| now.abs_diff(Duration::from_millis(at)) < RECENT_PUSH)
-            && shard.repository(id).as_ref().is_some_and(has_history)
+            && shard.repository(id).is_some_and(|info| reads_commits(inner, &info))
             && !inner.running.attempts.is_set_aside(id)
             && (!inner.backlog.bulk.defers_history() || shard.coverage(id).is_some())
     };

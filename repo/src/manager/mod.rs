@@ -39,6 +39,7 @@ mod past;
 mod pauses;
 mod polling;
 mod publicity;
+mod pull_requests;
 mod pushes;
 mod query_cache;
 mod reconcile;
@@ -83,7 +84,8 @@ pub use commit_index::HistoryTotals;
 pub use commits::{ChangedFile, Comparison, Diff};
 pub use counters::RestoredMirrors;
 pub use document_source::{
-    ACCOUNT_BRANCHES, DocumentSink, DocumentSource, Documents, ISSUE_BRANCHES, Wiki,
+    ACCOUNT_BRANCHES, DocumentSink, DocumentSource, Documents, ISSUE_BRANCHES,
+    MAX_LISTED_PULL_REQUESTS, OpenPullRequest, OpenPullRequests, PULL_REQUEST_BRANCHES, Wiki,
 };
 pub use exclusions::ExcludedFile;
 pub use folder_requests::{PendingWork, UpdateError, project_name};

@@ -36,6 +36,7 @@ mod polling;
 mod postgres;
 mod proxy;
 mod public_evidence;
+mod pull_requests;
 mod pushed_objects;
 mod read_replicas;
 mod reader_changes;
