@@ -19,6 +19,7 @@ use super::http::Http;
 use super::members::{self, MemberCache, Members};
 use super::pages::ListPage;
 use super::public::{self, PublicAccess};
+use super::pull_requests::{List, PullRequest};
 use super::repository::{
     DetailsPage, IdentifiedReaders, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
 };
@@ -32,7 +33,8 @@ const EVENTS: [&str; 8] =
     ["push", "create", "delete", "repository", "issues", "issue_comment", "pull_request", "wiki"];
 /// Gitea's names for a repository's code, and for its issues, pull requests and wiki.
 const CODE: &str = "repo.code";
-const ISSUES: [&str; 3] = ["repo.issues", "repo.pulls", "repo.wiki"];
+const PULLS: &str = "repo.pulls";
+const ISSUES: [&str; 3] = ["repo.issues", PULLS, "repo.wiki"];
 
 pub(crate) struct Gitea {
     http: Http,
@@ -225,6 +227,14 @@ impl Gitea {
         if repository.shown_to == Visibility::Organisation {
             members::add(&mut readers, self.members(&["orgs", owner, "members"]).await?, true);
         }
+        // One team may give access to the code, and another to the pull requests.
+        let mut of_pulls = readers.logins.issues.clone();
+        for team in teams.iter().filter(|team| team.reads(PULLS)) {
+            let members = self.members(&["teams", &team.id.to_string(), "members"]).await?;
+            of_pulls
+                .extend(members.into_keys().filter(|login| readers.logins.code.contains(login)));
+        }
+        readers.pull_requests = (of_pulls != readers.logins.issues).then_some(of_pulls);
         Ok(readers)
     }
 
@@ -286,6 +296,17 @@ impl Forge for Gitea {
             has_pages_of_comments: false,
             has_shared_labels: true,
         }))
+    }
+
+    async fn open_pull_requests(
+        &self,
+        id: &str,
+        name: &str,
+        limit: usize,
+    ) -> Result<Vec<PullRequest>, ForgeError> {
+        let (owner, name) = name.split_once('/').unwrap_or_default();
+        let (path, query) = (["repos", owner, name, "pulls"], [("state", "open"), SIZE]);
+        List { path: &path, query: &query, refs: "pull" }.read(&self.http, id, limit).await
     }
 
     async fn account(&self, login: &str) -> Result<Option<Account>, ForgeError> {
@@ -361,6 +382,8 @@ mod tests {
         let expected =
             Readers { code: names(&["ann", "bob", "eve"]), issues: names(&["ann", "eve"]) };
         assert_eq!(forge.readers(&repository).await.unwrap(), expected);
+        let readers = forge.identified_readers(&repository).await.unwrap();
+        assert_eq!(readers.pull_requests, Some(expected.code));
     }
 
     #[tokio::test]

@@ -18,6 +18,7 @@ use super::http::Http;
 use super::members::{self, MemberCache};
 use super::pages::ListPage;
 use super::public::{self, PublicAccess};
+use super::pull_requests::{List, PullRequest};
 use super::repository::{
     DetailsPage, IdentifiedReaders, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
 };
@@ -281,6 +282,17 @@ impl Forge for Github {
             has_pages_of_comments: true,
             has_shared_labels: false,
         }))
+    }
+
+    async fn open_pull_requests(
+        &self,
+        id: &str,
+        name: &str,
+        limit: usize,
+    ) -> Result<Vec<PullRequest>, ForgeError> {
+        let (owner, name) = name.split_once('/').unwrap_or_default();
+        let (path, query) = (["repos", owner, name, "pulls"], [("state", "open"), SIZE]);
+        List { path: &path, query: &query, refs: "pull" }.read(&self.http, id, limit).await
     }
 
     async fn account(&self, login: &str) -> Result<Option<Account>, ForgeError> {

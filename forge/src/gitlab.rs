@@ -16,6 +16,7 @@ use super::http::Http;
 use super::members;
 use super::pages::ListPage;
 use super::public::{self, PublicAccess};
+use super::pull_requests::{List, PullRequest};
 use super::repository::{
     DetailsPage, IdentifiedReaders, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
 };
@@ -284,6 +285,22 @@ impl Forge for Gitlab {
 
     fn tickets(&self) -> Option<Box<dyn Tickets + '_>> {
         Some(Box::new(GitlabTickets { http: &self.http }))
+    }
+
+    async fn open_pull_requests(
+        &self,
+        id: &str,
+        _name: &str,
+        limit: usize,
+    ) -> Result<Vec<PullRequest>, ForgeError> {
+        let [_, is_shown] = GitlabTickets { http: &self.http }.visible_lists(id).await?;
+        if !is_shown {
+            return Ok(Vec::new());
+        }
+        let (path, query) = (["projects", id, "merge_requests"], [("state", "opened"), SIZE]);
+        List { path: &path, query: &query, refs: "merge-requests" }
+            .read(&self.http, id, limit)
+            .await
     }
 
     async fn account(&self, login: &str) -> Result<Option<Account>, ForgeError> {

@@ -126,11 +126,24 @@ fn list_path(is_pull: bool) -> (&'static str, &'static [(&'static str, &'static 
 }
 
 impl GitlabTickets<'_> {
+    async fn is_readable(&self, id: &str, list: &str) -> Result<bool, ForgeError> {
+        match self.http.count(&["projects", id, list], &[(SIZE.0, "1")]).await {
+            Err(ForgeError::SignIn { status: 403, .. }) => Ok(false),
+            counted => counted.map(|_| true),
+        }
+    }
+
     /// Returns `[issues, merge requests]`: whether each is readable by everyone who sees the project.
-    async fn visible_lists(&self, repository: &ListedRepository) -> Result<[bool; 2], ForgeError> {
-        let found: Option<ProjectAccess> =
-            self.http.get(&["projects", &repository.id], &[]).await?;
+    pub(crate) async fn visible_lists(&self, id: &str) -> Result<[bool; 2], ForgeError> {
+        let found: Option<ProjectAccess> = self.http.get(&["projects", id], &[]).await?;
         let Some(found) = found else { return Ok([false; 2]) };
+        // GitLab omits the access levels for anonymous callers.
+        if !self.http.has_login() && found.merge_requests_access_level.is_none() {
+            return Ok([
+                self.is_readable(id, "issues").await?,
+                self.is_readable(id, "merge_requests").await?,
+            ]);
+        }
         let shown_to =
             shown_to(found.visibility.as_deref(), found.repository_access_level.as_deref());
         let is_shown = |level: Option<String>, to_members| match level.as_deref() {
@@ -156,7 +169,7 @@ impl Tickets for GitlabTickets<'_> {
     ) -> Result<TicketPage, ForgeError> {
         let merges = after.and_then(|after| after.strip_prefix(OF_MERGES));
         let is_pull = merges.is_some();
-        let [issues, merge_requests] = self.visible_lists(repository).await?;
+        let [issues, merge_requests] = self.visible_lists(&repository.id).await?;
         let is_shown = if is_pull { merge_requests } else { issues };
         let (kind, parameters) = list_path(is_pull);
         let mut query = [parameters, &[SIZE]].concat();
@@ -181,7 +194,7 @@ impl Tickets for GitlabTickets<'_> {
     async fn count(&self, repository: &ListedRepository) -> Result<Option<u64>, ForgeError> {
         let mut total = 0;
         for (is_pull, is_shown) in
-            [false, true].into_iter().zip(self.visible_lists(repository).await?)
+            [false, true].into_iter().zip(self.visible_lists(&repository.id).await?)
         {
             let (kind, parameters) = list_path(is_pull);
             let query = [parameters, &[(SIZE.0, "1")]].concat();
@@ -200,7 +213,7 @@ impl Tickets for GitlabTickets<'_> {
         key: u64,
     ) -> Result<Option<Ticket>, ForgeError> {
         let is_pull = key >= MERGE_REQUESTS;
-        let [issues, merge_requests] = self.visible_lists(repository).await?;
+        let [issues, merge_requests] = self.visible_lists(&repository.id).await?;
         if !(if is_pull { merge_requests } else { issues }) {
             return Ok(None);
         }

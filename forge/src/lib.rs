@@ -51,6 +51,7 @@ mod members;
 mod pages;
 mod pauses;
 mod public;
+mod pull_requests;
 mod repository;
 #[cfg(test)]
 mod testing;
@@ -69,6 +70,8 @@ pub use detect::{Evidence, probe};
 pub use error::ForgeError;
 pub use http::{ClientOptions, Login};
 pub use pauses::Pause;
+#[doc(hidden)]
+pub use pull_requests::PullRequest;
 pub use repository::{
     DetailsPage, IdentifiedReaders, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
 };
@@ -128,6 +131,18 @@ pub trait Forge: Send + Sync {
     /// Returns a client for issues and pull requests; `None` if they are not supported for this kind of forge.
     fn tickets(&self) -> Option<Box<dyn Tickets + '_>> {
         None
+    }
+
+    /// Returns the newest open pull requests of a repository, up to a limit. There are none on a forge without
+    /// [`Forge::tickets`], and none if the forge hides them from readers whom [`IdentifiedReaders`] cannot tell apart.
+    #[doc(hidden)]
+    async fn open_pull_requests(
+        &self,
+        _id: &str,
+        _name: &str,
+        _limit: usize,
+    ) -> Result<Vec<PullRequest>, ForgeError> {
+        Ok(Vec::new())
     }
 
     /// Looks up a user or organisation by login name, ignoring case. Returns `None` if the account does not exist, or

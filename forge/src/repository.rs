@@ -98,11 +98,14 @@ pub struct IdentifiedReaders {
     pub logins: Readers,
     /// By login name. A reader whose id the forge does not tell is missing.
     pub ids: BTreeMap<String, u64>,
+    /// The readers of both the code and the pull requests, if they differ from [`Readers::issues`].
+    #[doc(hidden)]
+    pub pull_requests: Option<BTreeSet<String>>,
 }
 
 impl From<Readers> for IdentifiedReaders {
     fn from(logins: Readers) -> Self {
-        Self { logins, ids: BTreeMap::new() }
+        Self { logins, ids: BTreeMap::new(), pull_requests: None }
     }
 }
 
