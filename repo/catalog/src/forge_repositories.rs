@@ -237,6 +237,20 @@ impl Catalog {
         is_changed: bool,
         reader_ids: &HashMap<String, String>,
     ) -> Result<(), CatalogError> {
+        self.record_connected_with_readers(id, all, is_changed, reader_ids, &HashMap::new()).await
+    }
+
+    /// Like [`Self::record_connected_with_ids`]. `pull_request_readers` has a JSON list of login names for each repository
+    /// whose pull requests have other readers than its issues.
+    #[doc(hidden)]
+    pub async fn record_connected_with_readers(
+        &self,
+        id: Uuid,
+        all: &[ForgeRepository],
+        is_changed: bool,
+        reader_ids: &HashMap<String, String>,
+        pull_request_readers: &HashMap<String, String>,
+    ) -> Result<(), CatalogError> {
         let failed = || CatalogError::database("recording a forge's repositories");
         let forge: Result<Option<(String,)>, _> = on!(self, pool => sqlx::query_as(
             "SELECT url FROM codesearch_connections WHERE id = $1",
@@ -290,13 +304,14 @@ impl Catalog {
             }
             if let Some(readers) = &one.issue_readers {
                 sqlx::query(
-                    "INSERT INTO codesearch_issue_readers (connection_id, forge_id, readers, account_ids) \
-                     VALUES ($1, $2, $3, $4)",
+                    "INSERT INTO codesearch_issue_readers \
+                     (connection_id, forge_id, readers, account_ids, pull_request_readers) VALUES ($1, $2, $3, $4, $5)",
                 )
                 .bind(id)
                 .bind(&one.forge_id)
                 .bind(readers)
                 .bind(reader_ids.get(&one.forge_id).map(String::as_str))
+                .bind(pull_request_readers.get(&one.forge_id).map(String::as_str))
                 .execute(&mut *tx)
                 .await
                 .map_err(failed())?;
@@ -472,7 +487,8 @@ impl Catalog {
     }
 
     /// Makes every node reload the access lists of a connection's repositories.
-    pub(super) async fn readers_changed(&self, connection: Uuid) -> Result<(), CatalogError> {
+    #[doc(hidden)]
+    pub async fn readers_changed(&self, connection: Uuid) -> Result<(), CatalogError> {
         let changed = on!(self, pool => sqlx::query(
             "UPDATE codesearch_connections SET readers_version = readers_version + 1 WHERE id = $1",
         )

@@ -27,7 +27,7 @@ use super::{Catalog, CatalogError, now, on};
 pub struct Readers {
     /// Whether any forge controls access.
     pub by_forge: bool,
-    /// Maps each issue repository to its code repository. Readers of the code may also find the issues.
+    /// Maps each repository of issues or pull requests to its code repository, which its readers must also find.
     pub issues: HashMap<RepositoryId, RepositoryId>,
     pub default_branches: HashMap<RepositoryId, String>,
     /// All repositories; empty unless a forge controls access to at least one.

@@ -3,6 +3,8 @@
 
 use std::fmt;
 
+use aeterna_index::RepositoryId;
+
 use crate::collection::{ISSUES, PULL_REQUESTS};
 
 /// Separates the tenant from the collection. Names cannot contain this character.
@@ -33,6 +35,18 @@ pub fn is_of_pull_requests(tenant: &str) -> bool {
 
 pub fn is_of_documents(tenant: &str) -> bool {
     tenant.contains(SEPARATOR)
+}
+
+/// Returns the URL of the repository that holds the open pull requests of `code`. Releases up to 0.3.0 find no source for
+/// it, and remove that repository.
+pub fn pull_requests_url(code: RepositoryId) -> String {
+    StoredUrl::Documents { address: &format!("{PULL_REQUESTS}/{}", code.0) }.to_string()
+}
+
+/// Reverses [`pull_requests_url`].
+pub fn code_of_pull_requests(url: &str) -> Option<RepositoryId> {
+    let StoredUrl::Documents { address } = StoredUrl::read(url) else { return None };
+    address.strip_prefix(PULL_REQUESTS)?.strip_prefix('/')?.parse().ok().map(RepositoryId)
 }
 
 /// Where the files of a repository come from. It is displayed as the repository's URL.

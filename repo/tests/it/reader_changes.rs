@@ -114,6 +114,31 @@ async fn private_repositories(catalog: &Catalog, session: &mut Session, count: u
 }
 
 #[tokio::test]
+async fn pull_requests_follow_their_own_readers_and_their_code() {
+    let databases = Databases::new().await;
+    for (url, catalog) in databases.urls.iter().zip(databases.open().await) {
+        let mut session = Session::open(url).await;
+        let mut node = private_repositories(&catalog, &mut session, 2).await;
+        let [code, companion] = [1, 9].map(|number| RepositoryId(uuid::Uuid::from_u128(number)));
+        session.run(&repository(9, &aeterna_repo::collection::pull_requests_url(code))).await;
+        // Earlier releases store only the readers of issues.
+        for (readers, is_found) in [("'[\"ann\"]'", true), ("NULL", false)] {
+            let sql = format!(
+                "DELETE FROM codesearch_issue_readers; INSERT INTO codesearch_issue_readers \
+                 (connection_id, forge_id, readers, pull_request_readers) VALUES (#100#, '1', '[]', {readers});"
+            );
+            session.run(&sql).await;
+            node.follow(&catalog).await;
+            assert_eq!(node.may_find("ann", 9), is_found);
+            assert_eq!(node.readers.issues.get(&companion), Some(&code));
+        }
+        session.run("UPDATE codesearch_repositories SET removed_at = 1 WHERE id = #1#").await;
+        node.follow(&catalog).await;
+        assert!(node.readers.issues.is_empty());
+    }
+}
+
+#[tokio::test]
 async fn another_node_follows_links_and_no_outdated_id_grants_access() {
     let databases = Databases::new().await;
     for (url, catalog) in databases.urls.iter().zip(databases.open().await) {
@@ -328,7 +353,7 @@ fn random_change(random: &mut Random) -> String {
         19..=25 => of_connected,
         26..=28 => of_connection,
         29 | 30 => replace("issues", &format!("#{}#", 1_000 * forge + number)),
-        31 => replace("issue_readers", &format!("'[\"{name}\"]', NULL")),
+        31 => replace("issue_readers", &format!("'[\"{name}\"]', NULL, '[\"bob\"]'")),
         32 => replace("accounts", &format!("'{name}', 0")),
         33 => format!(
             "UPDATE codesearch_issues SET repository_id = #{}# WHERE {key};",

@@ -19,7 +19,7 @@ use aeterna_index::{
 };
 use aeterna_node_api::json;
 use aeterna_repo::catalog::Readers;
-use aeterna_repo::collection::{is_of_issues, tenant_of};
+use aeterna_repo::collection::{belongs_to_code, tenant_of};
 use aeterna_repo::{RepoManager, Repository};
 use parking_lot::Mutex;
 use uuid::Uuid;
@@ -303,7 +303,7 @@ fn find<'a>(
         // On some forges, people may read a repository's code and not its issues.
         if !ceiling.allows(about)
             || !forges_allow(readers, caller, about)
-            || is_of_issues(&info.tenant) && !forges_allow(readers, caller, info.id)
+            || belongs_to_code(&info.tenant) && !forges_allow(readers, caller, info.id)
         {
             continue;
         }
@@ -326,10 +326,10 @@ fn find<'a>(
     visible
 }
 
-/// Returns the repository whose permissions apply: for a part, the whole repository; for issues,
+/// Returns the repository whose permissions apply: for a part, the whole repository; for issues and pull requests,
 /// the repository that they belong to. `None` if that repository is not known yet.
 fn governing_repository(info: &RepositoryInfo, readers: Option<&Readers>) -> Option<RepositoryId> {
-    match is_of_issues(&info.tenant) {
+    match belongs_to_code(&info.tenant) {
         true => readers?.issues.get(&info.id).copied(),
         false => Some(info.whole()),
     }
@@ -355,8 +355,8 @@ fn attributes<'a>(
     info: &'a RepositoryInfo,
     texts: &'a ForgeTexts,
 ) -> RepositoryAttributes<'a> {
-    let default_branch = match is_of_issues(&info.tenant) {
-        // A collection of issues has its own branches; policies refer to those of the code.
+    let default_branch = match belongs_to_code(&info.tenant) {
+        // Issues and pull requests have their own branches; policies refer to those of the code.
         true => readers.and_then(|readers| readers.default_branches.get(&id)),
         false => info.default_branch.as_ref(),
     };

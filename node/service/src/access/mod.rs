@@ -39,9 +39,11 @@ use aeterna_index::RepositoryId;
 use aeterna_index::search::{EVERY_ACCOUNT, Visible};
 pub use aeterna_node_service_cache::visible::attributes_of;
 use aeterna_node_service_cache::visible::{Inputs, VisibleSets, forges_allow};
-use aeterna_query::About;
+use aeterna_query::{About, Query};
 use aeterna_repo::catalog::CatalogError;
-use aeterna_repo::collection::{ACCOUNTS, ISSUES, collection, is_of_issues, tenant_of};
+use aeterna_repo::collection::{
+    ACCOUNTS, ISSUES, PULL_REQUESTS, belongs_to_code, collection, tenant_of,
+};
 use aeterna_repo::{RepoManager, Repository};
 use aeterna_repo_send_sync::SendSync;
 use parking_lot::RwLock;
@@ -161,7 +163,7 @@ impl Access {
         self.decide(caller, action, resource).is_none_or(|decision| decision.allowed)
     }
 
-    /// Returns whether a caller may find a repository or a collection of issues. [`Self::visible`] answers this for all
+    /// Returns whether a caller may find a repository, its issues or its pull requests. [`Self::visible`] answers this for all
     /// repositories of a node at once.
     pub fn may_find(&self, caller: &any_actor!(), repository: &Repository) -> bool {
         self.may_find_as(&caller.to_actor(), repository)
@@ -176,10 +178,10 @@ impl Access {
             return self.confinement(caller).is_none_or(|ids| ids.contains(&repository.id));
         };
         let attributes = RepositoryAttributes { tenant, ..attributes_of(repository) };
-        if !is_of_issues(&repository.tenant) {
+        if !belongs_to_code(&repository.tenant) {
             return self.may_find_described(caller, attributes);
         }
-        // Issues need the forge's permission for themselves, and all permissions for their code.
+        // Issues and pull requests need the forge's permission for themselves, and all permissions for their code.
         let Some(readers) = control.readers.now() else { return false };
         let Some(code) = readers.issues.get(&repository.id) else { return false };
         let default_branch = readers.default_branches.get(code).map_or("", String::as_str);
@@ -219,6 +221,20 @@ impl Access {
         self.visible_to(&caller.to_actor(), about)
     }
 
+    /// Like [`Self::visible`], for the collection that a query searches.
+    #[doc(hidden)]
+    pub fn visible_for(&self, caller: &Actor, query: &Query) -> Visible {
+        match query.searches_pull_requests() {
+            true => self.visible_pull_requests(caller),
+            false => self.visible_to(caller, query.about()),
+        }
+    }
+
+    #[doc(hidden)]
+    pub fn visible_pull_requests(&self, caller: &Actor) -> Visible {
+        self.visible_in(caller, collection(&caller.tenant, PULL_REQUESTS))
+    }
+
     fn visible_to(&self, caller: &Actor, about: About) -> Visible {
         if about.is_of_accounts() {
             return self.visible_accounts(caller);
@@ -227,6 +243,10 @@ impl Access {
             About::Code | About::Any => caller.tenant.clone(),
             About::Tickets(_) => collection(&caller.tenant, ISSUES),
         };
+        self.visible_in(caller, collection)
+    }
+
+    fn visible_in(&self, caller: &Actor, collection: String) -> Visible {
         if let Some(control) = self.control_of(caller) {
             let known_as = caller.clone().with_tenant(collection);
             let read = || {

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use aeterna_index::RepositoryId;
-use aeterna_repo_model::collection::account;
+use aeterna_repo_model::collection::{account, code_of_pull_requests};
 use aeterna_repo_model::git::place;
 use uuid::Uuid;
 
@@ -72,7 +72,7 @@ pub(super) fn derive(tables: &ReaderTables, rows: &Related<'_>) -> Derived {
     let (places, has_legacy_restrictions) = restricted_places(tables, rows);
     let mut trusted = TrustedReaders::new(rows, &places, &tables.account_links);
     trusted.add_by_place(rows, &places);
-    let TrustedReaders { mut of, of_issues, .. } = trusted;
+    let TrustedReaders { mut of, of_issues, of_pull_requests, .. } = trusted;
     let unlisted = unlisted(tables, rows);
     of.extend(unlisted.iter().map(|(id, _)| (*id, Names::default())));
     for (id, row) in rows.present() {
@@ -96,6 +96,13 @@ pub(super) fn derive(tables: &ReaderTables, rows: &Related<'_>) -> Derived {
         if let Some(names) = of_issues.get(code) {
             readers.of.entry(*id).or_insert_with(|| Arc::clone(names));
         }
+    }
+    for (id, row) in rows.present() {
+        let Some(code) = code_of_pull_requests(&row.url) else { continue };
+        let Some(code_row) = rows.get(code) else { continue };
+        readers.issues.insert(id, code);
+        readers.default_branches.extend(code_row.default_branch.clone().map(|name| (code, name)));
+        readers.of.extend(of_pull_requests.get(&code).map(|names| (id, Arc::clone(names))));
     }
     Derived { readers, unlisted, has_legacy_restrictions }
 }
@@ -141,6 +148,7 @@ struct Report<'a> {
     forge: &'a str,
     code: Names,
     issues: Names,
+    pull_requests: Names,
 }
 
 /// The readers of restricted repositories, as far as their forges are trusted.
@@ -149,6 +157,7 @@ struct TrustedReaders<'a> {
     of: HashMap<RepositoryId, Names>,
     /// The readers of issues, by the id of their code repository.
     of_issues: HashMap<RepositoryId, Names>,
+    of_pull_requests: HashMap<RepositoryId, Names>,
     /// By tenant and identity.
     reports: HashMap<(String, String), Vec<Report<'a>>>,
 }
@@ -167,6 +176,8 @@ impl<'a> TrustedReaders<'a> {
             };
             let code = valid(readers);
             let issues = valid(one.issue_readers.as_ref().unwrap_or(readers));
+            let pull_requests =
+                one.pull_request_readers.as_ref().map_or_else(|| Arc::clone(&issues), valid);
             // A forge always controls access to its own issues.
             if let Some(id) = one.issues {
                 add(&mut all.of, id, &issues);
@@ -184,10 +195,16 @@ impl<'a> TrustedReaders<'a> {
             {
                 add(&mut all.of, id, &code);
                 add(&mut all.of_issues, id, &issues);
+                add(&mut all.of_pull_requests, id, &pull_requests);
             }
             if let Some((_, identity)) = &one.place_and_identity {
                 let reports = all.reports.entry((forge.tenant.clone(), identity.clone()));
-                reports.or_default().push(Report { forge: &forge.authority, code, issues });
+                reports.or_default().push(Report {
+                    forge: &forge.authority,
+                    code,
+                    issues,
+                    pull_requests,
+                });
             }
         }
         all
@@ -217,9 +234,10 @@ impl<'a> TrustedReaders<'a> {
                     mark.is_of(report.forge, restricted)
                         && !places.is_foreign(report.forge, restricted)
                 });
-                for Report { code, issues, .. } in trusted {
+                for Report { code, issues, pull_requests, .. } in trusted {
                     add(&mut self.of, id, if is_wiki(&place) { issues } else { code });
                     add(&mut self.of_issues, id, issues);
+                    add(&mut self.of_pull_requests, id, pull_requests);
                 }
             }
             self.of.entry(id).or_insert_with(|| Arc::clone(&nobody));

@@ -1,7 +1,7 @@
 //! Reads the rows that readers depend on: all of them, or those that have changed.
 //!
 //! The triggers in `migrations/*_changes_of_*.sql` must watch every column that is read here, except those of connections
-//! and links. The ids of readers only change with their whole row.
+//! and links. The ids of readers and the readers of pull requests only change with their whole row.
 
 use uuid::Uuid;
 
@@ -84,6 +84,7 @@ pub(super) struct ConnectedRow {
     pub(super) wanted: bool,
     pub(super) readers: Option<String>,
     pub(super) issue_readers: Option<String>,
+    pub(super) pull_request_readers: Option<String>,
     pub(super) account_ids: Option<String>,
     pub(super) repository_id: Option<Uuid>,
     pub(super) issues_id: Option<Uuid>,
@@ -99,6 +100,7 @@ from_row!(ConnectedRow {
     wanted,
     readers,
     issue_readers,
+    pull_request_readers,
     account_ids,
     repository_id,
     issues_id,
@@ -216,8 +218,8 @@ macro_rules! read_rows {
                 "id" in "repository_id");
             rows.connected = read_table!($tx, after,
                 "SELECT c.connection_id, c.forge_id, c.name, c.url, c.other_urls, c.public, c.wanted, c.readers, \
-                 r.readers AS issue_readers, r.account_ids, c.repository_id, i.repository_id AS issues_id \
-                 FROM codesearch_connected c \
+                 r.readers AS issue_readers, r.account_ids, c.repository_id, i.repository_id AS issues_id, \
+                 r.pull_request_readers FROM codesearch_connected c \
                  LEFT JOIN codesearch_issues i ON i.connection_id = c.connection_id AND i.forge_id = c.forge_id \
                  LEFT JOIN codesearch_issue_readers r ON r.connection_id = c.connection_id AND r.forge_id = c.forge_id",
                 "c.connection_id, c.forge_id" in "connection_id, forge_id");

@@ -9,7 +9,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
-use aeterna_repo_model::collection::account;
+use aeterna_repo_model::collection::{account, code_of_pull_requests};
 use aeterna_repo_model::git::place;
 use uuid::Uuid;
 
@@ -55,6 +55,7 @@ pub(super) struct Connected {
     pub(super) wanted: bool,
     pub(super) readers: Option<Names>,
     pub(super) issue_readers: Option<Names>,
+    pub(super) pull_request_readers: Option<Names>,
     pub(super) account_ids: Option<AccountIds>,
     pub(super) repository: Option<RepositoryId>,
     pub(super) issues: Option<RepositoryId>,
@@ -298,6 +299,7 @@ impl ReaderTables {
             wanted: row.wanted,
             readers: row.readers.map(|list| self.names(list)),
             issue_readers: row.issue_readers.map(|list| self.names(list)),
+            pull_request_readers: row.pull_request_readers.map(|list| self.names(list)),
             account_ids: row.account_ids.map(|list| self.account_ids(list)),
             repository: row.repository_id.map(RepositoryId),
             issues: row.issues_id.map(RepositoryId),
@@ -354,6 +356,7 @@ impl ReaderTables {
             RowKey::Repository(id) => {
                 if let Some(row) = self.repositories.get(id) {
                     ids.extend([row.id].into_iter().chain(row.part_of));
+                    ids.extend(code_of_pull_requests(&row.url).map(|code| code.0));
                     texts.extend(place(&row.url).map(|place| family(&place)));
                 }
             }
