@@ -84,10 +84,15 @@ impl ShardChoice {
     }
 
     fn beside_relative(&self, index: &ShardSet) -> Option<RepositoryId> {
-        let (shard, first) = (index.number_of(self.relative?), Uuid::now_v7().as_u128());
-        let ids = (0..u128::MAX).map(|step| Uuid::from_u128(first.wrapping_add(step)));
-        ids.map(RepositoryId).find(|id| index.number_of(*id) == shard)
+        id_beside(index, self.relative?)
     }
+}
+
+/// Returns a new id in the shard of another repository.
+pub(super) fn id_beside(index: &ShardSet, other: RepositoryId) -> Option<RepositoryId> {
+    let (shard, first) = (index.number_of(other), Uuid::now_v7().as_u128());
+    let ids = (0..u128::MAX).map(|step| Uuid::from_u128(first.wrapping_add(step)));
+    ids.map(RepositoryId).find(|id| index.number_of(*id) == shard)
 }
 
 /// Recently read lineages by tenant and URL. Each node asks again for a forge's repository until one has added it.
