@@ -31,6 +31,10 @@ pub struct ConnectionChange {
     /// without globs of its own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub branches: Option<Vec<String>>,
+    /// Whether to index the files that open pull requests change, on GitHub, GitLab and Gitea. Default for a new
+    /// connection: false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pull_requests: Option<bool>,
     /// Source of permissions. Default for a new connection: `policies`. Changing from `forge` to
     /// `policies` also needs `showPrivate`, because earlier versions of the command always send
     /// `policies`.
@@ -293,11 +297,17 @@ pub struct ConnectionReport {
     /// Whether the server's configuration has the connection, and replaces its settings at each start.
     #[serde(default)]
     pub configured: bool,
+    /// Whether the files that open pull requests change are indexed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub pull_requests: bool,
+    /// Why the open pull requests of a repository cannot be indexed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pull_requests_error: Option<String>,
 }
 
 impl ConnectionReport {
     pub fn new(connection: Connection, branches: Vec<String>, configured: bool) -> Self {
-        Self { connection, branches, configured }
+        Self { connection, branches, configured, pull_requests: false, pull_requests_error: None }
     }
 }
 

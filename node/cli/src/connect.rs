@@ -119,6 +119,7 @@ fn request(
     change.kind = args.kind.clone();
     change.exclude_paths = list(&args.exclude_paths);
     change.branches = list(&options.branches);
+    change.pull_requests = options.pull_requests;
     Ok(change)
 }
 
@@ -182,8 +183,8 @@ fn webhook_of(connection: &Connection) -> String {
     }
 }
 
-fn state_of(connection: &Connection) -> String {
-    let issues_error = connection.issues_error.as_ref();
+fn state_of(report: &ConnectionReport) -> String {
+    let connection = &report.connection;
     match (&connection.last_error, &connection.listed_at) {
         (Some(error), _) if connection.permissions_outdated => format!(
             "private repositories are hidden, because the forge does not report their permissions: {}",
@@ -203,10 +204,13 @@ fn state_of(connection: &Connection) -> String {
         (None, Some(_)) if connection.broken > 0 => {
             format!("{} with errors; see `aeterna repo list --state error`", connection.broken)
         }
-        (None, Some(_)) => issues_error.map_or_else(
-            || "connected".to_owned(),
-            |error| format!("issues cannot be read: {}", printable(error.as_bytes())),
-        ),
+        (None, Some(_)) => match (&connection.issues_error, &report.pull_requests_error) {
+            (Some(error), _) => format!("issues cannot be read: {}", printable(error.as_bytes())),
+            (None, Some(error)) => {
+                format!("pull requests cannot be indexed: {}", printable(error.as_bytes()))
+            }
+            (None, None) => "connected".to_owned(),
+        },
     }
 }
 
@@ -220,7 +224,13 @@ fn print_connections(reports: &[ConnectionReport]) -> io::Result<()> {
     let rows = reports.iter().map(|report| {
         let one = &report.connection;
         let count = format!("{} of {}", one.added, one.repositories);
-        [printable(one.url.as_bytes()), one.kind.clone(), count, state_of(one), branches_of(report)]
+        [
+            printable(one.url.as_bytes()),
+            one.kind.clone(),
+            count,
+            state_of(report),
+            branches_of(report),
+        ]
     });
     if reports.iter().all(|report| report.branches.is_empty()) {
         let rows = rows.map(|[url, kind, count, state, _]| [url, kind, count, state]);
@@ -238,6 +248,7 @@ fn details(report: &ConnectionReport) -> String {
         ("kind", Some(connection.kind.clone())),
         ("filter", Some(filter).filter(|filter| filter != "{}")),
         ("branches", (!report.branches.is_empty()).then(|| branches_of(report))),
+        ("pull requests", report.pull_requests.then(|| "open ones are indexed".to_owned())),
         (
             "excluded paths",
             Some(connection.exclude_paths.join(", ")).filter(|paths| !paths.is_empty()),
@@ -256,7 +267,7 @@ fn details(report: &ConnectionReport) -> String {
                 .configured
                 .then(|| "in `[[connections]]`, which replaces changes at each start".to_owned()),
         ),
-        ("state", Some(state_of(connection))),
+        ("state", Some(state_of(report))),
         ("listed at", connection.listed_at.clone()),
         ("next listing", Some(connection.next_look_at.clone())),
         ("webhook", Some(webhook_of(connection))),

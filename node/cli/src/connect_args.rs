@@ -13,7 +13,7 @@ use crate::{CommandError, Exit, block_on, connect};
 
 Connecting a URL again changes the options that are named; all others keep their values. To reset one:
   --include '' --exclude '' --exclude-path '' --topic '' --branch '' --max-size 0
-  --no-forks=false --no-archived=false --issues=false
+  --no-forks=false --no-archived=false --issues=false --pull-requests=false
   --permissions policies      the policies alone then decide who finds private repositories
 
 Examples:
@@ -85,6 +85,9 @@ pub struct ConnectOptions {
     /// repository with globs of its own keeps them.
     #[arg(long = "branch", value_name = "GLOB", display_order = 7)]
     pub(crate) branches: Vec<String>,
+    /// Also index the files that open pull requests change: `pr:open` searches them.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", display_order = 7)]
+    pub(crate) pull_requests: Option<bool>,
 }
 
 impl ConnectOptions {

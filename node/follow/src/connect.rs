@@ -176,6 +176,12 @@ impl Forges {
             let set = catalog.set_connection_branches(connection.id, patterns).await;
             set.map_err(ManagerError::from)?;
         }
+        if let Some(is_on) = request.pull_requests.filter(|_| !keeps_owner) {
+            let has_changed = catalog.set_indexes_pull_requests(connection.id, is_on).await;
+            if has_changed.map_err(ManagerError::from)? && !is_on {
+                self.sync_companions(&connection).await?;
+            }
+        }
         if lifts {
             catalog.decide_by_policies(&connection).await.map_err(ManagerError::from)?;
             connection.by_forge = false;
@@ -243,7 +249,7 @@ impl Forges {
         let is_same = has_same_api(before, new)
             && before.filter == new.filter
             && (before.by_forge || !new.by_forge)
-            && self.keeps_patterns(request, before.id).await?;
+            && self.keeps_contents(request, before.id).await?;
         if by.may_widen || !is_same {
             return Ok(false);
         }
@@ -254,8 +260,8 @@ impl Forges {
         })
     }
 
-    /// Returns whether a request leaves a connection's excluded paths and branches as they are.
-    async fn keeps_patterns(
+    /// Returns whether a request leaves a connection's excluded paths, branches and pull requests as they are.
+    async fn keeps_contents(
         &self,
         request: &ConnectionChange,
         connection: Uuid,
@@ -263,7 +269,9 @@ impl Forges {
         let catalog = self.manager.catalog();
         let excluded = catalog.exclusions(connection).await?;
         let branches = catalog.connection_branches(connection).await?;
+        let pull_requests = catalog.indexes_pull_requests(connection).await?;
         Ok(request.exclude_paths.as_ref().is_none_or(|wanted| *wanted == excluded)
+            && request.pull_requests.is_none_or(|wanted| wanted == pull_requests)
             && request.branches.as_ref().is_none_or(|wanted| *wanted == branches))
     }
 
@@ -295,10 +303,13 @@ impl Forges {
                 tracing::warn!(url = connection.url, %error, "the forge's webhook cannot be removed; remove it there");
             }
         }
-        let mut issues = catalog.all_issues_of(connection.id).await.map_err(ManagerError::from)?;
-        issues.extend(self.accounts_of(connection).await?);
+        let mut documents =
+            catalog.all_issues_of(connection.id).await.map_err(ManagerError::from)?;
+        documents.extend(self.accounts_of(connection).await?);
+        let companions = catalog.companions(connection).await.map_err(ManagerError::from)?;
+        documents.extend(companions.into_iter().map(|(id, _)| id));
         catalog.disconnect(connection.id).await.map_err(ManagerError::from)?;
-        for id in issues {
+        for id in documents {
             // The sync makes the owning node remove the documents, because their source is gone.
             self.sync(id).await?;
         }
@@ -368,7 +379,7 @@ impl Forges {
                     .is_none_or(|one_of| one.by_forge == (one_of == Permissions::Forge))
         };
         let Some(known) = known.into_iter().find(is_same_forge) else { return Ok(false) };
-        Ok(self.keeps_patterns(request, known.id).await?
+        Ok(self.keeps_contents(request, known.id).await?
             && matches!(self.rights_of(known.id).await?, Rights::All))
     }
 

@@ -45,6 +45,12 @@ impl Forges {
                 let refused = "issues are read from GitHub, GitLab and Gitea alone: leave this out";
                 return Err(invalid_parameter("issues", refused));
             }
+            Ok(Some(found))
+                if request.pull_requests == Some(true) && found.forge.tickets().is_none() =>
+            {
+                let refused = "pull requests are only indexed on GitHub, GitLab and Gitea; leave this option out";
+                return Err(invalid_parameter("pullRequests", refused));
+            }
             Ok(Some(found)) => return Ok(found),
             Ok(None) => detection.summary(known.is_some()),
             Err(error) => error.to_string(),

@@ -124,7 +124,14 @@ impl Forges {
         followed: Option<(RepositoryId, bool)>,
     ) -> Result<(), ManagerError> {
         self.follow_issues(pending, followed.is_some()).await?;
-        Ok(self.manager.catalog().mark_applied(pending, followed, None).await?)
+        self.manager.catalog().mark_applied(pending, followed, None).await?;
+        if let Some(code) = followed.map(|(id, _)| id).or(pending.repository)
+            && self.is_here(code)
+            && let Err(error) = self.follow_pull_requests(code).await
+        {
+            tracing::warn!(repository = %code, %error, "cannot follow pull requests; retrying after the next poll");
+        }
+        Ok(())
     }
 
     /// Adds, renames or removes the collection that holds a repository's issues.

@@ -14,7 +14,7 @@ use std::time::{Duration as Time, Instant};
 use aeterna_forge::{Comment, Forge, ListedRepository, Names, Ticket as ForgeTicket, Tickets};
 use aeterna_index::{Ticket, TicketKind};
 use aeterna_repo::git::{Document, DocumentText, GitError};
-use aeterna_repo::{DocumentSink, DocumentSource, Documents, ManagerError, Wiki};
+use aeterna_repo::{DocumentSink, DocumentSource, Documents, ManagerError, OpenPullRequests, Wiki};
 use futures_util::{StreamExt, stream};
 use serde::{Deserialize, Serialize};
 use time::format_description::well_known::Rfc3339;
@@ -96,6 +96,13 @@ impl Issues {
         let _ = self.0.set((Arc::downgrade(forges), Handle::current()));
         forges.manager.wake_scheduler();
     }
+
+    fn forges(&self) -> Result<(Arc<Forges>, &Handle), ManagerError> {
+        let away =
+            || ManagerError::Internal("reading issues before the forges are set up".to_owned());
+        let (forges, runtime) = self.0.get().ok_or_else(away)?;
+        Ok((forges.upgrade().ok_or(ManagerError::ShuttingDown)?, runtime))
+    }
 }
 
 impl DocumentSource for Issues {
@@ -103,11 +110,13 @@ impl DocumentSource for Issues {
         self.0.get().is_some()
     }
 
+    fn pull_requests(&self, address: &str) -> Result<OpenPullRequests, ManagerError> {
+        let (forges, runtime) = self.forges()?;
+        runtime.block_on(forges.open_pull_requests(address))
+    }
+
     fn open(&self, address: &str) -> Result<Box<dyn Documents>, ManagerError> {
-        let away =
-            || ManagerError::Internal("reading issues before the forges are set up".to_owned());
-        let (forges, runtime) = self.0.get().ok_or_else(away)?;
-        let forges = forges.upgrade().ok_or(ManagerError::ShuttingDown)?;
+        let (forges, runtime) = self.forges()?;
         match DocumentAddress::read(address) {
             Some(DocumentAddress::Accounts { connection }) => {
                 let opened = Accounts::open(forges, connection, runtime.clone());

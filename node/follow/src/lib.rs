@@ -55,6 +55,7 @@ mod links;
 mod missing;
 mod names;
 mod owners;
+mod pull_requests;
 mod rights;
 mod scan;
 mod store;
@@ -110,6 +111,8 @@ pub struct Forges {
     configured: Vec<ConfiguredConnection>,
     /// Cached responses of forges, for conditional requests.
     answers: ResponseCache,
+    /// Lists of pull requests are large, and would leave no room in `answers`.
+    pull_request_answers: ResponseCache,
     /// Cached read permissions, with the time of the query.
     readers: Mutex<scan::ReaderCache>,
     /// Wakes the task that queries forges.
@@ -137,6 +140,7 @@ impl Forges {
             public_url: config.public_url.0.clone(),
             configured: config.connections.0.clone(),
             answers: ResponseCache::default(),
+            pull_request_answers: ResponseCache::default(),
             readers: Mutex::default(),
             asked: Notify::new(),
             changed: Notify::new(),
@@ -171,6 +175,7 @@ impl Forges {
             (Event::Pushed, Some(repository)) => self.on_push(connection, &repository).await,
             (Event::Changed, Some(repository)) => self.on_change(connection, &repository).await,
             (Event::Discussed, Some(repository)) => {
+                self.on_pull_request(connection, &repository).await?;
                 self.on_discussion(connection, &repository, ticket).await
             }
             (Event::Renamed, Some(repository)) => {

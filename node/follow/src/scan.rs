@@ -11,7 +11,7 @@ use aeterna_access::without_secrets;
 use aeterna_backoff::Backoff;
 use aeterna_forge::{
     Address, AddressError, ClientOptions, Forge, ForgeError, IdentifiedReaders, Kind,
-    ListedRepository, Login, RepositoryDetails, Visibility,
+    ListedRepository, Login, RepositoryDetails, ResponseCache, Visibility,
 };
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::{Connection, ForgeProblem, ForgeRepository, TrackedRepository, Work};
@@ -130,8 +130,17 @@ impl Forges {
         &self,
         connection: &Connection,
     ) -> Result<Box<dyn Forge>, ScanError> {
+        self.open_with_cache(connection, None).await
+    }
+
+    pub(super) async fn open_with_cache(
+        &self,
+        connection: &Connection,
+        answers: Option<ResponseCache>,
+    ) -> Result<Box<dyn Forge>, ScanError> {
         let address = self.address_of(connection)?;
-        Ok(aeterna_forge::open(&address, self.access_of(connection, &address).await?)?)
+        let access = self.access_of(connection, &address).await?;
+        Ok(aeterna_forge::open(&address, ClientOptions { answers, ..access })?)
     }
 
     /// Scans connections when they are due, concurrently, so that a slow forge does not delay
@@ -202,6 +211,7 @@ impl Forges {
 
     async fn finish_scan(&self, connection: &Connection) -> Result<(), ManagerError> {
         self.manager.catalog().identify_claimed_accounts(connection).await?;
+        self.check_companions(connection).await?;
         self.follow_accounts(connection).await
     }
 
@@ -290,6 +300,8 @@ pub(super) struct RepositoryStatus {
     /// The clone URLs other than that of `now`; `None` if the forge has not described the repository.
     pub(super) clone_urls: Option<Vec<String>>,
     pub(super) reader_ids: Option<String>,
+    /// `None` if the pull requests have the same readers as the issues.
+    pub(super) pull_request_readers: Option<String>,
 }
 
 impl RepositoryStatus {
@@ -302,7 +314,14 @@ impl RepositoryStatus {
     ) -> Self {
         let readers = by.by_forge.then(|| list(&BTreeSet::new()));
         let now = ForgeRepository { issue_readers: readers.clone(), readers, ..known.clone() };
-        Self { now, problem: Some(problem), is_shown: false, clone_urls: None, reader_ids: None }
+        Self {
+            now,
+            problem: Some(problem),
+            is_shown: false,
+            clone_urls: None,
+            reader_ids: None,
+            pull_request_readers: None,
+        }
     }
 
     /// Like [`Self::unconfirmed`], but the forge has refused to show the repository, so it is not public.
@@ -470,6 +489,8 @@ impl<'a> Scan<'a> {
         let ListedRepository { id, name, url, fork, archived, pushed, .. } = listed;
         let pushed = settled(pushed, OffsetDateTime::now_utc());
         let reader_ids = readers.as_ref().and_then(id_list);
+        let pull_request_readers =
+            readers.as_ref().and_then(|all| all.pull_requests.as_ref()).map(list);
         let (readers, issue_readers) =
             readers.map(|all| (list(&all.logins.code), list(&all.logins.issues))).unzip();
         let now = ForgeRepository {
@@ -493,6 +514,7 @@ impl<'a> Scan<'a> {
             is_shown,
             clone_urls: Some(clone_urls),
             reader_ids,
+            pull_request_readers,
         })
     }
 

@@ -14,6 +14,7 @@ use super::{Forges, filter_of};
 pub(super) struct Stored {
     pub(super) restrictions: Restrictions,
     reader_ids: HashMap<String, String>,
+    pull_request_readers: HashMap<String, String>,
 }
 
 impl Stored {
@@ -22,7 +23,11 @@ impl Stored {
         connection: &Connection,
     ) -> Result<Self, ManagerError> {
         let restrictions = catalog.restrictions(&connection.tenant).await?;
-        Ok(Self { restrictions, reader_ids: catalog.reader_ids(connection.id).await? })
+        Ok(Self {
+            restrictions,
+            reader_ids: catalog.reader_ids(connection.id).await?,
+            pull_request_readers: catalog.pull_request_readers(connection.id).await?,
+        })
     }
 }
 
@@ -46,10 +51,17 @@ impl Forges {
         };
         let (mut changed, mut same) = (Vec::new(), Vec::new());
         let (mut problems, mut shown, mut other_urls) = (Vec::new(), Vec::new(), Vec::new());
-        let mut ids = HashMap::new();
+        let (mut ids, mut of_pulls) = (HashMap::new(), HashMap::new());
         let (mut public, mut closed) = (Vec::new(), Vec::new());
-        for (known, RepositoryStatus { now, problem, is_shown, clone_urls, reader_ids }) in statuses
-        {
+        for (known, status) in statuses {
+            let RepositoryStatus {
+                now,
+                problem,
+                is_shown,
+                clone_urls,
+                reader_ids,
+                pull_request_readers,
+            } = status;
             // Without clone URLs, the status only repeats what was stored.
             if now.public && clone_urls.is_some() {
                 public.push(now.url.clone());
@@ -57,7 +69,9 @@ impl Forges {
                 closed.push(now.url.clone());
             }
             // The ids change without the names when a login name passes to someone else.
-            let has_same_ids = stored.reader_ids.get(&now.forge_id) == reader_ids.as_ref();
+            let has_same_readers = stored.reader_ids.get(&now.forge_id) == reader_ids.as_ref()
+                && stored.pull_request_readers.get(&now.forge_id) == pull_request_readers.as_ref();
+            of_pulls.extend(pull_request_readers.map(|list| (now.forge_id.clone(), list)));
             ids.extend(reader_ids.map(|list| (now.forge_id.clone(), list)));
             other_urls.extend(clone_urls.map(|urls| (now.forge_id.clone(), urls)));
             if known.as_ref().and_then(|known| known.problem.as_ref()) != problem.as_ref() {
@@ -70,7 +84,7 @@ impl Forges {
             }
             match known {
                 Some(known)
-                    if known.connected == now && has_same_ids && is_followed(&known, &now) => {}
+                    if known.connected == now && has_same_readers && is_followed(&known, &now) => {}
                 Some(known) if known.connected.is_described_by(&now) => {
                     if known.connected.pushed != now.pushed
                         && now.wanted
@@ -89,7 +103,9 @@ impl Forges {
         self.manager.note_listed(connection, &public, &closed).await?;
         for (all, is_changed) in [(changed, true), (same, false)] {
             if !all.is_empty() {
-                catalog.record_connected_with_ids(connection.id, &all, is_changed, &ids).await?;
+                catalog
+                    .record_connected_with_readers(connection.id, &all, is_changed, &ids, &of_pulls)
+                    .await?;
             }
         }
         catalog.record_other_urls(connection, &other_urls).await?;

@@ -88,6 +88,28 @@ impl Connected {
     }
 }
 
+/// Returns the first error of indexing pull requests that a caller may find.
+pub(crate) async fn pull_requests_error(
+    state: &ServerState,
+    caller: &Actor,
+    connection: &Connection,
+) -> Result<Option<String>, ManagerError> {
+    let catalog = state.manager.catalog();
+    let mut failed = catalog.companions(connection).await?;
+    failed.retain(|(_, error)| error.is_some());
+    failed.truncate(MAX_ERRORS as usize);
+    for (id, error) in failed {
+        if catalog
+            .record(id)
+            .await?
+            .is_some_and(|one| state.access.may_find(caller, &one.repository))
+        {
+            return Ok(error);
+        }
+    }
+    Ok(None)
+}
+
 /// Returns whether a caller may find a repository of a connection, or could if it were added.
 fn finds(
     state: &ServerState,

@@ -22,7 +22,7 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use uuid::Uuid;
 
-use super::connected::{Connected, finds_private, would_find};
+use super::connected::{Connected, finds_private, pull_requests_error, would_find};
 use super::repos::NoParameters;
 
 fn may_widen(state: &ServerState, caller: &Actor) -> bool {
@@ -40,12 +40,13 @@ async fn shown(
     found: catalog::Connection,
 ) -> Result<ConnectionReport, Problem> {
     let counts = Connected::read(state, caller, &found).await?.counts();
-    described(state, forges, found, counts).await
+    described(state, forges, caller, found, counts).await
 }
 
 async fn described(
     state: &ServerState,
     forges: &Forges,
+    caller: &Actor,
     mut found: catalog::Connection,
     counts: catalog::ConnectedCounts,
 ) -> Result<ConnectionReport, Problem> {
@@ -59,8 +60,14 @@ async fn described(
     let branches = state.manager.catalog().connection_branches(found.id).await;
     let (branches, is_configured) =
         (branches.map_err(ManagerError::from)?, forges.is_configured(&found));
+    let pull_requests = state.manager.catalog().indexes_pull_requests(found.id).await;
+    let pull_requests = pull_requests.map_err(ManagerError::from)?;
+    let error =
+        if pull_requests { pull_requests_error(state, caller, &found).await? } else { None };
     let connection = Connection { exclude_paths, ..Connection::new(found, counts) };
-    Ok(ConnectionReport::new(connection, branches, is_configured))
+    let mut report = ConnectionReport::new(connection, branches, is_configured);
+    (report.pull_requests, report.pull_requests_error) = (pull_requests, error);
+    Ok(report)
 }
 
 /// Finds a connection of the caller's tenant by id or URL.
@@ -123,7 +130,7 @@ pub async fn add(
     let has_private = counts.private > 0 || finds_private(&state, &caller, &listed);
     let is_open = state.access.is_on() && has_private && !connection.by_forge;
     let notice = (is_open && body.permissions.is_none()).then(|| notice(&connection.kind));
-    let mut report = described(&state, &forges, connection, counts).await?;
+    let mut report = described(&state, &forges, &caller, connection, counts).await?;
     report.connection.notice = notice;
     Ok((status, Json(report)))
 }
@@ -206,7 +213,7 @@ pub async fn show(
     let webhook = secret.map(|secret| Webhook { path, secret });
     let connected = Connected::read(&state, &caller, &found).await?;
     let errors = connected.errors(&state, &found).await?;
-    let mut report = described(&state, &forges, found, connected.counts()).await?;
+    let mut report = described(&state, &forges, &caller, found, connected.counts()).await?;
     report.connection.webhook = webhook;
     report.connection.errors = errors;
     Ok(Json(report))

@@ -46,7 +46,7 @@ fn a_connection_is_changed_and_removed_with_the_rights_of_the_api() {
     }
 
     let all = "include=ap*%0D%0Ab*&exclude=old&topics=web,+db&max_size=9&no_forks=true&no_archived=true&\
-               branches=v*&excluded=vendor/&by_forge=true";
+               branches=v*&excluded=vendor/&pull_requests=true&by_forge=true";
     assert_eq!(world.save(&admin, &page, all, "no longer pass").status, 303);
     let now = stored();
     let filter = json!({
@@ -65,6 +65,7 @@ fn a_connection_is_changed_and_removed_with_the_rights_of_the_api() {
         "\"9\"",
         "\"v*\"",
         ">vendor/<",
+        "pull_requests\" value=\"true\" checked",
         "by_forge\" value=\"true\" checked",
     ] {
         assert!(form.contains(value), "{value}: {form}");

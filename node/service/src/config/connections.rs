@@ -31,6 +31,8 @@ pub struct ConfiguredConnection {
     no_archived: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     issues: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pull_requests: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     max_megabytes: Option<u64>,
     /// If missing, an existing connection keeps its setting, so that access never widens by omission.
@@ -65,6 +67,7 @@ impl ConfiguredConnection {
         };
         change.exclude_paths = Some(exclude_paths);
         change.branches = Some(branches);
+        change.pull_requests = Some(self.pull_requests);
         change.permissions = permissions;
         change.show_private = permissions == Some(Permissions::Policies);
         change
@@ -125,6 +128,9 @@ mod tests {
         assert_eq!(read.0[0].change().permissions, Some(Permissions::Forge));
         assert_eq!(read.0[0].change().branches, Some(vec!["v*".to_owned()]));
         assert_eq!(Connections::parse(&read.show(), None).unwrap().0, read.0);
+        assert_eq!(read.0[0].change().pull_requests, Some(false));
+        let read = Connections::parse(r#"[{url = "a", pull_requests = true}]"#, None).unwrap();
+        assert_eq!(read.0[0].change().pull_requests, Some(true));
         assert_eq!(Connections::default().show(), "[]");
         let error = Connections::parse(r#"[{url = "a", forks = false}]"#, None).unwrap_err();
         assert!(error.contains("forks"), "{error}");

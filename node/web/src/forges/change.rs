@@ -15,7 +15,7 @@ use crate::frame::{Form, page_with_status};
 use crate::visitor::Visitor;
 
 /// The fields that an error can refer to.
-const FIELDS: [&str; 5] = ["branches", "excluded", "max_size", "issues", "token"];
+const FIELDS: [&str; 6] = ["branches", "excluded", "max_size", "issues", "pullRequests", "token"];
 
 #[derive(Template)]
 #[template(path = "forge.html")]
@@ -108,6 +108,10 @@ pub(super) fn warnings(connected: &Connected, request: &ConnectionChange) -> Vec
         (
             before.issues && !after.issues,
             "Its issues, pull requests and wikis are removed from the index.",
+        ),
+        (
+            connected.report.pull_requests && request.pull_requests == Some(false),
+            "The files of its open pull requests are removed from the index.",
         ),
         (
             request.permissions == Some(Permissions::Policies),

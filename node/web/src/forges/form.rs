@@ -31,6 +31,7 @@ pub struct ConnectForm {
     pub(super) excluded: String,
     pub(super) max_size: String,
     pub(super) issues: bool,
+    pub(super) pull_requests: bool,
     /// Whether the preview has warned that the forge's permissions end.
     pub(super) show_private: bool,
 }
@@ -71,6 +72,7 @@ impl ConnectForm {
             excluded: connection.exclude_paths.join(LINES.written),
             max_size: filter.max_megabytes.map(|size| size.to_string()).unwrap_or_default(),
             issues: filter.issues,
+            pull_requests: report.pull_requests,
             ..Self::default()
         }
     }
@@ -116,6 +118,7 @@ impl ConnectForm {
             (Permissions::Forge, false) => Some(Permissions::Policies),
             (Permissions::Policies, false) => None,
         };
+        request.pull_requests = Some(self.pull_requests);
         request.show_private = self.show_private;
         Ok(request)
     }
@@ -149,6 +152,7 @@ impl ConnectForm {
             ("excluded", self.excluded.clone()),
             ("max_size", self.max_size.clone()),
             ("issues", self.issues.to_string()),
+            ("pull_requests", self.pull_requests.to_string()),
             ("show_private", (request.permissions == Some(Permissions::Policies)).to_string()),
         ]
     }

@@ -1,0 +1,128 @@
+//! Decides which repositories have a companion with their open pull requests, and lists those for the repository manager.
+//!
+//! The end of each scan adds missing companions. An unwanted companion is removed by its own job, which finds no source.
+
+use std::time::Duration;
+
+use aeterna_forge::PullRequest;
+use aeterna_index::RepositoryId;
+use aeterna_repo::catalog::Connection;
+use aeterna_repo::collection::code_of_pull_requests;
+use aeterna_repo::git::GitError;
+use aeterna_repo::{
+    MAX_LISTED_PULL_REQUESTS, ManagerError, OpenPullRequest, OpenPullRequests, StoredUrl,
+};
+use uuid::Uuid;
+
+use super::Forges;
+use super::scan::ScanError;
+
+/// Time limit for all pages of one repository's list.
+const LIST_TIMEOUT: Duration = Duration::from_secs(300);
+
+impl Forges {
+    /// Adds or removes the companion of a repository of this node.
+    pub(super) async fn follow_pull_requests(
+        &self,
+        code: RepositoryId,
+    ) -> Result<(), ManagerError> {
+        let catalog = self.manager.catalog();
+        let Some(repository) = self.current(code).await? else { return Ok(()) };
+        if let Some((connection, ..)) = catalog.pull_request_source(code).await? {
+            if self.manager.add_companion(&repository).await? {
+                catalog.readers_changed(connection).await?;
+            }
+        } else if let Some(unwanted) = catalog.pull_requests_of(&repository.tenant, code).await? {
+            self.sync(unwanted.repository.id).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn check_companions(
+        &self,
+        connection: &Connection,
+    ) -> Result<(), ManagerError> {
+        let catalog = self.manager.catalog();
+        if !catalog.indexes_pull_requests(connection.id).await? {
+            return Ok(());
+        }
+        // `connect sync` sets this flag. Regular scans leave the companions to their own polls, which back off.
+        if connection.has_new_members {
+            self.sync_companions(connection).await?;
+        }
+        Ok(catalog.request_companions(connection).await?)
+    }
+
+    pub(super) async fn sync_companions(
+        &self,
+        connection: &Connection,
+    ) -> Result<(), ManagerError> {
+        for (id, _) in self.manager.catalog().companions(connection).await? {
+            self.sync(id).await?;
+        }
+        Ok(())
+    }
+
+    /// Handles a webhook's message that may be about a pull request.
+    pub(super) async fn on_pull_request(
+        &self,
+        connection: Uuid,
+        forge_id: &str,
+    ) -> Result<(), ManagerError> {
+        let catalog = self.manager.catalog();
+        if let Some(code) = catalog.repository_of(connection, forge_id).await?
+            && let Some(repository) = self.current(code).await?
+            && let Some(companion) = catalog.pull_requests_of(&repository.tenant, code).await?
+        {
+            self.sync_for(connection, code, companion.repository.id).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn open_pull_requests(
+        &self,
+        address: &str,
+    ) -> Result<OpenPullRequests, ManagerError> {
+        let (catalog, index) = (self.manager.catalog(), self.manager.index());
+        let gone = || ManagerError::NotFound { what: address.to_owned() };
+        let code = code_of_pull_requests(&StoredUrl::Documents { address }.to_string())
+            .ok_or_else(gone)?;
+        let (id, forge_id, name) = catalog.pull_request_source(code).await?.ok_or_else(gone)?;
+        let all = catalog.connections(None).await?;
+        let connection = all.into_iter().find(|one| one.id == id).ok_or_else(gone)?;
+        let companion = catalog.pull_requests_of(&connection.tenant, code).await?;
+        let companion = companion.ok_or_else(gone)?.repository.id;
+        // An import into a cluster changes the number of shards. The next scan adds a companion in the right one.
+        if index.number_of(companion) != index.number_of(code) {
+            return Err(gone());
+        }
+        // Policies need the attributes before anything is indexed, also after a crash during the addition.
+        self.manager.describe_companion(&connection.tenant, code).await?;
+
+        let listing = async {
+            let forge =
+                self.open_with_cache(&connection, Some(self.pull_request_answers.clone())).await?;
+            let listed =
+                forge.open_pull_requests(&forge_id, &name, MAX_LISTED_PULL_REQUESTS + 1).await;
+            listed.map_err(ScanError::from)
+        };
+        let failed = |detail: String| GitError::Fetch {
+            location: format!("the pull requests of {name}"),
+            detail,
+        };
+        let listed =
+            self.stop.run_until_cancelled(tokio::time::timeout(LIST_TIMEOUT, listing)).await;
+        let listed = listed
+            .ok_or(ManagerError::ShuttingDown)?
+            .map_err(|_| {
+                failed(format!("the forge did not list them within {} s", LIST_TIMEOUT.as_secs()))
+            })?
+            .map_err(|error| failed(error.to_string()))?;
+        let is_complete = listed.len() <= MAX_LISTED_PULL_REQUESTS;
+        let open = listed.into_iter().take(MAX_LISTED_PULL_REQUESTS).map(|one| {
+            let PullRequest { number, title, author, url, head, head_ref, base_branch, .. } = one;
+            OpenPullRequest { number, title, author, url, head, head_ref, base_branch }
+        });
+        Ok(OpenPullRequests { code, open: open.collect(), is_complete })
+    }
+}
