@@ -81,6 +81,7 @@ mod pool;
 mod positions;
 mod postgres;
 mod postgres_checks;
+mod pull_requests;
 pub mod pushes;
 mod read_replicas;
 mod readers;

@@ -79,6 +79,8 @@ migrations! {
     "20270101000070_upkeep",
     "20270102000020_one_ledger",
     "20270102000021_import",
+    "20270103000001_pull_requests",
+    "20270103000002_pull_request_readers",
 }
 
 /// The table in which `sqlx migrate run` records migrations too. Nodes ignore unknown entries in it, so that nodes of

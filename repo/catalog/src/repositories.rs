@@ -419,14 +419,15 @@ impl Catalog {
     ) -> Result<(), CatalogError> {
         let failed = || CatalogError::database("recording a fetch");
         in_transaction!(self, "recording a fetch", tx => {
-            // Policies for issues depend on the repository's default branch, so a change makes all nodes reload the
+            // Policies for issues and pull requests depend on the default branch, so a change makes all nodes reload the
             // connection's readers.
             sqlx::query(
                 "UPDATE codesearch_connections SET readers_version = readers_version + 1 WHERE id IN \
-                 (SELECT i.connection_id FROM codesearch_repositories r \
-                  JOIN codesearch_connected c ON c.repository_id = r.id JOIN codesearch_issues i \
-                  ON i.connection_id = c.connection_id AND i.forge_id = c.forge_id \
-                  WHERE r.id = $1 AND r.default_branch IS DISTINCT FROM $2)",
+                 (SELECT o.id FROM codesearch_repositories r JOIN codesearch_connected c ON c.repository_id = r.id \
+                  JOIN codesearch_connections o ON o.id = c.connection_id \
+                  LEFT JOIN codesearch_issues i ON i.connection_id = c.connection_id AND i.forge_id = c.forge_id \
+                  WHERE r.id = $1 AND r.default_branch IS DISTINCT FROM $2 \
+                  AND (o.pull_requests OR i.repository_id IS NOT NULL))",
             )
             .bind(id.0)
             .bind(&facts.default_branch)
