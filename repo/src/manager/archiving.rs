@@ -73,6 +73,7 @@ pub(super) async fn clear(inner: &Arc<Inner>, job: &Job) -> Result<(), ManagerEr
     let (Some(record), Some(archive)) = (record, archive) else { return Ok(()) };
     // Mark the repository as archived before removing it from the index, so that searches never omit it silently.
     inner.visibility.note_unindexed(&record);
+    inner.remove_companion(&record.repository).await?;
     let shared = inner.clone();
     blocking::run("clear", move || {
         let shard = shared.index.shard_of(id)?;

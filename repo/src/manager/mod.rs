@@ -13,6 +13,7 @@ mod code_owners;
 mod commit_index;
 mod commits;
 mod committed_files;
+mod companions;
 mod comparison;
 mod content_check;
 mod copies;

@@ -350,7 +350,8 @@ impl<'a> Operations<'a> {
             return Err(ManagerError::Archived { name });
         }
         self.manager.inner.event(id, EventKind::Queued, &self.event_text(message)).await;
-        self.manager.inner.request(id, kind).await
+        self.manager.inner.request(id, kind).await?;
+        self.manager.inner.request_for_companion(self.tenant, id, kind).await
     }
 
     /// Hides a repository at once and cancels its job. Its files are deleted in the background.
@@ -358,6 +359,7 @@ impl<'a> Operations<'a> {
         self.manager.check_running()?;
         self.manager.inner.check_owned(id)?;
         let record = self.existing(id).await?;
+        self.manager.inner.remove_companion(&record.repository).await?;
         let marked = self.manager.inner.catalog_of(id)?.mark_removed(id).await;
         // Wake the scheduler after an error too: the removal may be in the catalog although the
         // answer was lost.
@@ -372,6 +374,15 @@ impl<'a> Operations<'a> {
     /// Copies name, URL and attributes from the forge to the catalog and the index. If another node holds the shard, a
     /// job on that node updates the index.
     pub async fn describe(&self, id: RepositoryId, to: ForgeFacts) -> Result<(), ManagerError> {
+        self.describe_one(id, to).await?;
+        self.manager.describe_companion(self.tenant, id).await
+    }
+
+    pub(super) async fn describe_one(
+        &self,
+        id: RepositoryId,
+        to: ForgeFacts,
+    ) -> Result<(), ManagerError> {
         self.manager.check_running()?;
         let before = self.existing(id).await?.repository.url;
         check_name(&to.name)?;
