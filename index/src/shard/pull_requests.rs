@@ -24,7 +24,7 @@ pub struct PullRequest {
     pub head: String,
     /// The commit with only the changed files of `head`. The [branch](Self::branch) is searched while it is at this commit.
     pub tip: String,
-    /// The reason why its files are not indexed.
+    /// The reason why its latest files are not indexed. `head` and `tip` may still name earlier ones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_out: Option<String>,
 }
@@ -81,8 +81,7 @@ impl RepositoryState {
     /// Returns the pull request whose current files a revision holds.
     pub(crate) fn pull_request_in(&self, revision: &str) -> Option<&PullRequest> {
         let found = self.pull_requests()?.of_branch(revision)?;
-        (found.left_out.is_none() && self.revisions.get(revision)?.commit == found.tip)
-            .then_some(found)
+        (self.revisions.get(revision)?.commit == found.tip).then_some(found)
     }
 
     /// Whether it has the files of pull requests without their list. An owner of an earlier release drops the list.

@@ -1,14 +1,16 @@
 //! `/openapi.json`, generated from the handlers' types.
 
+use aeterna_node_api::origin::{Origin, PullRequest, Submodule};
 use aeterna_node_api::problem::{PROBLEM_TYPE, ProblemBody};
+use aeterna_node_api::search::SearchResult;
 use aeterna_node_http_listener::layers::Document;
 use axum::Extension;
 use axum::body::Bytes;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use utoipa::openapi::path::{Operation, PathItem};
-use utoipa::openapi::{Content, Ref, RefOr};
-use utoipa::{OpenApi, ToSchema};
+use utoipa::openapi::{Content, Ref, RefOr, Schema};
+use utoipa::{OpenApi, PartialSchema, ToSchema};
 
 #[derive(OpenApi)]
 #[openapi(
@@ -32,7 +34,7 @@ use utoipa::{OpenApi, ToSchema};
         (name = "sourcegraph", description = "For Sourcegraph's commands `src search` and `src code-intel upload`"),
         (name = "cedar-agent", description = "For OPAL's client, which keeps policies in git"),
     ),
-    components(schemas(ProblemBody)),
+    components(schemas(ProblemBody, PullRequest, Submodule)),
 )]
 struct Base;
 
@@ -45,6 +47,14 @@ pub fn finished(mut document: utoipa::openapi::OpenApi) -> Document {
     for path in document.paths.paths.values_mut() {
         let PathItem { get, put, post, patch, delete, .. } = path;
         [get, put, post, patch, delete].into_iter().flatten().for_each(describe_problems);
+    }
+    // The JSON of a result has the fields of both types.
+    let components = document.components.as_mut();
+    let result = components.and_then(|all| all.schemas.get_mut(&*SearchResult::name()));
+    if let (Some(RefOr::T(Schema::Object(result))), RefOr::T(Schema::Object(origin))) =
+        (result, Origin::schema())
+    {
+        result.properties.extend(origin.properties);
     }
     // Serialisation cannot fail: the document has only text keys and finite numbers.
     Document(Bytes::from(serde_json::to_vec(&document).unwrap_or_default()))

@@ -17,6 +17,7 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
+use crate::gather::scope::searched_tenant;
 use crate::run::Search;
 
 /// Time for which searches share one list of a tenant's repositories.
@@ -96,8 +97,9 @@ impl Search<'_> {
                 return;
             }
         };
+        let tenant = searched_tenant(caller, &query);
         let Ok(query) = PreparedQuery::compile(&query) else { return };
-        let Some(all) = state.repository_lists.for_tenant(&state.manager, &caller.tenant) else {
+        let Some(all) = state.repository_lists.for_tenant(&state.manager, &tenant) else {
             return;
         };
         for one in skipped {

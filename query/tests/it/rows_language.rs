@@ -206,6 +206,8 @@ pub const SECTIONS: &[Section] = &[
         ("is:archived", "(archived only)"),
         ("is:fork", "(fork only)"),
         ("is:test", "(test)"),
+("pr:open", "(pull-request)"),
+("pr:7 submodules:no", "(pull-request = 7)"),
         ("is:vendored", "(vendored)"),
         ("is:generated", "(generated)"),
         ("is:public", "(public)"),

@@ -7,7 +7,7 @@ use crate::search::results::response::SKIPPED_ITEMS;
 use crate::search::running::shared::Running;
 use crate::search::snapshots::selection::{Selected, selected};
 
-const LEFT_OUT: &str = "these pull requests are not indexed";
+const LEFT_OUT: &str = "the latest files of these pull requests are not indexed";
 const UNLISTED: &str = "these repositories have too many open pull requests to index all of them";
 const PENDING: &str = "these pull requests are still being indexed; ask again in a moment";
 const NOT_OPEN: &str =
@@ -36,7 +36,11 @@ pub(crate) fn reasons(
         }
         let Some(list) = state.pull_requests() else { continue };
         lists.push(list);
-        for one in list.open.iter().filter(|one| state.pull_request_in(&one.branch()).is_none()) {
+        for one in list
+            .open
+            .iter()
+            .filter(|one| one.left_out.is_some() || state.pull_request_in(&one.branch()).is_none())
+        {
             if may_match_in(query, &query.expr, repository, &|filter| Some(filter.passes(one)))
                 != Some(false)
             {

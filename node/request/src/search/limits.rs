@@ -12,7 +12,7 @@ use aeterna_node_service::config::Config;
 use aeterna_query::{AnyLanguage, Qualifier, Query};
 use axum::http::StatusCode;
 
-use super::{Output, Purpose, Request};
+use super::{Flag, Output, Purpose, Request};
 use crate::Server;
 use crate::problem::Problem;
 
@@ -57,7 +57,7 @@ impl Request {
             false => config.search_timeout_seconds,
         };
         let usual_page = if is_count { config.max_results } else { config.page_size };
-        let visible = server.access().visible(caller, query.about());
+        let visible = server.access().visible_for(caller, &query);
         let engine = SearchRequest {
             page_size: page.unwrap_or(size(usual_page)),
             context_lines: context.unwrap_or(0),
@@ -79,7 +79,9 @@ impl Request {
             ..SearchRequest::new(query.text(), visible)
         };
         let output = Output::new(takes_lines, None);
-        Ok(Self { purpose, mode, output, ..Self::with_parse(engine, query) })
+        let sees_pull_requests = query.searches_pull_requests();
+        let request = Self { purpose, mode, output, ..Self::with_parse(engine, query) };
+        Ok(request.with(Flag::SeesPullRequests, sees_pull_requests))
     }
 
     /// Returns an alert if `timeout:` exceeds the maximum.

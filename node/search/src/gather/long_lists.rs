@@ -46,7 +46,7 @@ impl ShardLists {
         if resolved.text().len() <= MAX_QUERY_BYTES || !is_mixed() {
             return Ok(None);
         }
-        let tenant = searched_tenant(caller, query.about());
+        let tenant = searched_tenant(caller, query);
         let mut lists = Vec::new();
         for (predicate, names) in selected {
             let names: Vec<String> = names.iter().map(ToString::to_string).collect();

@@ -35,9 +35,19 @@ pub(super) fn has_test_filter(query: &Query) -> bool {
 /// Returns the reason why a member of the cluster cannot read a query, if there is one.
 #[doc(hidden)]
 pub fn refusal_by_earlier_release(cluster: &Cluster, query: &Query) -> Option<String> {
-    let map = has_test_filter(query).then(|| cluster.map())?;
-    let node = map.members().keys().find(|node| runs_before(cluster, node, 4) == Some(true))?;
-    Some(format!("{node} runs an earlier release, which does not know `is:test`; upgrade it first"))
+    let term = match query.searches_pull_requests() {
+        true => "pr:",
+        false => has_test_filter(query).then_some("is:test")?,
+    };
+    let map = cluster.map();
+    map.members().keys().find_map(|node| unknown_term(cluster, node, term))
+}
+
+/// Returns the reason why a node cannot read a term that is new in 0.4.0, if there is one.
+pub(super) fn unknown_term(cluster: &Cluster, node: &NodeName, term: &str) -> Option<String> {
+    runs_before(cluster, node, 4)?.then(|| {
+        format!("{node} runs an earlier release, which does not know `{term}`; upgrade it first")
+    })
 }
 
 /// Returns whether a node's replicas decline a search when they are behind. Others only replace a failed owner.

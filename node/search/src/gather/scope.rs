@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 
 use aeterna_access::Actor;
 use aeterna_node_request::search::Request;
-use aeterna_query::About;
+use aeterna_query::{About, Query};
 use aeterna_repo::catalog::{Record, without_waiting};
-use aeterna_repo::collection::{ISSUES, collection};
+use aeterna_repo::collection::{ISSUES, PULL_REQUESTS, collection};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::time::timeout;
@@ -47,8 +47,12 @@ pub(crate) fn shards_of(
     if names.len() > MAX_NAMES || !names.iter().all(|name| name.is_ascii()) {
         return None;
     }
-    let tenant = searched_tenant(caller, parsed.about());
+    let tenant = searched_tenant(caller, &parsed);
     let mut records = look_up(state, &tenant, &names)?;
+    // Only a node that is asked can report that no pull requests are indexed.
+    if records.is_empty() && parsed.searches_pull_requests() {
+        return None;
+    }
     if !finds_everything(state, caller) {
         // A hidden repository must look like one that does not exist. Its holder may know of newer permissions, so
         // both lead to a search of all shards.
@@ -67,9 +71,10 @@ pub(crate) fn shards_of(
     Some(shards.into_iter().collect())
 }
 
-/// Returns the tenant under which the catalog lists the repositories with this kind of documents.
-pub(super) fn searched_tenant(caller: &Actor, about: About) -> String {
-    match about {
+/// Returns the tenant under which the catalog lists the repositories that a query searches.
+pub(crate) fn searched_tenant(caller: &Actor, query: &Query) -> String {
+    match query.about() {
+        _ if query.searches_pull_requests() => collection(&caller.tenant, PULL_REQUESTS),
         About::Code | About::Any => caller.tenant.clone(),
         About::Tickets(_) => collection(&caller.tenant, ISSUES),
     }

@@ -11,6 +11,7 @@ use aeterna_node_request::problem::Problem;
 use aeterna_node_service::cluster::Cluster;
 use aeterna_node_service::telemetry::traces;
 use aeterna_proto as proto;
+use axum::http::StatusCode;
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
@@ -18,6 +19,7 @@ use tonic::codegen::{BoxFuture, BoxStream};
 use tonic::{Request, Response, Status};
 
 use super::part::{self, PartSlot, ShardEpochs};
+use super::releases::unknown_term;
 use super::wire;
 use crate::execute::permit_of;
 use crate::state::ServerState;
@@ -104,6 +106,13 @@ impl PartService {
         let by = state.access.decode_actor(&message.caller, &message.request_id)?;
         let key = (node, message.search);
         let request = wire::decode_request(&state.config, &by, &metadata, message)?;
+        // Such a node would add its own matches of the text `pr:open`, and call the answer complete.
+        if request.query().searches_pull_requests()
+            && let Some(detail) = unknown_term(&self.cluster, &key.0, "pr:")
+        {
+            let problem = Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail);
+            return Err(wire::refusal_status(problem));
+        }
         let running = PartSlot { _permit: permit, _counted: self.cluster.metrics().part_running() };
         let pauses = request.first.is_some();
         let local = (&*self.cluster, &state.access, &state.pages);
