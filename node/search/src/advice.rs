@@ -111,9 +111,13 @@ impl<'a> Advisor<'a> {
         let alerts = alerts.into_iter().map(aeterna_index::search::Alert::from);
         answer.alerts.extend(alerts.map(SearchNotice::from));
         for query in queries {
-            let Some(found) = self.first_page(&self.typed().for_text(&query)) else { return };
+            let corrected = self.typed().for_text(&query);
+            let Some(found) = self.first_page(&corrected) else { return };
             if !found.0.is_empty() {
-                return add_correction(query, found, answer);
+                return match corrected.searches_pull_requests() {
+                    true => offer_correction(query, answer),
+                    false => add_correction(query, found, answer),
+                };
             }
             // The suggested query has no results either, so remove the suggestion.
             for alert in &mut answer.alerts {
@@ -121,6 +125,15 @@ impl<'a> Advisor<'a> {
             }
         }
     }
+}
+
+/// Suggests a query without its results, because those of [`Corrected`] cannot name their pull requests.
+fn offer_correction(query: String, answer: &mut SearchAnswer) {
+    for alert in &mut answer.alerts {
+        alert.rewrite.take_if(|rewrite| *rewrite == query);
+    }
+    let message = "a corrected query has results in pull requests".to_owned();
+    answer.alerts.push(SearchNotice { rewrite: Some(query), ..alert("other-query", message) });
 }
 
 fn add_correction(query: String, (results, outcome): Found, answer: &mut SearchAnswer) {

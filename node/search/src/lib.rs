@@ -63,6 +63,7 @@ mod paging;
 pub mod parsed;
 mod pasted;
 pub mod predicates;
+mod pull_requests;
 mod qualified;
 pub mod related;
 mod resolved;

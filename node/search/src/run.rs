@@ -14,7 +14,7 @@ use crate::answer::Collected;
 use crate::gather::{self, ShardLists};
 use crate::sink::Sink;
 use crate::state::ServerState;
-use crate::{execute, file_order, mixed, named, paging, predicates, saved};
+use crate::{execute, file_order, mixed, named, paging, predicates, pull_requests, saved};
 
 pub(crate) type Outcome = Result<SearchOutcome, Problem>;
 
@@ -35,6 +35,7 @@ impl<'a> Search<'a> {
     /// Sends the results to the sink, and returns everything else.
     pub fn run(&self, sink: &mut dyn Sink) -> Result<SearchOutcome, Problem> {
         let stages: &[Stage] = &[
+            pull_requests::select_collection,
             execute::account,
             named::check_repositories,
             paging::fill_page,
@@ -93,7 +94,10 @@ impl Next<'_> {
             return stage(self.typed.with(request), sink, Self { stages, ..self });
         }
         let Search { state, caller, .. } = self.typed;
-        if state.config.history_max_commits == 0 && request.query().history_kind().is_some() {
+        if state.config.history_max_commits == 0
+            && request.query().history_kind().is_some()
+            && !request.query().searches_pull_requests()
+        {
             let detail =
                 "the history is not indexed on this server; `history.max_commits` turns it on";
             return Err(Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail));

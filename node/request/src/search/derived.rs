@@ -68,7 +68,9 @@ impl Request {
     /// Searches these repositories, and reports those that are not indexed now.
     pub fn with_visible(self, visible: Visible, manager: &RepoManager) -> Self {
         let unindexed = manager.unindexed();
+        let sees_pull_requests = self.parsed.searches_pull_requests();
         Self { engine: SearchRequest { visible, unindexed, ..self.engine }, ..self }
+            .with(Flag::SeesPullRequests, sees_pull_requests)
     }
 
     /// Limits the results of a page that has `count:`.

@@ -85,6 +85,8 @@ pub enum Flag {
     MayDecline = 8,
     /// A qualified name does not get its definition as a related result.
     WithoutDefinitions = 16,
+    /// The visible repositories are those with the files of pull requests.
+    SeesPullRequests = 32,
 }
 
 impl Request {

@@ -53,6 +53,9 @@ impl Advisor<'_> {
         let mut on = conditions.iter().map(|one| one.on);
         self.finds(if on.clone().all(|on| matches!(on, Repository | Organisation)) {
             query.with_type("repo")
+        } else if typed.searches_pull_requests() {
+            // Pull requests usually change few files, so it is no sign of a mistake if a filter selects none.
+            return None;
         } else if typed.history_kind().is_some() && on.any(|on| matches!(on, Language | Path)) {
             // The history also has the files that were deleted.
             query.with_type("diff")

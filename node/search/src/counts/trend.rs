@@ -82,7 +82,9 @@ pub(super) fn count(counter: &Counter<'_>, request: &TrendRequest) -> Result<Tre
 fn check_query(query: &Query) -> Result<(), Problem> {
     let has =
         |test: &dyn Fn(&Filter) -> bool| query.tree().is_ok_and(|tree| tree.root.any_filter(test));
-    let detail = if query.history_kind().is_some() || query.about() != About::Code {
+    let detail = if query.searches_pull_requests() {
+        "earlier states of pull requests are not indexed, so they have no trend; leave out `pr:`"
+    } else if query.history_kind().is_some() || query.about() != About::Code {
         "a trend counts matches in code; leave out `type:`"
     } else if has(&|filter| filter.revision().is_some()) {
         "a trend chooses its own revisions; name a branch apart from the query"

@@ -10,12 +10,14 @@ use super::releases::{has_replicas_without_mirrors, has_test_filter};
 use super::{GatherFailure, Gathering, NodeFailure, NodeMessage};
 
 impl Gathering<'_> {
-    /// Returns whether a message shows that its node cannot search the history or the structure of code, select
+    /// Returns whether a message shows that its node cannot search the history, pull requests or the structure of code, select
     /// tests, or list results in file order. An older node refuses such a query, or runs it as a ranked search for text.
     pub(super) fn lacks_feature(&self, assignment: &Assignment, part: &NodeMessage) -> bool {
         let is_recent = || {
             let parsed = self.request.query();
-            parsed.history_kind().is_some() || parsed.has_structure()
+            parsed.history_kind().is_some()
+                || parsed.searches_pull_requests()
+                || parsed.has_structure()
         };
         match part {
             NodeMessage::Begin(begin) => {

@@ -17,7 +17,7 @@ mod part;
 mod plan;
 mod releases;
 mod remote;
-mod scope;
+pub(crate) mod scope;
 mod serve;
 mod shards;
 mod wire;

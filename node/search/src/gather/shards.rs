@@ -86,7 +86,7 @@ pub fn searchable_shards(
         let place = open.binary_search_by_key(&shard, |one| one.number()).ok();
         are_compared && entry.equals_owner(now, place.map(|place| open[place].generation()))
     });
-    let mut visible = access.visible(caller, query.about());
+    let mut visible = access.visible_for(caller, query);
     let others = selection.without_replicas();
     let mut outdated = match selection.has_stale_copy(&table, now)
         || !manager.outdated_of(&others, &visible).is_empty()
