@@ -92,8 +92,10 @@ impl Forges {
         let connection = all.into_iter().find(|one| one.id == id).ok_or_else(gone)?;
         let companion = catalog.pull_requests_of(&connection.tenant, code).await?;
         let companion = companion.ok_or_else(gone)?.repository.id;
-        // An import into a cluster changes the number of shards. The next scan adds a companion in the right one.
+        // An import into a cluster changes the number of shards. The scan adds a companion in the right one.
         if index.number_of(companion) != index.number_of(code) {
+            catalog.mark_removed(companion).await?;
+            self.request_scan(connection.id, false).await?;
             return Err(gone());
         }
         // Policies need the attributes before anything is indexed, also after a crash during the addition.
@@ -123,6 +125,6 @@ impl Forges {
             let PullRequest { number, title, author, url, head, head_ref, base_branch, .. } = one;
             OpenPullRequest { number, title, author, url, head, head_ref, base_branch }
         });
-        Ok(OpenPullRequests { code, open: open.collect(), is_complete })
+        Ok(OpenPullRequests { open: open.collect(), is_complete })
     }
 }

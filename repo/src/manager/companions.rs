@@ -68,16 +68,14 @@ impl RepoManager {
 }
 
 impl Inner {
-    pub(super) async fn request_for_companion(
+    pub(super) async fn reindex_companion(
         &self,
         tenant: &str,
         code: RepositoryId,
-        kind: JobKind,
     ) -> Result<(), ManagerError> {
         match self.catalog.pull_requests_of(tenant, code).await?.map(|one| one.repository.id) {
-            Some(id) if self.owns_repository(id) => self.request(id, kind).await,
-            Some(id) => Ok(self.catalog.request_job(id, kind).await?),
-            None => Ok(()),
+            Some(id) if self.owns_repository(id) => self.request(id, JobKind::Reindex).await,
+            _ => Ok(()),
         }
     }
 
