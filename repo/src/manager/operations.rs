@@ -334,7 +334,8 @@ impl<'a> Operations<'a> {
 
     /// Requests a fetch and a full reindex. The old contents stay searchable until the reindex is done.
     pub async fn reindex(&self, id: RepositoryId) -> Result<(), ManagerError> {
-        self.request(id, JobKind::Reindex, "reindexing was requested").await
+        self.request(id, JobKind::Reindex, "reindexing was requested").await?;
+        self.manager.inner.reindex_companion(self.tenant, id).await
     }
 
     async fn request(
@@ -350,8 +351,7 @@ impl<'a> Operations<'a> {
             return Err(ManagerError::Archived { name });
         }
         self.manager.inner.event(id, EventKind::Queued, &self.event_text(message)).await;
-        self.manager.inner.request(id, kind).await?;
-        self.manager.inner.request_for_companion(self.tenant, id, kind).await
+        self.manager.inner.request(id, kind).await
     }
 
     /// Hides a repository at once and cancels its job. Its files are deleted in the background.
