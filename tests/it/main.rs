@@ -35,6 +35,7 @@ mod exclusions;
 mod folders;
 mod forge_kinds;
 mod forge_permissions;
+mod forge_pull_requests;
 mod forge_rounds;
 mod forges;
 mod forks;
