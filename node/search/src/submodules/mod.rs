@@ -1,0 +1,139 @@
+//! Includes submodules in a search, for `submodules:yes` and for a `path:` that leads into one.
+//!
+//! Only the shards know whether a path leads into a submodule. So such a search starts as usual, and a shard that finds
+//! one ends it before the first result. Other searches thus need no further round.
+
+mod mounts;
+
+use aeterna_index::search::{
+    CONTENT_ELSEWHERE, Gap, Ranked, Relation, SELECTS_SUBMODULES, SearchFailure, SearchOutcome,
+    SubmoduleStep,
+};
+use aeterna_node_request::problem::Problem;
+use aeterna_node_request::search::Purpose;
+use aeterna_query::tree::Filter;
+use aeterna_query::{About, ErrorCode, Qualifier, Query, ValueOf};
+use axum::http::StatusCode;
+
+use crate::gather::lacks_submodules;
+use crate::run::{Next, Outcome, Search};
+use crate::sink::{Inspected, Sink};
+
+/// Precedes the cursor of a search with submodules, so that later pages include them too.
+const CURSOR_PREFIX: &str = "m1.";
+/// Number of repositories that the note about unsearched content names.
+const NAMED_REPOSITORIES: usize = 3;
+
+pub(crate) fn include_submodules(
+    search: Search<'_>,
+    sink: &mut dyn Sink,
+    next: Next<'_>,
+) -> Outcome {
+    let (request, query) = (search.request, search.request.query());
+    let without_mounts = |step| request.clone().with_submodules(step, Vec::new());
+    match query.submodules() {
+        Some(false) => return next.run(&without_mounts(SubmoduleStep::Search), sink),
+        Some(true) => {
+            query.tree()?;
+            let Some(detail) = refusal(&query) else { return search_mounts(search, sink, next) };
+            let code = ErrorCode::NotSupportedHere.as_str();
+            return Err(Problem::new(StatusCode::BAD_REQUEST, code, detail));
+        }
+        None if request.purpose() == Purpose::Probe || !may_lead_into_submodule(&query) => {
+            return next.run(request, sink);
+        }
+        None => {}
+    }
+    let includes = match &request.cursor {
+        Some(cursor) => cursor.starts_with(CURSOR_PREFIX),
+        None => {
+            let mut has_results = false;
+            let mut note = |ranked: &mut Vec<Ranked>| has_results |= !ranked.is_empty();
+            let detecting = without_mounts(SubmoduleStep::Detect);
+            let outcome = next.run(&detecting, &mut Inspected(&mut *sink, &mut note));
+            if has_results
+                || !outcome.as_ref().is_err_and(|one| one.body().code == SELECTS_SUBMODULES)
+            {
+                return outcome;
+            }
+            // During an upgrade, it is better to lack the submodule than all shards of some nodes.
+            !search.state.cluster.as_deref().is_some_and(lacks_submodules)
+        }
+    };
+    match includes && refusal(&query).is_none() {
+        true => search_mounts(search, sink, next),
+        false => next.run(request, sink),
+    }
+}
+
+fn may_lead_into_submodule(query: &Query) -> bool {
+    (query.has(Qualifier::Path) || query.has(Qualifier::File))
+        && query.about() == About::Code
+        && query.history_kind().is_none()
+        && !query.searches_pull_requests()
+}
+
+/// Returns the reason why a query cannot include submodules.
+fn refusal(query: &Query) -> Option<&'static str> {
+    let tree = query.tree().ok()?;
+    if tree.root.any_filter(&|filter| matches!(filter, Filter::Author(_) | Filter::Updated(_))) {
+        return Some(
+            "`author:` and dates of changes do not work with `submodules:yes`; search the submodule's own repository",
+        );
+    }
+    tree.values.iter().any(|term| term.of == ValueOf::Revision).then_some(
+        "trends and counts by revision do not work with `submodules:yes`; count one `rev:` at a time",
+    )
+}
+
+fn search_mounts(search: Search<'_>, sink: &mut dyn Sink, next: Next<'_>) -> Outcome {
+    let cursor = search.request.cursor.as_deref().map(|cursor| {
+        cursor.strip_prefix(CURSOR_PREFIX).map(str::to_owned).ok_or(SearchFailure::BadCursor)
+    });
+    // The results are ranked, because a position in file order cannot name a mount.
+    let request = search.request.clone().after(cursor.transpose()?);
+    let (mounts, gaps) = mounts::find(search, next)?;
+    if request.require_complete && !gaps.is_empty() {
+        return Err(SearchFailure::Incomplete(gaps).into());
+    }
+    let request = request.with_submodules(SubmoduleStep::Search, mounts);
+    let mut outcome = next.run(&request.within(search.time_left()), sink)?;
+    outcome.next = outcome.next.map(|cursor| format!("{CURSOR_PREFIX}{cursor}"));
+    outcome.elapsed = search.started.elapsed();
+    gaps.into_iter().for_each(|gap| add_gap(&mut outcome, gap));
+    Ok(outcome)
+}
+
+fn add_gap(outcome: &mut SearchOutcome, gap: Gap) {
+    let counts = &mut outcome.counts;
+    for count in [&mut counts.matches, &mut counts.lines, &mut counts.documents] {
+        count.relation = Relation::GreaterOrEqual;
+    }
+    outcome.facets.iter_mut().for_each(|facets| facets.exact = false);
+    outcome.complete = false;
+    if outcome.skipped.iter().all(|known| known.message != gap.message) {
+        outcome.skipped.push(gap);
+    }
+}
+
+/// Makes the note about submodules and files in Git LFS name their repositories. Nodes of earlier releases name none.
+pub(crate) fn name_unsearched(outcome: &mut SearchOutcome) {
+    let (all, count) = (&outcome.submodules.unsearched, outcome.content_elsewhere);
+    let has = |kind: bool| all.iter().any(|(_, is_submodule)| *is_submodule == kind);
+    let (what, advice) = match (has(true), has(false)) {
+        (true, true) => ("submodules and files in Git LFS", "`submodules:yes` includes submodules"),
+        (true, false) => ("submodules", "`submodules:yes` includes submodules"),
+        (false, true) => ("files in Git LFS", "`repo not-indexed` lists such files"),
+        (false, false) => return,
+    };
+    let mut names = Vec::from_iter(all.iter().map(|(name, _)| name.as_str()));
+    names.sort_unstable();
+    names.dedup();
+    let more = if names.len() > NAMED_REPOSITORIES { " and others" } else { "" };
+    names.truncate(NAMED_REPOSITORIES);
+    let (names, are) = (names.join(", "), if count == 1 { "is" } else { "are" });
+    for alert in outcome.alerts.iter_mut().filter(|alert| alert.code == CONTENT_ELSEWHERE) {
+        alert.message =
+            format!("{what} are not searched; there {are} {count} in {names}{more}, and {advice}");
+    }
+}

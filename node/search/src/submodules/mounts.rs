@@ -1,0 +1,182 @@
+//! Finds the repositories of the submodules that a query selects, with one round for each level of nesting.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use aeterna_index::RepositoryId;
+use aeterna_index::search::{Gap, GapItem, GapReason, Gitlinks, Mount, Ranked, SubmoduleStep};
+use aeterna_node_api::search::LISTED_ITEMS;
+use aeterna_node_request::problem::Problem;
+use aeterna_node_request::submodules::resolve;
+use aeterna_repo::catalog::without_waiting;
+use aeterna_repo::git::{DeclaredSubmodule, declared_submodules};
+use tokio::runtime::Handle;
+use tokio::time::timeout;
+
+use crate::run::{Next, Search};
+
+/// A submodule counts once for each of its pinned commits.
+const MAX_SUBMODULES: usize = 1_000;
+const MAX_DEPTH: usize = 8;
+const CATALOG_TIMEOUT: Duration = Duration::from_secs(2);
+
+const NOT_INDEXED: &str = "no repository that you may search has the URL of these submodules; `aeterna repo add \
+    --submodules` with the parent's name adds them";
+const NO_URL: &str = "these submodules have no URL in an indexed `.gitmodules`; correct that file, or exclude them \
+    with `-path:`";
+const NO_CATALOG: &str =
+    "the repositories of these submodules could not be looked up in the database; try again";
+
+/// Returns the mounts, in an order that is the same on all nodes, and the reasons why some are missing. Blocks.
+pub(super) fn find(search: Search<'_>, next: Next<'_>) -> Result<(Vec<Mount>, Vec<Gap>), Problem> {
+    let mut finder = Finder { search, room: MAX_SUBMODULES, has_catalog: true, gaps: Vec::new() };
+    let (mut all, mut level) = (Vec::new(), Vec::new());
+    for depth in 0..=MAX_DEPTH {
+        let request =
+            search.probe(search.request.query(), 1).with_submodules(SubmoduleStep::List, level);
+        let outcome = next.run(&request, &mut Vec::<Ranked>::new())?;
+        finder.gaps.extend(outcome.skipped.into_iter().filter(may_hide_gitlinks));
+        if depth == MAX_DEPTH {
+            finder.room = 0;
+        }
+        level = Vec::new();
+        for listing in joined(outcome.submodules.listed) {
+            level.extend(finder.mounts(listing));
+        }
+        if level.is_empty() {
+            break;
+        }
+        all.extend(level.iter().cloned());
+    }
+    Ok((all, finder.gaps))
+}
+
+/// The search itself reports the other gaps.
+fn may_hide_gitlinks(gap: &Gap) -> bool {
+    use GapReason::{MatchLimit, ShardRestoring, ShardTimeout, ShardUnavailable};
+    matches!(gap.reason, ShardRestoring | ShardUnavailable | ShardTimeout | MatchLimit)
+}
+
+/// Sorts the listings, and joins those of the parts of one repository.
+fn joined(mut all: Vec<Gitlinks>) -> Vec<Gitlinks> {
+    fn key(one: &Gitlinks) -> (&str, &str, RepositoryId) {
+        (&one.parent.info.name, &one.folder, one.holder)
+    }
+    all.sort_unstable_by(|a, b| key(a).cmp(&key(b)));
+    all.dedup_by(|later, first| {
+        let is_same = key(later) == key(first);
+        if is_same {
+            first.links.append(&mut later.links);
+            first.gitmodules.append(&mut later.gitmodules);
+        }
+        is_same
+    });
+    all
+}
+
+struct Finder<'a> {
+    search: Search<'a>,
+    /// Number of further gitlinks that may be looked up.
+    room: usize,
+    /// False after a lookup has failed.
+    has_catalog: bool,
+    gaps: Vec<Gap>,
+}
+
+impl Finder<'_> {
+    fn mounts(&mut self, listing: Gitlinks) -> Vec<Mount> {
+        let Gitlinks { parent, holder, folder, gitmodules, mut links } = listing;
+        let name = |path: &str| format!("{}:{folder}{path}", parent.info.name);
+        links.sort_unstable();
+        for (path, ..) in links.split_off(links.len().min(self.room)) {
+            let message = format!(
+                "a search includes at most {MAX_SUBMODULES} submodules in {MAX_DEPTH} levels; select fewer with \
+                 `repo:`, `rev:` or `path:`"
+            );
+            self.skip(GapReason::MatchLimit, &message, name(&path));
+        }
+        self.room -= links.len();
+        let files =
+            Vec::from_iter(gitmodules.iter().map(|(text, _)| declared_submodules(text.as_bytes())));
+        let mut file_of = BTreeMap::new();
+        for (number, (_, revisions)) in gitmodules.iter().enumerate() {
+            file_of.extend(revisions.iter().map(|revision| (revision.as_str(), number)));
+        }
+        // Each revision has its own `.gitmodules`, so one gitlink may have several URLs.
+        let (mut declared, mut pins) = (Vec::<DeclaredSubmodule>::new(), Vec::new());
+        for (path, commit, revisions) in &links {
+            for revision in revisions {
+                let file = file_of.get(revision.as_str()).map_or(&[][..], |number| &files[*number]);
+                let Some(entry) =
+                    file.iter().find(|one| String::from_utf8_lossy(&one.path) == *path)
+                else {
+                    self.skip(GapReason::RepositoryNotIndexed, NO_URL, name(path));
+                    continue;
+                };
+                let known = declared.iter().rposition(|one| one.url == entry.url);
+                pins.push((known.unwrap_or(declared.len()), path, commit, revision));
+                declared.extend(known.is_none().then(|| entry.clone()));
+            }
+        }
+        let (repositories, mut mounts) = (self.look_up(holder, &declared), Vec::<Mount>::new());
+        for (number, path, commit, revision) in pins {
+            match repositories.get(number) {
+                None => self.skip(GapReason::IndexStale, NO_CATALOG, name(path)),
+                Some(parts) if parts.is_empty() => {
+                    self.skip(GapReason::RepositoryNotIndexed, NOT_INDEXED, name(path));
+                }
+                Some(parts) => {
+                    let folder = format!("{folder}{path}/");
+                    let known =
+                        mounts.iter().rposition(|one| one.folder == folder && one.parts == *parts);
+                    let at = known.unwrap_or(mounts.len());
+                    if known.is_none() {
+                        let (parent, parts) = (parent.clone(), parts.clone());
+                        mounts.push(Mount { parent, folder, parts, pins: BTreeMap::new() });
+                    }
+                    mounts[at].pins.entry(commit.clone()).or_default().push(revision.clone());
+                }
+            }
+        }
+        mounts
+    }
+
+    /// Returns the parts of each submodule's repository, which are none if the caller finds no such repository. The
+    /// whole list is empty if the catalog fails.
+    fn look_up(
+        &mut self,
+        holder: RepositoryId,
+        declared: &[DeclaredSubmodule],
+    ) -> Vec<Vec<RepositoryId>> {
+        if declared.is_empty() || !self.has_catalog {
+            return Vec::new();
+        }
+        let Search { state, caller, .. } = self.search;
+        let found = without_waiting(resolve(state, caller, holder, declared));
+        let longest = self.search.time_left().min(CATALOG_TIMEOUT);
+        match Handle::current().block_on(async { timeout(longest, found).await }) {
+            Ok(Ok(found)) => {
+                let parts = found.iter().map(|one| match one.repositories.first() {
+                    Some(best) if best.parts.is_empty() => vec![best.id],
+                    Some(best) => best.parts.iter().map(|part| part.id).collect(),
+                    None => Vec::new(),
+                });
+                return parts.collect();
+            }
+            Ok(Err(error)) => {
+                tracing::warn!(%error, "cannot look up the repositories of submodules")
+            }
+            Err(_) => tracing::warn!("the catalog is slow; a search lacks submodules"),
+        }
+        self.has_catalog = false;
+        Vec::new()
+    }
+
+    fn skip(&mut self, reason: GapReason, message: &str, name: String) {
+        match self.gaps.iter_mut().find(|gap| gap.message == message) {
+            Some(gap) if gap.items.len() >= LISTED_ITEMS || gap.names().any(|one| one == name) => {}
+            Some(gap) => gap.items.push(GapItem::Name(name)),
+            None => self.gaps.push(Gap::new(reason, message).with_names([name])),
+        }
+    }
+}
