@@ -59,7 +59,7 @@ fn pull_requests_come_and_go_with_their_option_and_repository() {
     after(&server, &sync, &["acme/shop"]);
     after(&server, &["connect", "rm", &url], &[]);
     after(&server, &on, &["acme/shop"]);
-    after(&server, &["repo", "rm", "acme/shop", "--yes"], &[]);
+    after(&server, &["repo", "rm", "acme/shop"], &[]);
 }
 
 #[test]

@@ -85,7 +85,8 @@ impl Catalog {
             "SELECT p.id, j.last_error FROM codesearch_connected c \
              JOIN codesearch_repositories r ON r.id = c.repository_id \
              JOIN codesearch_repositories p ON p.tenant = $2 AND p.name = r.name AND p.removed_at IS NULL AND p.part = 0 \
-             LEFT JOIN codesearch_jobs j ON j.repository_id = p.id WHERE c.connection_id = $1 ORDER BY r.name",
+             LEFT JOIN codesearch_jobs j ON j.repository_id = p.id AND j.last_error_code <> 'postponed' \
+             WHERE c.connection_id = $1 ORDER BY r.name",
         )
         .bind(connection.id)
         .bind(&tenant)

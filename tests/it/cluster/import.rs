@@ -10,10 +10,13 @@ use std::time::Instant;
 use serde_json::json;
 
 use crate::access::signed;
+use crate::credentials::PLAIN;
+use crate::forges::{Forge, soon};
 use crate::harness::{
     Cluster, Database, Git, Request, S3, SETTLED, Server, ServerOptions, WebhookReceiver, back_off,
     free_address, run, server,
 };
+use crate::pull_requests::fake_pull_request;
 use crate::released::{Release, token_variable};
 
 const LOOPBACK: &str = "alerts.private_hosts=127.0.0.1";
@@ -123,6 +126,37 @@ fn a_killed_import_is_repeated_and_alerts_report_only_new_code() {
     assert_says(&mut import(&cluster, &data), 2, "the database is in use");
     let mut same_bucket = import(&cluster_in(folder.path(), &Database::new()), &data);
     assert_says(&mut same_bucket, 2, "it has `cluster.json`");
+}
+
+#[test]
+fn pull_requests_are_followed_after_an_import_into_other_shards() {
+    let (database, folder) = (Database::new(), tempfile::tempdir().unwrap());
+    let (data, forge) = (folder.path().join("single"), Forge::start());
+    fs::create_dir(&data).unwrap();
+    let open = |number: u64, word: &str| {
+        forge.add_branch(word, word);
+        let list = json!([fake_pull_request(&forge, number, word, "Fix")]);
+        forge.host.set_answer("/api/v1/repos/acme/app/pulls", Some(list));
+    };
+    let mut server = Server::start_in(&data, &ServerOptions::set(&[PLAIN]));
+    forge.add_credential(&server, "");
+    forge.has(&[forge.repository(1, "acme/app")]);
+    open(1, "before");
+    assert_says(&mut server.command(&["connect", &forge.url(), "--pull-requests"]), 0, "");
+    soon("it is indexed", || server.paths("pr:open before").len() == 1);
+    assert_eq!(server.stop(), 0);
+
+    open(2, "later");
+    let url = format!("database_url={}", database.url());
+    let mut cluster =
+        Cluster::prepare(folder.path().join("cluster"), 1, &[&url, PLAIN, "cluster.shards=7"]);
+    assert_says(&mut import(&cluster, &data), 0, "");
+    cluster.begin_again(0, &free_address().to_string());
+    cluster.opened(0);
+    cluster.settled(0, 1);
+    cluster.wait_until("the new pull request is found", || {
+        cluster.search(0, "pr:open later", "").json()["results"][0]["path"] == "fix.txt"
+    });
 }
 
 #[test]

@@ -225,14 +225,9 @@ impl Access {
     #[doc(hidden)]
     pub fn visible_for(&self, caller: &Actor, query: &Query) -> Visible {
         match query.searches_pull_requests() {
-            true => self.visible_pull_requests(caller),
+            true => self.visible_in(caller, collection(&caller.tenant, PULL_REQUESTS)),
             false => self.visible_to(caller, query.about()),
         }
-    }
-
-    #[doc(hidden)]
-    pub fn visible_pull_requests(&self, caller: &Actor) -> Visible {
-        self.visible_in(caller, collection(&caller.tenant, PULL_REQUESTS))
     }
 
     fn visible_to(&self, caller: &Actor, about: About) -> Visible {
