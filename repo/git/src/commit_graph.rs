@@ -66,6 +66,18 @@ impl CommitGraph {
         }
     }
 
+    /// Lists these commits without their ancestors.
+    pub fn of_tips(trees: &mut Trees<'_, '_>, tips: &[ObjectId]) -> Result<Self, GitError> {
+        let mut graph = Self::default();
+        for &id in tips {
+            match node(trees, id)? {
+                Some(commit) => graph.push(id, commit),
+                None => graph.cut = Some(HistoryCut::Missing(0)),
+            }
+        }
+        Ok(graph)
+    }
+
     /// Adds the commits between `former` and `tip`. Returns `false` if `former` is not an ancestor of `tip`, a commit
     /// is missing, or the graph would exceed `limit` commits.
     pub fn extend(

@@ -181,7 +181,7 @@ pub fn has_changed(
 }
 
 /// Returns the existing mirror unless it is damaged or has too many packs.
-fn usable(home: &Path) -> Option<Mirror> {
+pub fn usable(home: &Path) -> Option<Mirror> {
     let mirror = Mirror::open(home).ok()??;
     mirror.remove_leftovers().ok()?;
     mirror.refs().ok()?;

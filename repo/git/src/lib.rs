@@ -57,6 +57,7 @@ mod packs;
 mod patch;
 mod progress;
 mod publicity;
+mod pull_requests;
 mod pushed;
 mod refs;
 mod remerge;
@@ -107,7 +108,7 @@ pub use self::{
     commit_diffs::read_commit,
     commit_graph::{CommitGraph, ancestor_keys, is_recent_ancestor},
     commit_log::commit_log,
-    fetch::{check, has_changed, remove_folder},
+    fetch::{check, has_changed, remove_folder, usable},
     file_log::{parse_cursor, path_log},
     folder_mirror::FolderMirror,
     history::new_changes,
@@ -118,6 +119,10 @@ pub use self::{
     objects::object_id,
     patch::patch,
     publicity::{ask_for_head, origins},
+    pull_requests::{
+        BranchWriter, ForkPoint, LeftOut, ScratchMirror, pull_request_files, pull_request_of,
+        pull_request_state,
+    },
     refs::HEAD_REF,
     renames::find_renames,
     selection::newest,

@@ -66,6 +66,8 @@ enum Request<'a> {
     Fetch(&'a [String]),
     /// Fetches HEAD and the refs with these full names.
     FetchNamed(&'a [String]),
+    /// Lists only the refs with these full names, which need not be branches or tags, and may fetch their objects.
+    Exact { names: &'a [String], receive: bool },
 }
 
 struct Answer {
@@ -131,6 +133,16 @@ pub(crate) fn receive(
         refs.refs.entry(name).or_insert(commit);
     }
     Ok(Received::Refs(refs))
+}
+
+/// Makes a [`Request::Exact`].
+pub(crate) fn exact(
+    remote: &Remote<'_>,
+    mirror: &Mirror,
+    (names, receive): (&[String], bool),
+    context: &FetchContext<'_>,
+) -> Result<RefSnapshot, GitError> {
+    exchange(remote, mirror, Request::Exact { names, receive }, context)?.received.refs(context)
 }
 
 fn exchange(
@@ -260,6 +272,7 @@ impl Fetch<'_> {
                 [Selector::new(globs).refspecs(), vec![LIST_TAGS.to_owned()]].concat()
             }
             Request::FetchNamed(names) => [names, &["HEAD".to_owned()]].concat(),
+            Request::Exact { names, .. } => names.to_vec(),
         };
         let remote = repository
             .remote_at_without_url_rewrite(self.url.as_str())?
@@ -278,8 +291,10 @@ impl Fetch<'_> {
         if map.object_hash != self.mirror.hash() {
             return Ok(answer);
         }
-        answer.received = Received::Refs(snapshot(map));
-        if matches!(self.request, Request::List(_)) || map.mappings.is_empty() {
+        answer.received = Received::Refs(snapshot(map, self.request));
+        if matches!(self.request, Request::List(_) | Request::Exact { receive: false, .. })
+            || map.mappings.is_empty()
+        {
             return Ok(answer);
         }
         if let Request::Fetch(_) = self.request {
@@ -319,7 +334,7 @@ fn peeled_tags(map: &RefMap) -> Vec<(BString, ObjectId)> {
     tags.collect()
 }
 
-fn snapshot(map: &RefMap) -> RefSnapshot {
+fn snapshot(map: &RefMap, request: Request<'_>) -> RefSnapshot {
     let mut refs = RefSnapshot::default();
     for reference in &map.remote_refs {
         match reference {
@@ -338,7 +353,8 @@ fn snapshot(map: &RefMap) -> RefSnapshot {
     }
     for mapping in &map.mappings {
         let Some(name) = mapping.remote.as_name() else { continue };
-        if let (true, Some(id)) = (RefSnapshot::keeps(name), mapping.remote.as_id()) {
+        let is_kept = RefSnapshot::keeps(name) || matches!(request, Request::Exact { .. });
+        if let (true, Some(id)) = (is_kept, mapping.remote.as_id()) {
             refs.refs.insert(BString::from(name), id.to_owned());
         }
     }

@@ -143,13 +143,27 @@ impl<'r, 'a> Trees<'r, 'a> {
             .map_err(|error| unreadable(id, error))
     }
 
+    /// Returns the size of a file's content. Fails if the object is missing or of another kind.
+    pub(super) fn file_size(&mut self, id: &oid) -> Result<u64, GitError> {
+        match self.reader.header(id).map_err(|error| unreadable(id, error))? {
+            (Kind::Blob, size) => Ok(size),
+            (kind, _) => Err(unreadable(id, format!("it is a {kind}, where a file should be"))),
+        }
+    }
+
     pub fn list(&mut self, commit: &oid) -> Result<Listing, GitError> {
+        let mut listing = self.list_plain(commit)?;
+        let rules = self.attribute_rules(&listing.files);
+        attach(&mut listing.files, &rules);
+        Ok(listing)
+    }
+
+    /// Like [`Self::list`], without applying `.gitattributes`.
+    pub(super) fn list_plain(&mut self, commit: &oid) -> Result<Listing, GitError> {
         let root = Entry { kind: EntryKind::Tree, id: self.tree_of(commit)? };
         self.unusable = 0;
         let mut files = Vec::new();
         self.expand(Vec::new(), root, &mut files)?;
-        let rules = self.attribute_rules(&files);
-        attach(&mut files, &rules);
         Ok(Listing { files, unusable: self.unusable })
     }
 
@@ -316,7 +330,7 @@ impl<'r, 'a> Trees<'r, 'a> {
         }
     }
 
-    fn attribute_rules(&mut self, files: &[FileEntry]) -> Attributes {
+    pub(super) fn attribute_rules(&mut self, files: &[FileEntry]) -> Attributes {
         let found = files.iter().filter(|file| is_attributes(file)).filter_map(|file| {
             let id = super::objects::object_id(&file.content)?;
             let folder = file.path.strip_suffix(b".gitattributes")?;
@@ -412,7 +426,7 @@ fn push_file(path: Vec<u8>, kind: FileKind, id: &oid, into: &mut Vec<FileEntry>)
     }
 }
 
-fn attach(files: &mut [FileEntry], rules: &Attributes) {
+pub(super) fn attach(files: &mut [FileEntry], rules: &Attributes) {
     for file in files {
         file.attributes = rules.lookup(&file.path);
     }

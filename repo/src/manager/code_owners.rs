@@ -9,14 +9,13 @@ use aeterna_repo_folder::open_file;
 use gix::hash::ObjectId;
 use gix::objs::tree::EntryKind;
 
-use crate::excluded::Excluded;
 use crate::git::{GitError, Trees};
 
-/// Returns the file that applies to a revision, if it is excluded.
-pub(super) fn excluded_in(
+/// Returns the file that applies to a revision, if its path is wanted.
+pub(super) fn file_in(
     trees: &mut Trees<'_, '_>,
     target: ObjectId,
-    excluded: &Excluded,
+    is_wanted: &dyn Fn(&[u8]) -> bool,
 ) -> Result<Option<OwnersFile>, GitError> {
     let Some(commit) = trees.peel(target)? else { return Ok(None) };
     let root = trees.tree_of(&commit)?;
@@ -26,7 +25,7 @@ pub(super) fn excluded_in(
         else {
             continue;
         };
-        if !excluded.has(path.as_bytes()) {
+        if !is_wanted(path.as_bytes()) {
             break;
         }
         let file = trees.file(&commit, path, OwnersFile::MAX_BYTES)?;

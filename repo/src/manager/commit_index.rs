@@ -19,10 +19,11 @@ use tokio::runtime::Handle;
 use super::RepoManager;
 use super::backlog::Backlog;
 use super::bulk::{CHECK_INTERVAL, Deferral, HISTORY_DELAY};
+use super::document_source::MAX_LISTED_PULL_REQUESTS;
 use super::inner::Inner;
 use super::running::attempts::{Attempt, Work};
 use crate::ManagerError;
-use crate::collection::is_of_documents;
+use crate::collection::{is_of_documents, is_of_pull_requests};
 use crate::git::{CommitGraph, GitError, Mirror, Trees, committed, read_commit};
 
 /// Idle time after which failed work is retried.
@@ -85,11 +86,8 @@ fn pending(inner: &Inner) -> Vec<RepositoryId> {
 
 /// Returns the repositories of a shard with commits that are still to be read.
 pub(super) fn pending_in(inner: &Inner, shard: &Shard) -> Vec<RepositoryId> {
-    if !matches!(inner.max_commits.get(), Some(1..)) {
-        return Vec::new();
-    }
     let is_due = |info: &RepositoryInfo| {
-        has_history(info)
+        reads_commits(inner, info)
             && !inner.running.attempts.is_set_aside(info.id)
             && !shard.is_text_only(info.id)
     };
@@ -100,10 +98,12 @@ pub(super) fn pending_in(inner: &Inner, shard: &Shard) -> Vec<RepositoryId> {
 /// that one upload has both the code and the history of a push.
 pub(super) async fn read_pushed(inner: &Inner, id: RepositoryId) {
     inner.schedule_commits(id);
-    let is_on = inner.cluster.is_some() && matches!(inner.max_commits.get(), Some(1..));
-    let Some(shard) = inner.index.shard_of(id).ok().filter(|_| is_on) else { return };
+    let Some(shard) = inner.index.shard_of(id).ok().filter(|_| inner.cluster.is_some()) else {
+        return;
+    };
+    let is_on = shard.repository(id).is_some_and(|info| reads_commits(inner, &info));
     let tips = shard.revisions(id).filter(|tips| !tips.is_empty());
-    let Some(tips) = tips.filter(|_| shard.repository(id).as_ref().is_some_and(has_history)) else {
+    let Some(tips) = tips.filter(|_| is_on) else {
         return;
     };
     if inner.backlog.bulk.defers_history() && inner.backlog.first_commits.contains(id) {
@@ -129,7 +129,20 @@ pub(super) async fn read_pushed(inner: &Inner, id: RepositoryId) {
 
 /// If a repository is split into parts, its first part holds the whole history.
 pub(super) fn has_history(info: &RepositoryInfo) -> bool {
-    !is_of_documents(&info.tenant) && info.whole() == info.id
+    is_of_pull_requests(&info.tenant) || !is_of_documents(&info.tenant) && info.whole() == info.id
+}
+
+/// The changed lines of pull requests are indexed even if the history is turned off.
+pub(super) fn reads_commits(inner: &Inner, info: &RepositoryInfo) -> bool {
+    let is_on = |limit: &u64| *limit > 0 || is_of_pull_requests(&info.tenant);
+    inner.max_commits.get().is_some_and(is_on) && has_history(info)
+}
+
+fn limit_of(inner: &Inner, id: RepositoryId) -> u64 {
+    match inner.index.shard_of(id).ok().and_then(|shard| shard.repository(id)) {
+        Some(info) if is_of_pull_requests(&info.tenant) => MAX_LISTED_PULL_REQUESTS as u64,
+        _ => inner.max_commits.get().copied().unwrap_or(0),
+    }
 }
 
 pub(crate) fn read(inner: &Arc<Inner>, runtime: &Handle) {
@@ -144,13 +157,16 @@ pub(crate) fn read(inner: &Arc<Inner>, runtime: &Handle) {
             deferral.done();
         }
         let limit = inner.max_commits.get().filter(|_| inner.pauses.current().is_none());
-        let next = limit.and_then(|limit| {
+        let next = limit.and_then(|_| {
             let changed = queue.take_first(is_owned).map(|(id, ())| (id, SHORT_STEP, false));
             let new = || (!is_deferred).then(|| first_commits.take_first(is_owned)).flatten();
             let (id, longest, is_batch) = changed
                 .or_else(|| new().map(|(id, ())| (id, SHORT_STEP, true)))
                 .or_else(|| Some((unfinished.pop_first()?, LONG_STEP, false)))?;
-            Some((Step { inner, id, limit: *limit, longest, room: STEP_BYTES }, is_batch))
+            Some((
+                Step { inner, id, limit: limit_of(inner, id), longest, room: STEP_BYTES },
+                is_batch,
+            ))
         });
         let Some((step, is_batch)) = next else {
             let rest = RETRY_DELAY.saturating_sub(swept.elapsed());
@@ -224,7 +240,7 @@ fn read_steps(
         }
         let fits = |id| in_shard(&id) && updates.iter().all(|update| update.repository.id != id);
         match inner.backlog.first_commits.take_first(|id| fits(id) && attempt.admits(id)) {
-            Some((id, ())) => step.id = id,
+            Some((id, ())) => (step.id, step.limit) = (id, limit_of(inner, id)),
             None => return (updates, bases),
         }
         if step.limit > 0 {
@@ -358,16 +374,21 @@ impl Step<'_> {
         let object_id = |tip: &String| commits.get(tip).copied().flatten();
         let started = Instant::now();
         let stored = shard.stored_commits(self.id)?;
+        let only_tips = is_of_pull_requests(&repository.tenant);
         let pushed = match &known {
-            Some(known) => self.pushed((trees, commits), &stored, known, &tips)?,
-            None => None,
+            Some(known) if !only_tips => self.pushed((trees, commits), &stored, known, &tips)?,
+            _ => None,
         };
         let keep = pushed.is_some();
         let (graph, bases) = match pushed {
             Some(pushed) => pushed,
             None => {
                 let ids: Vec<ObjectId> = tips.values().filter_map(object_id).collect();
-                (CommitGraph::newest(trees, &ids, self.limit as usize)?, Bases::new())
+                let graph = match only_tips {
+                    true => CommitGraph::of_tips(trees, &ids)?,
+                    false => CommitGraph::newest(trees, &ids, self.limit as usize)?,
+                };
+                (graph, Bases::new())
             }
         };
         let unread = graph.unread(|key| stored.has(key));

@@ -13,12 +13,47 @@ pub const ISSUE_BRANCHES: [&str; 3] =
 pub const ACCOUNT_BRANCHES: [&str; 2] =
     [TicketKind::User.branch(), TicketKind::Organisation.branch()];
 
+#[doc(hidden)]
+pub const PULL_REQUEST_BRANCHES: [&str; 1] = ["pull/*"];
+
+/// A source lists at most this many open pull requests of a repository, newest first.
+#[doc(hidden)]
+pub const MAX_LISTED_PULL_REQUESTS: usize = 2000;
+
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct OpenPullRequests {
+    pub open: Vec<OpenPullRequest>,
+    /// False if the listing stopped at [`MAX_LISTED_PULL_REQUESTS`].
+    pub is_complete: bool,
+}
+
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct OpenPullRequest {
+    pub number: u64,
+    pub title: String,
+    pub author: String,
+    pub url: String,
+    /// The newest commit in hex; empty if the forge does not name it.
+    pub head: String,
+    /// The ref in the base repository, such as `refs/pull/7/head`.
+    pub head_ref: String,
+    pub base_branch: String,
+}
+
 pub trait DocumentSource: Debug + Send + Sync {
     /// Opens the documents at an address. Blocks.
     ///
     /// # Errors
     /// Fails with [`ManagerError::NotFound`] if the address no longer exists.
     fn open(&self, address: &str) -> Result<Box<dyn Documents>, ManagerError>;
+
+    /// Lists the open pull requests for the companion repository with this address. Blocks, and fails like [`Self::open`].
+    #[doc(hidden)]
+    fn pull_requests(&self, address: &str) -> Result<OpenPullRequests, ManagerError> {
+        Err(ManagerError::NotFound { what: address.to_owned() })
+    }
 
     /// A source that is set up after the manager was opened returns false until then. The manager starts no job and no
     /// poll before, so the source must call [`RepoManager::wake_scheduler`](super::RepoManager::wake_scheduler).

@@ -9,8 +9,9 @@ use tokio::runtime::Handle;
 
 use super::inner::Inner;
 use super::mirrors::{self, MirrorBackup};
-use super::{blocking, documents, folders};
+use super::{blocking, documents, folders, pull_requests};
 use crate::catalog::{Archive, JobKind, Record};
+use crate::collection::{code_of_pull_requests, is_of_pull_requests};
 use crate::git::{self, FetchContext, Fetched, MirrorPaths, RemoteUrl};
 use crate::{ManagerError, StoredUrl, spans};
 
@@ -35,7 +36,8 @@ pub(super) async fn shrink_mirror(
     fetched: Arc<Fetched>,
     cancel: &Arc<AtomicBool>,
 ) {
-    let is_of_git = matches!(StoredUrl::read(&record.repository.url), StoredUrl::Git(_));
+    let is_of_git = matches!(StoredUrl::read(&record.repository.url), StoredUrl::Git(_))
+        || is_of_pull_requests(&record.repository.tenant);
     let (inner, cancel, id) = (inner.clone(), cancel.clone(), record.repository.id);
     let shrink = move || {
         fetched.prune()?;
@@ -87,6 +89,16 @@ pub(super) async fn fetch(
     let (globs, url) = (record.repository.branches.clone(), record.repository.url.clone());
     let (inner, cancel, runtime) = (inner.clone(), cancel.clone(), Handle::current());
     let is_damaged = mirrors::is_damaged(&inner.mirror_path(id));
+    if let Some(code) = code_of_pull_requests(&url) {
+        let repository = record.repository.clone();
+        return blocking::run("pull-requests", move || {
+            aeterna_index::yield_to_searches(inner.config.background_nice);
+            let (inner, runtime, repository) = (&*inner, &runtime, &repository);
+            let stop = &|| cancel.load(Ordering::Acquire);
+            pull_requests::Fetch { inner, runtime, repository, code, kind, is_damaged, stop }.run()
+        })
+        .await;
+    }
     if let StoredUrl::Documents { address } = StoredUrl::read(&url) {
         let (address, record, reading) = (address.to_owned(), record.clone(), Arc::clone(&inner));
         let (fetched, is_all) = blocking::run("read-documents", move || {

@@ -14,8 +14,10 @@ use gix::objs::tree::EntryKind;
 
 use super::inner::Inner;
 use super::parts::{self, IndexTarget};
+use super::pull_requests::Stored;
 use super::{batches, code_owners};
 use crate::catalog::Record;
+use crate::collection::is_of_pull_requests;
 use crate::excluded::{Excluded, IGNORE_FILE, MAX_IGNORE_FILE_BYTES};
 use crate::git::{self, Fetched, GitError, MirrorSource, ObjectDb, SelectedRevision, Tips, Trees};
 use crate::license;
@@ -66,14 +68,27 @@ impl ProgressSink for Sink<'_> {
 
 impl Indexer<'_> {
     pub(crate) fn run(&self) -> Result<Outcome, ManagerError> {
-        match self.attempt(self.whole) {
+        let pulls =
+            self.has_pull_requests().then(|| Stored::read(&self.fetched.mirror)).transpose()?;
+        let outcome = match self.attempt(self.whole, pulls.as_ref()) {
             // The index changed after its revisions were read. List everything.
-            Err(ManagerError::Index(IndexError::StaleBase { .. })) => self.attempt(true),
+            Err(ManagerError::Index(IndexError::StaleBase { .. })) => {
+                self.attempt(true, pulls.as_ref())
+            }
             result => result,
+        }?;
+        if let Some(pulls) = pulls {
+            let id = self.record.repository.id;
+            self.inner.index.shard_of(id)?.set_pull_requests(id, pulls.shown())?;
         }
+        Ok(outcome)
     }
 
-    fn attempt(&self, whole: bool) -> Result<Outcome, ManagerError> {
+    fn has_pull_requests(&self) -> bool {
+        is_of_pull_requests(&self.record.repository.tenant)
+    }
+
+    fn attempt(&self, whole: bool, pulls: Option<&Stored>) -> Result<Outcome, ManagerError> {
         let id = self.record.repository.id;
         let shard = self.inner.index.shard_of(id)?;
         let held = shard.revisions(id).unwrap_or_default();
@@ -107,7 +122,10 @@ impl Indexer<'_> {
             selected.iter().map(|revision| revision.name.as_str()).collect();
         let (kept, gone): (BTreeSet<String>, BTreeSet<String>) =
             held.keys().cloned().partition(|name| wanted.contains(name.as_str()));
-        let rules = self.exclusion_rules(&objects, &selected, &mut notices)?;
+        let rules = match pulls {
+            Some(pulls) => pulls.rules.clone(),
+            None => self.exclusion_rules(&objects, &selected, &mut notices)?,
+        };
         let excluded = Excluded::new(&rules);
         notices.extend(truncate_notices(excluded.problems.clone()));
         let mut pending = Pending {
@@ -122,7 +140,10 @@ impl Indexer<'_> {
             applied: Applied::default(),
         };
         let has_new_rules = pending.record(rules)?;
-        pending.record_owners(self.owners_file(&shard, &objects, &selected, &excluded)?)?;
+        pending.record_owners(match pulls {
+            Some(pulls) => pulls.owners.clone(),
+            None => self.owners_file(&shard, &objects, &selected, &excluded)?,
+        })?;
         let whole = whole || has_new_rules;
         pending.changes.extend(gone.into_iter().map(|name| RevisionChange::Remove { name }));
         let snapshots = self.inner.folders.snapshots(id);
@@ -207,7 +228,7 @@ impl Indexer<'_> {
         };
         let (mut reader, stop) = (objects.reader(), || self.cancel.load(Ordering::Acquire));
         let mut trees = Trees::new(&mut reader, self.inner.config.git.max_files, &stop);
-        match code_owners::excluded_in(&mut trees, target, excluded) {
+        match code_owners::file_in(&mut trees, target, &|path| excluded.has(path)) {
             // Listing the revision reports unreadable objects.
             Err(GitError::Object { .. }) => Ok(shard.owners_file(repository.id)),
             read => read,
@@ -296,6 +317,7 @@ impl Indexer<'_> {
         let id = self.record.repository.id;
         let stop = || self.cancel.load(Ordering::Acquire);
         let needed = match self.wanted {
+            _ if self.has_pull_requests() => 1,
             // If no revision changed, the index has the number of parts. The catalog lacks it after an interrupted job.
             IndexTarget::Whole { .. } if !self.whole && is_unchanged => {
                 shard.part(id).map_or(1, |part| part.of)
@@ -327,6 +349,10 @@ impl Indexer<'_> {
         let hex = commit.to_string();
         if old == Some(hex.as_str()) {
             return Ok(None);
+        }
+        if self.has_pull_requests() {
+            let files = git::pull_request_files(&mut trees, commit)?;
+            return Ok(Some(RevisionChange::Replace { name, commit: hex, files }));
         }
         let id = self.record.repository.id;
         if let (Some(from), Some(1..)) = (old, self.inner.max_commits.get())
@@ -491,7 +517,8 @@ fn truncate_notices(mut notices: Vec<String>) -> Vec<String> {
 }
 
 pub(crate) fn license(fetched: &Fetched) -> Result<Option<String>, ManagerError> {
-    let Some(head) = fetched.refs.head else { return Ok(None) };
+    // Pull requests have no default branch, and take the licence of the code.
+    let Some(head) = fetched.refs.head else { return Ok(Stored::read(&fetched.mirror)?.license) };
     let objects = fetched.mirror.objects(1)?;
     let mut reader = objects.reader();
     let never = || false;

@@ -16,6 +16,7 @@ use super::indexing::{self, Indexer};
 use super::inner::Inner;
 use super::mirrors::{self, Needs, discard_archive};
 use super::parts::IndexTarget;
+use super::pull_requests;
 use super::reconcile;
 use super::revisions::ancestors;
 use super::running::attempts::{self, Attempt, POSTPONED, Refusal, SET_ASIDE, Work};
@@ -23,6 +24,7 @@ use crate::StoredUrl;
 use crate::catalog::{
     Archive, ArchivePhase, FetchedFacts, IndexedFacts, Job, JobKind, Record, host_in, now,
 };
+use crate::collection::is_of_pull_requests;
 use crate::git::{self, Fetched, Mirror};
 use crate::repository::{EventKind, State};
 use crate::{ManagerError, spans};
@@ -116,6 +118,9 @@ async fn index(
         inner.visibility.hide(&record.repository.tenant, id);
         return Ok(inner.catalog_of(id)?.request_job(id, JobKind::Remove).await?);
     };
+    if pull_requests::waits_for_code(inner, job, &record.repository).await? {
+        return Ok(());
+    }
     inner.set_state(id, State::Cloning, "fetching started").await?;
     let lock = inner.lock_mirror(id, cancel).await?;
     if job.kind == JobKind::Reindex && !StoredUrl::read(&record.repository.url).is_of_folders() {
@@ -169,9 +174,10 @@ async fn index(
     inner.visibility.clear_outdated(id);
     shrink_mirror(inner, &record, fetched, cancel).await;
     drop(lock);
-    // The mirror of a local repository has the files of its source, and documents are never overwritten.
+    // The mirror of a local repository has the files of its source, and issues are never overwritten.
     let url = &record.repository.url;
-    inner.mirrors.synced(id, host_in(url).is_some() && !StoredUrl::read(url).is_of_documents());
+    let is_remote = host_in(url).is_some() && !StoredUrl::read(url).is_of_documents();
+    inner.mirrors.synced(id, is_remote || is_of_pull_requests(&record.repository.tenant));
     match (archive, &inner.cluster) {
         (None, _) => {}
         (Some(_), None) => discard_archive(inner, id).await,
@@ -290,6 +296,7 @@ async fn index_fetched(
     {
         inner.usage.touch(&record.repository.tenant, record.info().whole());
     }
+    pull_requests::follow_code(inner, &record.repository).await?;
     let facts = IndexedFacts { revisions, document_count };
     inner.catalog_of(id)?.set_indexed(id, &facts, parts.as_ref(), job.request).await?;
     inner.pushed.notify_one();
@@ -347,6 +354,7 @@ async fn apply(
 ) -> Result<indexing::Outcome, ManagerError> {
     let may_defer = inner.backlog.bulk.is_running()
         && !inner.running.attempts.is_suspect(record.repository.id, Work::Job)
+        && !is_of_pull_requests(&record.repository.tenant)
         && record.repository.size_bytes <= batches::MAX_MIRROR_BYTES
         && !StoredUrl::read(&record.repository.url).is_of_folders();
     let mut outcome =
@@ -542,7 +550,7 @@ async fn record_error(
     Ok(())
 }
 
-fn duration_millis(duration: Duration) -> i64 {
+pub(super) fn duration_millis(duration: Duration) -> i64 {
     i64::try_from(duration.as_millis()).unwrap_or(i64::MAX / 2)
 }
 

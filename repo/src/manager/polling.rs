@@ -274,6 +274,11 @@ async fn call_remote(
             return folders::has_changed(&inner, id, &url);
         }
         let mirror = inner.open_refs(&runtime, id, &|| inner.stopping())?;
+        if crate::collection::is_of_pull_requests(&tenant) {
+            return Ok(
+                super::pull_requests::has_changed(&inner, mirror.as_ref(), &url)? || has_failed
+            );
+        }
         if let StoredUrl::Documents { address } = StoredUrl::read(&url) {
             return documents::has_changed(&inner, &runtime, mirror.as_ref(), (&tenant, address));
         }

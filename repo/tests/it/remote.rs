@@ -315,14 +315,14 @@ fn a_silent_remote_times_out() {
 }
 
 /// Creates a replacement for ssh, which runs a script in place of the remote.
-fn fake_ssh(folder: &std::path::Path, script: &str) -> PathBuf {
+pub fn fake_ssh(folder: &std::path::Path, script: &str) -> PathBuf {
     let path = folder.join("fake-ssh");
     std::fs::write(&path, format!("#!/bin/sh\n{script}\n")).unwrap();
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
     path
 }
 
-const RUN_LAST: &str = "for last; do :; done\neval \"exec $last\"";
+pub const RUN_LAST: &str = "for last; do :; done\neval \"exec $last\"";
 
 #[test]
 fn a_repository_is_fetched_over_ssh() {

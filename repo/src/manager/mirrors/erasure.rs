@@ -11,6 +11,7 @@ use super::pass::Pass;
 use super::queue::Outcome;
 use super::{Role, compaction};
 use crate::catalog::host_in;
+use crate::collection::is_of_pull_requests;
 use crate::git::{Git, GitError, Mirror, remove_folder};
 use crate::repository::Repository;
 use crate::{ManagerError, StoredUrl};
@@ -26,15 +27,18 @@ pub(super) fn run(pass: &Pass<'_>, repository: &Repository) -> Result<Outcome, M
     if inner.cluster.is_some() {
         check_bundles(&mirror, &former)?;
     }
-    // Documents are never overwritten, and each snapshot of a folder prunes its mirror.
-    let StoredUrl::Git(url) = StoredUrl::read(&repository.url) else { return Ok(Outcome::Done) };
+    let is_local = match StoredUrl::read(&repository.url) {
+        StoredUrl::Git(url) => host_in(url).is_none() && pass.role == Role::Owner,
+        _ if is_of_pull_requests(&repository.tenant) => false,
+        // Other documents are never overwritten, and each snapshot of a folder prunes its mirror.
+        _ => return Ok(Outcome::Done),
+    };
     let Some(lock) = inner.mirrors.try_lock(id) else { return Ok(Outcome::Deferred) };
     let (tips, bytes) = (compaction::tips(inner, &mirror, repository)?, mirror.object_bytes());
     // The size reveals a push that a later one has undone.
     if former == tips && before.as_ref().is_some_and(|before| before.bytes == bytes) {
         return Ok(Outcome::Done);
     }
-    let is_local = host_in(url).is_none() && pass.role == Role::Owner;
     let mut now = Erased { tips: tips.iter().map(ObjectId::to_string).collect(), bytes, sum: None };
     if !is_local || bytes <= MAX_LOCAL_BYTES {
         let (count, sum) = mirror.count_objects()?;
