@@ -16,6 +16,7 @@ mod rank;
 mod results;
 mod running;
 mod snapshots;
+mod submodules;
 mod verify;
 
 pub use candidates::possible::PossibleFiles;
@@ -53,4 +54,9 @@ pub use running::budget::Cancel;
 pub use running::execute::SearchRun;
 pub(crate) use running::execute::Searcher;
 pub use snapshots::pin::cursor_fits;
+#[doc(hidden)]
+pub use submodules::{
+    FoundSubmodule, Gitlinks, Mount, Parent, SELECTS_SUBMODULES, SubmoduleReport, SubmoduleScope,
+    SubmoduleStep,
+};
 pub use verify::structure::captures;

@@ -21,6 +21,7 @@ use crate::restricted::{Restricted, finds_everything, hide_statistics};
 use crate::run::{Next, Outcome, Search};
 use crate::sink::Sink;
 use crate::state::ServerState;
+use crate::submodules::name_unsearched;
 
 /// Maximum number of waiting searches, from clients and from other nodes.
 pub const MAX_WAITING: usize = 4096;
@@ -129,10 +130,13 @@ pub(crate) fn account(search: Search<'_>, sink: &mut dyn Sink, next: Next<'_>) -
         hide_statistics(&mut response.explain, response.counts.documents.value);
     }
     state.manager.count_search(&caller.tenant);
-    // Most installations have some submodule, so the hint would come with nearly every answer.
-    if response.counts.documents.value > 0 || request.cursor.is_some() {
-        response.alerts.retain(|alert| alert.code != CONTENT_ELSEWHERE);
-    } else if caller.is_visitor() {
+    let is_empty = response.counts.documents.value == 0 && request.is_first_page();
+    // Most installations have some submodule, so the note would come with nearly every other answer.
+    match is_empty && request.query().names_repositories() {
+        true => name_unsearched(&mut response),
+        false => response.alerts.retain(|alert| alert.code != CONTENT_ELSEWHERE),
+    }
+    if is_empty && caller.is_visitor() {
         let code = NOT_SIGNED_IN.to_owned();
         let message = format!("{SIGN_IN_HINT}: {}", state.access.sign_in_advice());
         response.alerts.push(Alert { code, message, rewrite: None, position: None });

@@ -19,6 +19,7 @@ pub(crate) fn if_preferred(headers: &HeaderMap, request: Request) -> Request {
     let values = headers.get_all("prefer").iter().filter_map(|value| value.to_str().ok());
     let mut preferences = values.flat_map(|value| value.split(','));
     let is_preferred = preferences.any(|one| one.trim().eq_ignore_ascii_case(FILE_ORDER));
+    let is_preferred = is_preferred && request.query().submodules() != Some(true);
     match is_preferred && request.is_first_page() && FilePosition::suits(&request.query()) {
         true => request.with_file_order(Some(FilePosition::default())),
         false => request,

@@ -75,6 +75,7 @@ pub mod sink;
 mod slots;
 pub mod state;
 mod stream;
+mod submodules;
 
 pub use self::compat::request;
 pub use self::routes::routes;

@@ -14,7 +14,9 @@ use crate::answer::Collected;
 use crate::gather::{self, ShardLists};
 use crate::sink::Sink;
 use crate::state::ServerState;
-use crate::{execute, file_order, mixed, named, paging, predicates, pull_requests, saved};
+use crate::{
+    execute, file_order, mixed, named, paging, predicates, pull_requests, saved, submodules,
+};
 
 pub(crate) type Outcome = Result<SearchOutcome, Problem>;
 
@@ -42,6 +44,7 @@ impl<'a> Search<'a> {
             mixed::search_each_kind,
             saved::replace_sets,
             predicates::replace_predicates,
+            submodules::include_submodules,
             file_order::order_files,
         ];
         Next { typed: *self, stages, lists: None }.run(self.request, sink)

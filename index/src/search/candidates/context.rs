@@ -35,6 +35,9 @@ use crate::search::running::workers::Workers;
 use crate::search::snapshots::past::add_commits;
 use crate::search::snapshots::pin::{Pinned, ShardPlaces, not_open, pin};
 use crate::search::snapshots::rewind::rewind;
+use crate::search::submodules::listing::Lister;
+use crate::search::submodules::mounted::{self, Mounted};
+use crate::search::submodules::{Gitlinks, SELECTS_SUBMODULES, SubmoduleScope, SubmoduleStep};
 use crate::shard::past::PastRevisions;
 use crate::shard::snapshot::Loaded;
 use crate::shard::{Shard, Snapshot};
@@ -59,9 +62,16 @@ pub(crate) struct Task<'a> {
     pub(crate) after: Option<FilePosition>,
     /// Set if the caller wants only counts.
     pub(crate) count: Option<CountMethod>,
+    pub(crate) submodules: Option<Arc<SubmoduleScope>>,
     pub(crate) fetches: Arc<Fetches>,
     /// Shards that are left out because their pages did not arrive.
     pub(crate) unfetched: Vec<u32>,
+}
+
+impl Task<'_> {
+    fn is_at(&self, step: SubmoduleStep) -> bool {
+        self.submodules.as_ref().is_some_and(|scope| scope.step == step)
+    }
 }
 
 /// A compiled query, and the snapshots that it will search.
@@ -70,6 +80,7 @@ pub(crate) struct Planned {
     mode: Mode,
     budget: Arc<Budget>,
     pub(crate) pinned: Pinned,
+    mounts: Vec<Mounted>,
     report: Report,
     places: ShardPlaces,
     has_failed_lookups: bool,
@@ -81,6 +92,7 @@ pub(crate) struct Report {
     pub(crate) cursor: Cursor,
     pub(crate) skipped: Vec<Gap>,
     pub(crate) archived: Vec<String>,
+    pub(crate) gitlinks: Vec<Gitlinks>,
     /// The trigram expressions, if an explanation is requested.
     pub(crate) plan: String,
     pub(crate) steps: Steps,
@@ -98,11 +110,12 @@ pub(crate) struct Context {
     has_failed_lookups: bool,
 }
 
+type Sources = (Vec<Arc<Snapshot>>, Vec<Mounted>);
 type Candidates<'a> = Vec<SegmentCandidates<'a>>;
 
 self_cell!(
     struct Segments {
-        owner: Vec<Arc<Snapshot>>,
+        owner: Sources,
         #[covariant]
         dependent: Candidates,
     }
@@ -125,33 +138,56 @@ impl Planned {
         let mut steps = Steps::start();
         let mut query = compile(parsed)?;
         query.weights = request.weights;
+        query.reports_submodules = !task.is_at(SubmoduleStep::Search);
         let budget = Budget::start(&request.limits, query.options.timeout, request.cancel.clone());
         let budget = task.fetches.limit_by(budget);
         past.evict();
         let mut pinned = pin(open, count, request, parsed, past)?;
+        let places = ShardPlaces::new(&pinned.shards, count);
+        let wanted =
+            task.submodules.as_ref().map(|scope| &scope.mounts).filter(|all| !all.is_empty());
         let rewound = after.map(|after| rewind(past, &query, request, after, &mut pinned, count));
         let not_rewound = rewound.transpose()?.unwrap_or_default();
         let without_commits = add_commits(past, &query, request, &mut pinned);
+        let opened =
+            wanted.map(|all| mounted::open(all, past, &query, request, (&pinned, &places)));
+        let (mounts, not_mounted) = opened.unwrap_or_default();
+        let hash = task.is_at(SubmoduleStep::Search).then(|| mounted::hash(&mounts));
+        pinned.pin_visible(&request.visible, query.about, hash)?;
+        let (gitlinks, not_listed) = if task.is_at(SubmoduleStep::List) {
+            let mut lister =
+                Lister::new(&query, parsed.submodules() == Some(true), Pace::alone(&budget));
+            match wanted {
+                Some(_) => mounts.iter().try_for_each(|one| lister.list_mount(one))?,
+                None => lister.list_parents(&pinned.snapshots, &request.visible)?,
+            }
+            lister.finish()
+        } else {
+            (Vec::new(), None)
+        };
         let unfetched = (!task.unfetched.is_empty()).then(|| not_fetched(&task.unfetched));
         let has_failed_lookups = !without_commits.is_empty() || unfetched.is_some();
         let file_order = after.cloned().map(FileOrder::new);
-        let mode = Mode { file_order, ..Mode::new(&query, request, task.count, &pinned) };
+        // The other methods would count a submodule's files for its own repository.
+        let method = task.count.map(|method| wanted.map_or(method, |_| CountMethod::Exact));
+        let mode = Mode { file_order, ..Mode::new(&query, request, method, &pinned) };
         steps.end("plan");
 
-        let places = ShardPlaces::new(&pinned.shards, count);
         let is_searched = |id| places.of(id).is_some();
         let missed = unindexed::missed(&query, request, &pinned.snapshots, is_searched);
-        let skipped = unfetched.into_iter().chain(missed.skipped);
+        let skipped =
+            unfetched.into_iter().chain(missed.skipped).chain(not_mounted).chain(not_listed);
         let report = Report {
             cursor: pinned.cursor.clone(),
             skipped: skipped.chain(without_commits).chain(not_rewound).collect(),
             archived: missed.archived,
+            gitlinks,
             // The plan is printed before its grams are sorted, since their order depends on text that the caller may
             // not see.
             plan: if request.explain { query.plan_text() } else { String::new() },
             steps,
         };
-        Ok(Self { query, mode, budget, pinned, report, places, has_failed_lookups })
+        Ok(Self { query, mode, budget, pinned, mounts, report, places, has_failed_lookups })
     }
 
     /// Finds the candidates and their order. Call it during the search's turn.
@@ -159,8 +195,16 @@ impl Planned {
         self,
         task: &Task,
     ) -> Result<(Context, Order, Report), SearchFailure> {
-        let Self { mut query, mut mode, budget, pinned, mut report, places, has_failed_lookups } =
-            self;
+        let Self {
+            mut query,
+            mut mode,
+            budget,
+            pinned,
+            mounts,
+            mut report,
+            places,
+            has_failed_lookups,
+        } = self;
         let Pinned { shards, snapshots, closed, is_enlarged, .. } = pinned;
         let Task { request, workers, .. } = task;
         if !closed.is_empty() && !task.closed_elsewhere {
@@ -168,10 +212,19 @@ impl Planned {
         }
         request_tables(&snapshots, &request.visible);
         rarest_first(&mut query, &snapshots, &request.visible)?;
-        let segments = Segments::try_new(snapshots, |snapshots| {
-            all_candidates(&query, &mode, &shards, snapshots, task, &budget, &mut report.skipped)
+        let segments = Segments::try_new((snapshots, mounts), |sources| {
+            all_candidates(&query, &mode, &shards, sources, task, &budget, &mut report.skipped)
         })?;
         let found = segments.borrow_dependent();
+        if task.is_at(SubmoduleStep::Detect) && files_left_out::selects_submodules(found) {
+            return Err(SearchFailure::Query {
+                code: SELECTS_SUBMODULES.to_owned(),
+                message: "`path:` leads into a submodule that was just added; search again"
+                    .to_owned(),
+                position: None,
+                rewrite: None,
+            });
+        }
         query.alerts.extend(definitions::alert(&query, found));
         query.alerts.extend(files_left_out::alert(found));
         sort_by_cost(&mut query.expr, found);
@@ -217,7 +270,7 @@ impl Context {
             query: &self.query,
             mode: &self.mode,
             request: &task.request,
-            snapshots: self.segments.borrow_owner(),
+            snapshots: &self.segments.borrow_owner().0,
             segments: self.segments.borrow_dependent(),
             places: &self.places,
             budget: &self.budget,
@@ -235,12 +288,15 @@ fn all_candidates<'a>(
     query: &Compiled,
     mode: &Mode,
     shards: &[Arc<Shard>],
-    snapshots: &'a [Arc<Snapshot>],
+    (snapshots, mounts): &'a Sources,
     task: &Task,
     budget: &Budget,
     skipped: &mut Vec<Gap>,
 ) -> Result<Vec<SegmentCandidates<'a>>, SearchFailure> {
     let Task { request, workers, .. } = task;
+    if task.is_at(SubmoduleStep::List) {
+        return Ok(Vec::new());
+    }
     let wants_all = mode.exhaustive
         || query.about != About::Code
         || query.history.is_some()
@@ -252,17 +308,21 @@ fn all_candidates<'a>(
         && !request.explain
         && (mode.count.is_none() || query.filters.is_empty());
     let all = snapshots.iter().enumerate().flat_map(|(shard, snapshot)| {
-        snapshot.segments.iter().map(move |loaded| (shard, &**snapshot, loaded))
+        snapshot.segments.iter().map(move |loaded| (shard, &**snapshot, None, loaded))
     });
-    let (ruled_out, parts): (Vec<_>, Vec<_>) = all
-        .filter(|(.., loaded)| is_visible(loaded, &request.visible))
-        .partition(|(_, snapshot, loaded)| screens && screen::rules_out(query, snapshot, loaded));
-    let prepare = |(number, (shard, snapshot, loaded)): (
+    let (ruled_out, mut parts): (Vec<_>, Vec<_>) =
+        all.filter(|(.., loaded)| is_visible(loaded, &request.visible)).partition(
+            |(_, snapshot, _, loaded)| screens && screen::rules_out(query, snapshot, loaded),
+        );
+    for one in mounts {
+        parts.extend(one.segments().map(|loaded| (one.place, &*one.snapshot, Some(one), loaded)));
+    }
+    let prepare = |(number, (shard, snapshot, mount, loaded)): (
         usize,
-        (usize, &'a Snapshot, &'a Loaded),
+        (usize, &'a Snapshot, Option<&'a Mounted>, &'a Loaded),
     )| async move {
         let pace = Pace::new(budget, workers);
-        let mut found = candidates(query, snapshot, loaded, &request.visible, pace).await;
+        let mut found = candidates(query, snapshot, loaded, mount, &request.visible, pace).await;
         if let Ok(segment) = &mut found {
             segment.may_defer = may_defer;
         }

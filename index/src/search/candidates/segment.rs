@@ -28,6 +28,7 @@ use crate::search::history::ScannedUnits;
 use crate::search::results::response::{SKIPPED_ITEMS, SearchFailure, Visible};
 use crate::search::running::pace::{Pace, Stopped};
 use crate::search::running::workers::Workers;
+use crate::search::submodules::mounted::Mounted;
 use crate::segment::View;
 use crate::segment::symbols::folded_name;
 use crate::segment::tables::{Blob, PATH_BLOCK, section};
@@ -50,6 +51,8 @@ pub(crate) struct SegmentCandidates<'a> {
     pub(crate) snapshot: &'a Snapshot,
     pub(crate) loaded: &'a Loaded,
     pub(crate) view: View<'a>,
+    /// Set if the documents are searched as files of a submodule.
+    pub(crate) mount: Option<&'a Mounted>,
     /// Visible documents that pass the filters.
     pub(crate) left: Bits,
     /// Units with visible texts; `None` if all texts are visible.
@@ -91,6 +94,11 @@ pub(crate) struct Read {
 }
 
 impl SegmentCandidates<'_> {
+    /// Returns the bytes that follow the path in the keys of the results.
+    pub(crate) fn mount_key(&self) -> &[u8] {
+        self.mount.map_or(&[], |mount| &mount.key)
+    }
+
     pub(crate) fn blob_of(&self, document: u32) -> Blob {
         self.view.blobs.get(self.view.documents.get(document).blob)
     }
@@ -121,7 +129,7 @@ impl SegmentCandidates<'_> {
             return Ok(read);
         }
         let Self { snapshot, loaded, view, left, paths, filters, .. } = self;
-        let finder = Finder { query, snapshot, loaded, view };
+        let finder = Finder { query, snapshot, loaded, view, mount: self.mount };
         let mut read = Read {
             may: left.clone(),
             units: Vec::new(),
@@ -224,18 +232,25 @@ pub(crate) async fn candidates<'a>(
     query: &Compiled,
     snapshot: &'a Snapshot,
     loaded: &'a Loaded,
+    mount: Option<&'a Mounted>,
     visible: &Visible,
     pace: Pace<'_>,
 ) -> Result<SegmentCandidates<'a>, SearchFailure> {
     let view = loaded.segment.paged_view()?;
-    let finder = Finder { query, snapshot, loaded, view: &view };
+    let finder = Finder { query, snapshot, loaded, view: &view, mount };
     finder.fetch_attributes().await;
-    let mut allowed = finder.visible(visible);
+    let mut allowed = match mount {
+        Some(mount) => mount.documents(loaded, &|_| true),
+        None => finder.visible(visible),
+    };
     let is_visible = |id: &RepositoryId| visible.contains(id);
     let withheld = snapshot.withhold(loaded, &view, is_visible, &mut allowed);
     let mut filters = Vec::with_capacity(query.filters.len());
     for filter in &query.filters {
-        filters.push(finder.filter(filter)?);
+        filters.push(match mount.and_then(|mount| mount.passing(loaded, filter)) {
+            Some(passing) => passing,
+            None => finder.filter(filter)?,
+        });
     }
     // If the filters leave no document, the paths need not be read.
     let mut left = finder.left_by_filters(&query.expr, &filters, &allowed);
@@ -289,6 +304,7 @@ pub(crate) async fn candidates<'a>(
         snapshot,
         loaded,
         view,
+        mount,
         left,
         seen,
         paths,
@@ -310,6 +326,7 @@ pub(crate) struct Finder<'a, 'q> {
     pub(crate) snapshot: &'q Snapshot,
     pub(crate) loaded: &'a Loaded,
     pub(crate) view: &'q View<'a>,
+    mount: Option<&'q Mounted>,
 }
 
 impl Finder<'_, '_> {
@@ -469,6 +486,12 @@ impl Finder<'_, '_> {
         if !is_searched || !atom.in_path || is_of_others {
             return Ok((Vec::new(), 0));
         }
+        // The lists lack the trigrams of a submodule's folder.
+        if let Some(mount) = self.mount {
+            let runs = vec![self.view.documents_in(mount.id)];
+            self.view.fetch_paths(&runs).await;
+            return Ok((runs, 0));
+        }
         let (blocks, bytes) = blocks_of_paths(self.loaded, self.documents(), &atom.plan).await?;
         let documents =
             |block: u32| block * PATH_BLOCK..allowed.len().min((block + 1) * PATH_BLOCK);
@@ -496,7 +519,8 @@ impl Finder<'_, '_> {
         for run in runs {
             for document in run.filter(|document| allowed.contains(*document)) {
                 let Some(path) = self.query.path_of(self.view, document) else { continue };
-                match atom.finds.is_match(path, pace) {
+                let whole = self.mount.map(|mount| mount.whole_path(path));
+                match atom.finds.is_match(whole.as_deref().unwrap_or(path), pace) {
                     Ok(true) => found.insert(document),
                     Ok(false) => {}
                     Err(Stopped) => return Ok(found),

@@ -109,6 +109,7 @@ impl From<Match> for Finding {
             values,
             ticket: None,
             stored_path: None,
+            submodule: None,
             path: found.path,
             path_ranges: found.path_ranges,
             kind: found.kind,
@@ -188,6 +189,7 @@ impl From<SearchResponse> for SearchOutcome {
     fn from(from: SearchResponse) -> Self {
         Self {
             content_elsewhere: content_elsewhere(&from.alerts),
+            submodules: Default::default(),
             folders: Vec::new(),
             unlisted_languages: Vec::new(),
             is_estimate: false,

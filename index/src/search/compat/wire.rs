@@ -15,7 +15,7 @@ use crate::search::history::gaps::{HISTORY_ARCHIVED, LIMITED, MISSING};
 use crate::search::snapshots::past::{self, NOT_INDEXED};
 use crate::search::{
     Alert, Counts, CoveredPart, Explain, FacetValue, Facets, Gap, GapItem, GapReason,
-    PartSelection, SearchOutcome, SourceSummary,
+    PartSelection, SearchOutcome, SourceSummary, SubmoduleReport,
 };
 use aeterna_query::past::is_past;
 
@@ -283,6 +283,7 @@ impl From<Summary> for SourceSummary {
             complete: summary.complete,
             skipped: convert_all(summary.skipped),
             content_elsewhere: content_elsewhere(&summary.alerts),
+            submodules: SubmoduleReport::default(),
             alerts: summary.alerts,
             archived: summary.archived,
             facets: summary.facets,
@@ -333,6 +334,8 @@ struct SentSummary {
     finer_reasons: Option<Vec<(usize, String)>>,
     #[serde(default)]
     content_elsewhere: Option<u64>,
+    #[serde(default, skip_serializing_if = "SubmoduleReport::is_empty")]
+    submodules: SubmoduleReport,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     folders: Vec<FacetValue>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -362,6 +365,7 @@ impl Serialize for SourceSummary {
             parts: summary.parts,
             finer_reasons: Some(finer_reasons.collect()),
             content_elsewhere: Some(self.content_elsewhere),
+            submodules: self.submodules.clone(),
             folders: self.folders.clone(),
             unlisted_languages: self.unlisted_languages.clone(),
             is_estimate: self.is_estimate,
@@ -387,6 +391,7 @@ impl<'de> Deserialize<'de> for SourceSummary {
         });
         (summary.folders, summary.is_estimate) = (sent.folders, sent.is_estimate);
         summary.unlisted_languages = sent.unlisted_languages;
+        summary.submodules = sent.submodules;
         let Some(finer_reasons) = sent.finer_reasons else { return Ok(summary) };
         summary.skipped.iter_mut().for_each(|gap| gap.reason = gap.reason.broad());
         for (place, name) in finer_reasons {

@@ -90,7 +90,7 @@ impl PreparedQuery {
             }
             let pace = Pace::alone(&budget);
             let found =
-                complete(candidates(&self.compiled, snapshot, loaded, &Visible::All, pace))?;
+                complete(candidates(&self.compiled, snapshot, loaded, None, &Visible::All, pace))?;
             if budget.has_run_out() || !complete(found.read_lists(&self.compiled))?.may.is_empty() {
                 return Ok(true);
             }

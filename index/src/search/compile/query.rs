@@ -195,6 +195,8 @@ pub(crate) struct Compiled {
     pub(crate) question: Option<Question>,
     /// The value by which each result counts its matches.
     pub(crate) counted: Option<ValueOf>,
+    /// Whether the answer reports the submodules as not searched.
+    pub(crate) reports_submodules: bool,
     /// The languages to which the query is limited; empty if there is no limit.
     languages: Vec<Language>,
 }
@@ -258,6 +260,7 @@ pub(crate) fn compile(query: &Query) -> Result<Compiled, SearchFailure> {
         weights: Weights::default(),
         question,
         counted: None,
+        reports_submodules: true,
         languages: required_languages(&root).unwrap_or_default(),
     };
     compiled.expr = compiled.lower(root, true)?;

@@ -4,8 +4,10 @@
 //! Many repositories have submodules or use Git LFS. These make an answer incomplete only if `path:` selects them;
 //! otherwise an alert counts them.
 
+use std::collections::BTreeSet;
+
 use aeterna_query::About;
-use aeterna_query::tree::{Filter, Matcher, Scope};
+use aeterna_query::tree::{Filter, Scope};
 
 use crate::IndexError;
 use crate::bits::Bits;
@@ -13,8 +15,9 @@ use crate::document::{OmitReason, RepositoryId};
 use crate::search::candidates::segment::{Finder, SegmentCandidates};
 use crate::search::compile::query::{Atom, CompiledFilter};
 use crate::search::gaps::gap::{Gap, GapItem, GapReason};
-use crate::search::results::response::Alert;
+use crate::search::results::response::{Alert, SKIPPED_ITEMS};
 use crate::search::running::pace::Pace;
+use crate::search::submodules::paths::leads_into;
 use crate::segment::has_binary_name;
 
 /// Code of the alert that counts the submodules and the files in Git LFS that a search did not read.
@@ -31,6 +34,8 @@ pub(crate) struct FilesLeftOut {
     pointers: u64,
     /// Other submodules and files in Git LFS that pass the filters.
     others: u64,
+    /// The repositories of `others`, each with whether these are submodules. Empty for a query without filters.
+    holders: Vec<(RepositoryId, bool)>,
     unknown_changes: u64,
 }
 
@@ -70,7 +75,7 @@ impl Finder<'_, '_> {
         let places: Vec<(usize, &Atom)> =
             self.query.atoms.iter().enumerate().filter(is_place).collect();
         for (reason, documents) in self.loaded.segment.omitted(self.view) {
-            let is_submodule = *reason == OmitReason::Submodule;
+            let is_submodule = *reason == OmitReason::Submodule && self.query.reports_submodules;
             if !is_submodule && *reason != OmitReason::LfsPointer {
                 continue;
             }
@@ -99,6 +104,13 @@ impl Finder<'_, '_> {
             let count = if is_submodule { &mut files.submodules } else { &mut files.pointers };
             *count += u64::from(named.count());
             files.others += u64::from(unnamed.count());
+            if !self.query.filters.is_empty() {
+                let holders = self.loaded.segment.meta.repositories.iter().filter(|id| {
+                    let documents = self.view.documents_in(**id);
+                    unnamed.any_in(documents.start, documents.end)
+                });
+                files.holders.extend(holders.map(|id| (*id, is_submodule)));
+            }
         }
     }
 
@@ -146,15 +158,19 @@ impl Finder<'_, '_> {
     }
 }
 
-/// Returns whether a pattern for paths spells out a folder and continues below it.
-fn leads_into(atom: &Atom, folder: &[u8]) -> bool {
-    let text = match &atom.pattern.matcher {
-        Matcher::Literal(text) => text.clone(),
-        Matcher::Regex(source) => source.replace(r"\A", "^").replace('\\', ""),
-    };
-    let folder = format!("{}/", String::from_utf8_lossy(folder));
-    let continues_name = |c: char| c.is_alphanumeric() || matches!(c, '/' | '.' | '_' | '-');
-    text.match_indices(&folder).any(|(at, _)| !text[..at].ends_with(continues_name))
+pub(crate) fn selects_submodules(segments: &[SegmentCandidates]) -> bool {
+    segments.iter().any(|segment| segment.left_out.submodules > 0)
+}
+
+/// Names the first repositories that [`content_elsewhere`] counts, each with whether it has submodules.
+pub(crate) fn unsearched(segments: &[SegmentCandidates]) -> Vec<(String, bool)> {
+    let mut all = BTreeSet::new();
+    for segment in segments {
+        for (id, is_submodule) in &segment.left_out.holders {
+            all.extend(segment.snapshot.infos.get(id).map(|info| (&info.name, *is_submodule)));
+        }
+    }
+    all.into_iter().take(SKIPPED_ITEMS).map(|(name, kind)| (name.clone(), kind)).collect()
 }
 
 pub(crate) fn reasons(segments: &[SegmentCandidates]) -> impl Iterator<Item = Gap> {

@@ -93,10 +93,27 @@ pub(super) fn may_match_in(
     passes: &dyn Fn(&PullRequestFilter) -> Option<bool>,
 ) -> Option<bool> {
     let (info, texts) = one;
+    decide(expr, &|leaf| match leaf {
+        Expr::Filter(number) => match &query.filters[*number] {
+            CompiledFilter::Repository(name) => Some(name.is_match(&info.name)),
+            CompiledFilter::PullRequest(filter) => passes(filter),
+            // Known only after the repository was fetched.
+            CompiledFilter::Revision(..)
+            | CompiledFilter::Ticket(_)
+            | CompiledFilter::ExcludedLanguage(_)
+            | CompiledFilter::Other(Filter::License(_)) => None,
+            CompiledFilter::Other(filter) => info_passes(filter, info, texts),
+        },
+        _ => None,
+    })
+}
+
+/// Evaluates an expression whose atoms and filters may have unknown values.
+pub(crate) fn decide(expr: &Expr, leaf: &dyn Fn(&Expr) -> Option<bool>) -> Option<bool> {
     let all = |children: &[Expr], decisive: bool| {
         let mut result = Some(!decisive);
         for child in children {
-            match may_match_in(query, child, one, passes) {
+            match decide(child, leaf) {
                 Some(value) if value == decisive => return Some(decisive),
                 None => result = None,
                 Some(_) => {}
@@ -109,17 +126,7 @@ pub(super) fn may_match_in(
         Expr::Nothing => Some(false),
         Expr::And(children) => all(children, false),
         Expr::Or(children) => all(children, true),
-        Expr::Not(child) => may_match_in(query, child, one, passes).map(|matches| !matches),
-        Expr::Atom(_) => None,
-        Expr::Filter(number) => match &query.filters[*number] {
-            CompiledFilter::Repository(name) => Some(name.is_match(&info.name)),
-            CompiledFilter::PullRequest(filter) => passes(filter),
-            // Known only after the repository was fetched.
-            CompiledFilter::Revision(..)
-            | CompiledFilter::Ticket(_)
-            | CompiledFilter::ExcludedLanguage(_)
-            | CompiledFilter::Other(Filter::License(_)) => None,
-            CompiledFilter::Other(filter) => info_passes(filter, info, texts),
-        },
+        Expr::Not(child) => decide(child, leaf).map(|matches| !matches),
+        Expr::Atom(_) | Expr::Filter(_) => leaf(expr),
     }
 }

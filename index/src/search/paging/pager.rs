@@ -10,7 +10,7 @@ use super::cursor::Cursor;
 use crate::search::candidates::context::Report;
 use crate::search::candidates::order::Order;
 use crate::search::candidates::segment::SegmentCandidates;
-use crate::search::gaps::files_left_out::content_elsewhere;
+use crate::search::gaps::files_left_out::{content_elsewhere, unsearched};
 use crate::search::gaps::gap::Gap;
 use crate::search::gaps::left_out::{outdated_symbols, reasons, refuse_incomplete};
 use crate::search::gaps::unindexed;
@@ -22,6 +22,7 @@ use crate::search::results::repositories::{count_repositories, unknown_attribute
 use crate::search::results::response::{Count, Explain, Progress, SearchFailure, SearchOutcome};
 use crate::search::running::shared::Running;
 use crate::search::running::turns::Turn;
+use crate::search::submodules::SubmoduleReport;
 use crate::search::verify::windows::{Page, Windows};
 use crate::sort::SharedSort;
 
@@ -221,7 +222,7 @@ impl Pager {
 
     pub(crate) fn response(&mut self, running: Running) -> SearchOutcome {
         let Running { query, request, segments, budget, shortlist, .. } = running;
-        let Report { cursor, skipped, archived, plan, steps } = &self.report;
+        let Report { cursor, skipped, archived, gitlinks, plan, steps } = &self.report;
         let skipped: Vec<Gap> = skipped.iter().cloned().chain(reasons(running)).collect();
         let Progress { verified, candidates } = self.windows.progress();
         let stopped = budget.stopped().is_some();
@@ -261,6 +262,10 @@ impl Pager {
             alerts: alerts.chain(unindexed::archived_alert(archived)).collect(),
             archived: archived.clone(),
             content_elsewhere: content_elsewhere(segments),
+            submodules: SubmoduleReport {
+                listed: gitlinks.clone(),
+                unsearched: unsearched(segments),
+            },
             next: self.page.next.filter(|_| !stopped).map(at),
             pinned: if stopped { String::new() } else { at((0, 0)) },
             explain,

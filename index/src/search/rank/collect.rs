@@ -28,6 +28,8 @@ pub(crate) struct Collector {
     /// Documents by the day of their last change. Computing the month of every document would take longer.
     days: HashMap<i64, u64>,
     pub(crate) repositories: BTreeMap<RepositoryId, u64>,
+    /// Documents of submodules, by segment. They count for the parent, to which `repo:` applies.
+    mounted: BTreeMap<u32, u64>,
     pub(crate) folders: Vec<FacetValue>,
     /// Whether the numbers of documents come from a sample.
     pub(crate) is_estimate: bool,
@@ -67,14 +69,19 @@ impl Collector {
         found: impl Iterator<Item = (&'v Verified, u64)>,
     ) -> Result<(), IndexError> {
         let has_folders = running.query.about == About::Code && running.query.history.is_none();
-        let mut folders = Vec::new();
+        let (mut mounted, mut folders) = (Vec::new(), Vec::new());
         for (verified, weight) in found {
             self.add_document(running, verified, weight)?;
             if has_folders {
-                let path = running.segments[verified.segment as usize].view.path(verified.document);
-                folders.push((folder_of(path), weight * verified.occurrences()));
+                let segment = &running.segments[verified.segment as usize];
+                let path = segment.view.path(verified.document);
+                match segment.mount {
+                    Some(mount) => mounted.push((mount.whole_path(path), weight)),
+                    None => folders.push((folder_of(path), weight * verified.occurrences())),
+                }
             }
         }
+        folders.extend(mounted.iter().map(|(path, weight)| (folder_of(path), *weight)));
         self.folders = by_subfolder(&folders);
         Ok(())
     }
@@ -140,7 +147,12 @@ impl Collector {
         let weight = weight * verified.occurrences();
         self.documents += weight;
         let repository = running.repository_of(verified);
-        *self.repositories.entry(repository).or_default() += weight;
+        match running.segments[verified.segment as usize].mount.is_some()
+            && !running.mode.repositories
+        {
+            true => *self.mounted.entry(verified.segment).or_default() += weight,
+            false => *self.repositories.entry(repository).or_default() += weight,
+        }
         if running.request.facets {
             self.count_attributes(running, verified, repository, weight)?;
         }
@@ -226,19 +238,28 @@ impl Collector {
         let languages = self.languages.iter().map(|(name, count)| {
             ((*name).to_owned(), count + self.further_languages.get(name).unwrap_or(&0))
         });
-        let repositories =
-            self.repositories.iter().map(|(id, count)| (running.name(*id).to_owned(), *count));
         let authors = self.authors.iter().map(|(author, count)| (author.clone(), *count));
         let mut months: HashMap<String, u64> = HashMap::new();
         for (day, count) in &self.days {
             *months.entry(month(day.saturating_mul(DAY))).or_default() += count;
         }
         let mut by_topic: HashMap<&str, u64> = HashMap::new();
-        for (id, count) in &self.repositories {
-            for topic in running.topics(*id) {
+        let mut by_name: HashMap<&str, u64> = HashMap::new();
+        let own = self
+            .repositories
+            .iter()
+            .map(|(id, count)| (running.name(*id), running.topics(*id), count));
+        let parents = self.mounted.iter().filter_map(|(segment, count)| {
+            let parent = &running.segments[*segment as usize].mount?.mount.parent;
+            Some((parent.info.name.as_str(), parent.texts.topics.as_slice(), count))
+        });
+        for (name, topics, count) in own.chain(parents) {
+            *by_name.entry(name).or_default() += count;
+            for topic in topics {
                 *by_topic.entry(topic).or_default() += count;
             }
         }
+        let repositories = by_name.into_iter().map(|(name, count)| (name.to_owned(), count));
         let topics = by_topic.into_iter().map(|(topic, count)| (topic.to_owned(), count));
         Facets {
             language: most_frequent(languages, most),
@@ -267,6 +288,7 @@ fn compare(running: Running, a: &Verified, b: &Verified) -> Ordering {
         (
             running.query.place_in_second(&segment.view, verified.document),
             segment.view.path(verified.document),
+            segment.mount_key(),
         )
     };
     let content = |verified: &Verified| {

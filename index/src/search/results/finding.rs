@@ -8,6 +8,7 @@ use super::response::{Chunk, FacetValue, MatchKind, SymbolHit};
 use crate::PullRequest;
 use crate::document::{ContentId, RepositoryInfo};
 use crate::search::history::FoundChange;
+use crate::search::submodules::FoundSubmodule;
 use crate::ticket::Ticket;
 
 /// One result.
@@ -55,6 +56,9 @@ pub struct Finding {
     pub pull_request: Option<Box<PullRequest>>,
     /// The path under which the index stores the ticket.
     pub(crate) stored_path: Option<Box<StoredPath>>,
+    /// Set if the repository was searched as a submodule.
+    #[doc(hidden)]
+    pub submodule: Option<Box<FoundSubmodule>>,
     /// Score by which results are sorted, highest first.
     pub score: f32,
 }
@@ -89,6 +93,7 @@ impl Finding {
             ticket: None,
             pull_request: None,
             stored_path: None,
+            submodule: None,
             score: 0.0,
         }
     }

@@ -61,6 +61,10 @@ impl Running<'_> {
         Ok(text.map(|text| {
             let mut bytes = Vec::new();
             let (repository, path) = (repository.name.as_str(), view.path(document));
+            let mount = self.segments[segment as usize].mount;
+            let repository = mount.map_or(repository, |one| &one.mount.parent.info.name);
+            let whole = mount.map(|mount| mount.whole_path(path));
+            let path = whole.as_deref().unwrap_or(path);
             write(FileLines { repository, path, text: &text }, &mut bytes);
             bytes
         }))

@@ -13,6 +13,7 @@ use crate::search::gaps::gap::Gap;
 use crate::search::gaps::parts::CoveredPart;
 use crate::search::rank::weights::Weights;
 use crate::search::running::budget::Cancel;
+use crate::search::submodules::SubmoduleReport;
 
 /// Repositories that the caller may see. They are applied before lists or contents are read.
 #[derive(Clone, Debug)]
@@ -383,6 +384,8 @@ pub struct SearchOutcome {
     pub archived: Vec<String>,
     /// Number of submodules and files in Git LFS that were not searched. An alert reports it.
     pub content_elsewhere: u64,
+    #[doc(hidden)]
+    pub submodules: SubmoduleReport,
     /// Facets, if requested.
     pub facets: Option<Facets>,
     /// For a search of code that only [counts](crate::search::SearchRun::counting): the documents by the subfolders of their
@@ -424,6 +427,7 @@ impl Default for SearchOutcome {
             alerts: Vec::new(),
             archived: Vec::new(),
             content_elsewhere: 0,
+            submodules: SubmoduleReport::default(),
             facets: None,
             folders: Vec::new(),
             unlisted_languages: Vec::new(),

@@ -16,6 +16,7 @@ use crate::search::gaps::gap::{Gap, GapItem, GapReason};
 use crate::search::gaps::parts::{CoveredPart, uneven};
 use crate::search::gaps::unindexed::{ARCHIVED, archived_alert};
 use crate::search::rank::facets::{most_frequent, newest};
+use crate::search::submodules::SubmoduleReport;
 
 /// A response without its results, serialisable for other nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,6 +34,7 @@ pub struct SourceSummary {
     pub archived: Vec<String>,
     /// See [`SearchOutcome::content_elsewhere`].
     pub content_elsewhere: u64,
+    pub(crate) submodules: SubmoduleReport,
     /// Facets with every value, if requested.
     pub facets: Option<Facets>,
     /// See [`SearchOutcome::folders`].
@@ -61,6 +63,7 @@ impl From<SearchOutcome> for SourceSummary {
             alerts,
             archived: response.archived,
             content_elsewhere: response.content_elsewhere,
+            submodules: response.submodules,
             facets: response.facets,
             folders: response.folders,
             unlisted_languages: response.unlisted_languages,
@@ -85,6 +88,7 @@ impl SourceSummary {
             alerts,
             archived: self.archived,
             content_elsewhere: self.content_elsewhere,
+            submodules: self.submodules,
             facets: self.facets,
             folders: self.folders,
             unlisted_languages: self.unlisted_languages,
@@ -112,6 +116,7 @@ pub(crate) struct Together {
     alerts: Vec<(Alert, usize)>,
     /// Number of submodules and files in Git LFS.
     elsewhere: u64,
+    submodules: SubmoduleReport,
     archived: Vec<String>,
     facets: Option<AllFacets>,
     folders: Vec<FacetValue>,
@@ -133,6 +138,7 @@ impl Default for Together {
             unknown: Vec::new(),
             alerts: Vec::new(),
             elsewhere: 0,
+            submodules: SubmoduleReport::default(),
             archived: Vec::new(),
             facets: None,
             folders: Vec::new(),
@@ -150,6 +156,8 @@ impl Together {
         let SourceSummary { counts, complete, skipped, alerts, content_elsewhere, .. } = summary;
         let SourceSummary { archived, facets, explain, steps, parts, .. } = summary;
         self.folders.extend(summary.folders);
+        self.submodules.listed.extend(summary.submodules.listed);
+        self.submodules.unsearched.extend(summary.submodules.unsearched);
         self.unlisted_languages.extend(summary.unlisted_languages);
         self.is_estimate |= summary.is_estimate;
         self.parts.extend(parts);
@@ -264,6 +272,7 @@ impl Together {
             alerts,
             archived: self.archived,
             content_elsewhere: self.elsewhere,
+            submodules: self.submodules,
             facets: self.facets.and_then(AllFacets::listed),
             folders: by_subfolder(&folders),
             unlisted_languages: most_frequent(unlisted, usize::MAX),

@@ -24,6 +24,7 @@ use crate::search::results::event::SearchEvent;
 use crate::search::results::lines::WriteLines;
 use crate::search::results::response::{SearchFailure, SearchOutcome, SearchRequest};
 use crate::search::results::serializer::{Serializer, Writer};
+use crate::search::submodules::SubmoduleScope;
 use crate::shard::Shard;
 use crate::shard::past::PastRevisions;
 
@@ -62,6 +63,7 @@ impl Searcher {
             is_merged: false,
             after: None,
             count: None,
+            submodules: None,
             fetches: Arc::new(Fetches::new(Arc::clone(&self.turns))),
             unfetched: Vec::new(),
         };
@@ -159,6 +161,13 @@ impl<'a> SearchRun<'a> {
     /// effect without [`SearchRequest::facets`], on a question, or if the results are repositories.
     pub fn counting(mut self, method: CountMethod) -> Self {
         self.task.count = Some(method);
+        self
+    }
+
+    /// Takes a step of a search with submodules. Mounts cannot be searched in file order.
+    #[doc(hidden)]
+    pub fn with_submodules(mut self, scope: Option<Arc<SubmoduleScope>>) -> Self {
+        self.task.submodules = scope;
         self
     }
 

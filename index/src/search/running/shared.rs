@@ -135,11 +135,12 @@ impl<'a> Running<'a> {
         let id = self.repository_of(verified);
         let info = self.info(id);
         let place = self.query.place_in_second(view, verified.document);
+        let mount = self.segments[verified.segment as usize].mount_key();
         DocumentKey {
             score: verified.score,
             name: info.map_or_else(String::new, |info| info.name.clone()),
             repository: info.map_or(id, |info| info.whole()),
-            path: [place.as_slice(), view.path(verified.document)].concat(),
+            path: [place.as_slice(), view.path(verified.document), mount].concat(),
             content: view.content_id(document.blob).ok(),
             attributes: document.attributes,
         }
@@ -255,7 +256,9 @@ impl<'a> Running<'a> {
         let segment = &self.segments[verified.segment as usize];
         let document = segment.view.documents.get(verified.document);
         let id = self.repository_of(verified);
-        let state = self.snapshot_of(id).and_then(|snapshot| {
+        let mount = segment.mount;
+        let snapshot = mount.map(|mount| &mount.snapshot).or_else(|| self.snapshot_of(id));
+        let state = snapshot.and_then(|snapshot| {
             let state = snapshot.manifest.repositories.get(&id)?;
             Some((Arc::clone(snapshot.infos.get(&id)?), state))
         });
@@ -267,10 +270,11 @@ impl<'a> Running<'a> {
             .into_iter()
             .flatten()
             .filter(|(_, documents)| documents.contains(verified.document))
+            .filter(|(name, _)| mount.is_none_or(|mount| mount.has_revision(name)))
             .map(|(name, _)| name.clone())
             .collect();
         let default = repository.default_branch.as_ref();
-        let is_past = |name: &str| segment.snapshot.is_past(id, name);
+        let is_past = |name: &str| mount.is_some() || segment.snapshot.is_past(id, name);
         branches.order_by(|a, b| {
             let other = |name: &String| (!is_past(name), Some(name) != default);
             (other(a), a).cmp(&(other(b), b))
@@ -290,7 +294,12 @@ impl<'a> Running<'a> {
             commit: revision.map(|revision| revision.commit.clone()).unwrap_or_default(),
             branches,
             path: segment.view.path(verified.document).to_vec(),
-            path_ranges: verified.path_ranges.clone(),
+            // A question finds its words in the submodule's own paths.
+            path_ranges: match mount.filter(|_| self.query.question.is_none()) {
+                Some(mount) => mount.own_ranges(&verified.path_ranges),
+                None => verified.path_ranges.clone(),
+            },
+            submodule: mount.map(|mount| mount.found()),
             content: Some(segment.view.content_id(document.blob)?),
             language: self.language_of(verified),
             indexed_at: SystemTime::UNIX_EPOCH

@@ -9,7 +9,7 @@ use aeterna_query::{About, ParseOptions, PastRevision, ValueOf};
 
 use super::pin::Pinned;
 use super::selection::{Selected, selected};
-use crate::document::RepositoryInfo;
+use crate::document::{RepositoryId, RepositoryInfo};
 use crate::search::compile::query::{Compiled, CompiledFilter, Linguist};
 use crate::search::gaps::gap::{Gap, GapItem, GapReason};
 use crate::search::results::response::{SKIPPED_ITEMS, SearchRequest};
@@ -59,11 +59,6 @@ pub(crate) fn add_commits(
     let mut lookup = Lookup { past, query, allowance: &allowance, gaps: Gaps::default() };
     let wanted = lookup.commits(request, &pinned.snapshots);
     let mut gaps = lookup.gaps;
-    let needs = match query.history {
-        Some(_) => Needs::Ancestors,
-        None if query.asks_for_definitions() => Needs::Definitions,
-        None => Needs::Files,
-    };
     for (place, wanted) in wanted {
         if request.cursor.is_some() {
             let message = "the first page lacked this commit of these repositories; search again";
@@ -75,11 +70,19 @@ pub(crate) fn add_commits(
         let shard = pinned.shards[place].number();
         let refuse = &mut |repository: &RepositoryInfo, why| gaps.refuse(query, repository, why);
         let base = (shard, &*pinned.snapshots[place]);
-        let snapshot = past.extend(base, &wanted, (&allowance, needs), refuse);
+        let snapshot = past.extend(base, &wanted, (&allowance, needs(query)), refuse);
         pinned.cursor.shards[place] = (shard, snapshot.state());
         pinned.snapshots[place] = snapshot;
     }
     gaps.0
+}
+
+fn needs(query: &Compiled) -> Needs {
+    match query.history {
+        Some(_) => Needs::Ancestors,
+        None if query.asks_for_definitions() => Needs::Definitions,
+        None => Needs::Files,
+    }
 }
 
 pub(crate) fn allowance(query: &Compiled, request: &SearchRequest) -> Allowance {
@@ -89,14 +92,52 @@ pub(crate) fn allowance(query: &Compiled, request: &SearchRequest) -> Allowance 
     Allowance::new(until, request.cancel.clone())
 }
 
-struct Lookup<'a> {
-    past: &'a PastRevisions,
-    query: &'a Compiled,
-    allowance: &'a Allowance,
-    gaps: Gaps,
+pub(crate) struct Lookup<'a> {
+    pub(crate) past: &'a PastRevisions,
+    pub(crate) query: &'a Compiled,
+    pub(crate) allowance: &'a Allowance,
+    pub(crate) gaps: Gaps,
 }
 
 impl Lookup<'_> {
+    /// Returns a copy of a snapshot with those of the commits that exist. Adds the repositories that get a gap to `refused`.
+    pub(crate) fn with_commits(
+        &mut self,
+        pinned: &Pinned,
+        place: usize,
+        commits: &BTreeMap<RepositoryId, BTreeSet<&str>>,
+        refused: &mut Vec<RepositoryId>,
+    ) -> Arc<Snapshot> {
+        let (snapshot, mut wanted) = (&*pinned.snapshots[place], Vec::new());
+        let is_off = self.past.source.get().is_some_and(|source| !source.is_enabled());
+        for (id, names) in commits {
+            let Some(state) = snapshot.manifest.repositories.get(id) else { continue };
+            match (!is_off).then(|| self.resolve(Selected { place, snapshot, state }, names)) {
+                Some(Outcome::Found(found)) => wanted.push(found),
+                Some(Outcome::Absent) => {}
+                Some(Outcome::Failed(why)) => {
+                    refused.push(*id);
+                    self.gaps.refuse(self.query, &state.info, why);
+                }
+                None => {
+                    refused.push(*id);
+                    self.gaps.add(
+                        GapReason::RepositoryNotIndexed,
+                        TURNED_OFF.to_owned(),
+                        &state.info.name,
+                    );
+                }
+            }
+        }
+        let Self { past, query, allowance, ref mut gaps } = *self;
+        let refuse = &mut |repository: &RepositoryInfo, why| {
+            refused.push(repository.id);
+            gaps.refuse(query, repository, why);
+        };
+        let base = (pinned.shards[place].number(), snapshot);
+        past.extend(base, &wanted, (allowance, needs(query)), refuse)
+    }
+
     /// Returns the commits to add, by the index of their snapshot.
     fn commits(
         &mut self,
@@ -220,9 +261,10 @@ fn names(query: &Compiled) -> BTreeSet<&str> {
 pub(crate) struct Gaps(pub(crate) Vec<Gap>);
 
 impl Gaps {
-    fn add(&mut self, reason: GapReason, message: String, item: &str) {
+    pub(crate) fn add(&mut self, reason: GapReason, message: String, item: &str) {
         match self.0.iter_mut().find(|known| known.message == message) {
-            Some(known) if known.items.len() >= SKIPPED_ITEMS => {}
+            Some(known)
+                if known.items.len() >= SKIPPED_ITEMS || known.names().any(|one| one == item) => {}
             Some(known) => known.items.push(GapItem::Name(item.to_owned())),
             None => {
                 self.0.push(Gap { reason, message, items: vec![GapItem::Name(item.to_owned())] })

@@ -60,16 +60,28 @@ pub(crate) fn pin(
     let is_asked =
         |number: u32| asked.as_ref().is_none_or(|all| all.binary_search(&number).is_ok());
     let shards: Vec<_> = open.iter().filter(|shard| is_asked(shard.number())).cloned().collect();
-    let mut pinned = match &request.cursor {
+    Ok(match &request.cursor {
         Some(text) => at_cursor(&shards, text, request, query, count, past)?,
         None => at_current_states(shards, count, request, query),
-    };
-    let visible = hash_of_visible(&request.visible, query.about(), &pinned.snapshots);
-    if pinned.cursor.visible.is_some_and(|before| Some(before) != visible) {
-        return Err(SearchFailure::ExpiredCursor);
+    })
+}
+
+impl Pinned {
+    /// Records the visible repositories and the hash of the mounts in the cursor. Fails if the last page had others.
+    pub(crate) fn pin_visible(
+        &mut self,
+        visible: &Visible,
+        about: About,
+        mounts: Option<u64>,
+    ) -> Result<(), SearchFailure> {
+        let visible = hash_of_visible(visible, about, &self.snapshots);
+        let visible = visible.into_iter().chain(mounts).reduce(u64::wrapping_add);
+        if self.cursor.visible.is_some_and(|before| Some(before) != visible) {
+            return Err(SearchFailure::ExpiredCursor);
+        }
+        self.cursor.visible = visible;
+        Ok(())
     }
-    pinned.cursor.visible = visible;
-    Ok(pinned)
 }
 
 /// Hashes the part of the visible set that applies to the snapshots. The rest differs between nodes, and grows with

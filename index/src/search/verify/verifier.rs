@@ -519,6 +519,8 @@ impl<'a> Verifier<'a> {
     fn path_ranges(&self, segment: u32, document: u32) -> Result<Vec<(u32, u32)>, Stopped> {
         let candidates = &self.segments[segment as usize];
         let path = self.query.path_of(&candidates.view, document).unwrap_or_default();
+        let whole = candidates.mount.map(|mount| mount.whole_path(path));
+        let path = whole.as_deref().unwrap_or(path);
         let mut ranges = Vec::new();
         for (number, atom) in self.query.atoms.iter().enumerate() {
             if atom.positive && atom.in_path && candidates.paths[number].contains(document) {

@@ -13,7 +13,8 @@ impl Request {
     /// Returns the same search for a query with the same meaning, such as one without sets.
     pub fn resolved(&self, parsed: Query) -> Self {
         let engine = SearchRequest { query: parsed.text().to_owned(), ..self.engine.clone() };
-        Self { engine, parsed, position: self.position.clone(), ..*self }
+        let (position, submodules) = (self.position.clone(), self.submodules.clone());
+        Self { engine, parsed, position, submodules, ..*self }
     }
 
     /// Returns a search for another query. Its results are ranked and in JSON, as the node itself may read them.

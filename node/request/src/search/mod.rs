@@ -5,9 +5,11 @@ mod limits;
 pub mod position;
 
 use std::ops::Deref;
+use std::sync::Arc;
 
 use aeterna_index::search::{
-    CountMethod, FilePosition, Limits, SearchFailure, SearchRequest, new_query, results_per_page,
+    CountMethod, FilePosition, Limits, Mount, SearchFailure, SearchRequest, SubmoduleScope,
+    SubmoduleStep, new_query, results_per_page,
 };
 use aeterna_node_api::question::SearchMode;
 use aeterna_query::Query;
@@ -68,6 +70,7 @@ pub struct Request {
     mode: SearchMode,
     output: Output,
     position: Position,
+    submodules: Option<Arc<SubmoduleScope>>,
     /// The [`Flag`]s that are set, as bits.
     flags: u8,
 }
@@ -94,7 +97,16 @@ impl Request {
     pub fn with_parse(engine: SearchRequest, parsed: Query) -> Self {
         let position = Position::decode(engine.cursor.as_deref(), &engine.query);
         let (purpose, mode) = (Purpose::Probe, SearchMode::Exact);
-        Self { engine, parsed, purpose, mode, output: Output::Json, position, flags: 0 }
+        Self {
+            engine,
+            parsed,
+            purpose,
+            mode,
+            output: Output::Json,
+            position,
+            submodules: None,
+            flags: 0,
+        }
     }
 
     pub fn query(&self) -> Query {
@@ -115,6 +127,21 @@ impl Request {
 
     pub fn position(&self) -> &Position {
         &self.position
+    }
+
+    #[doc(hidden)]
+    pub fn submodules(&self) -> Option<&Arc<SubmoduleScope>> {
+        self.submodules.as_ref()
+    }
+
+    #[doc(hidden)]
+    pub fn mounts(&self) -> &[Mount] {
+        self.submodules.as_ref().map_or(&[], |scope| &scope.mounts)
+    }
+
+    #[doc(hidden)]
+    pub fn with_submodules(self, step: SubmoduleStep, mounts: Vec<Mount>) -> Self {
+        Self { submodules: Some(Arc::new(SubmoduleScope { step, mounts })), ..self }
     }
 
     pub fn has(&self, flag: Flag) -> bool {
@@ -139,7 +166,8 @@ impl Request {
     /// for later pages, explanations, and queries of the time or the history, which the states of shards do not reflect.
     pub fn cache_key(&self) -> Option<String> {
         // The patterns have no `..`, so that a new field causes a compile error until it is added to the key or ignored.
-        let Self { engine, parsed, purpose: _, mode: _, output, position, flags: _ } = self;
+        let Self { engine, parsed, purpose: _, mode: _, output, position, submodules, flags: _ } =
+            self;
         let SearchRequest {
             query: _,
             visible: _,
@@ -174,7 +202,13 @@ impl Request {
         if is_later || *explain || parsed.depends_on_time() || parsed.history_kind().is_some() {
             return None;
         }
-        let options = (page_size, context_lines, chunks, facets, facet_values, require_complete);
+        // Pinned commits are read from the mirrors, like the history.
+        if !self.mounts().is_empty() {
+            return None;
+        }
+        let step = submodules.as_ref().map(|scope| scope.step);
+        let options =
+            (page_size, context_lines, chunks, facets, facet_values, require_complete, step);
         let budgets = (bytes, matches, documents, ranges_per_document, line_bytes);
         Some(format!("{options:?} {output:?} {budgets:?} {share} {first:?} {weights:?}"))
     }

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use aeterna_index::RepositoryId;
 use aeterna_index::search::{Gap, GapReason, Ranked, SearchOutcome};
 use aeterna_node_api::counts::add_skipped;
+use aeterna_node_api::origin::FoundResult;
 use aeterna_node_api::search::{
     FacetValue, ResultType, SearchAnswer, SearchNotice, SearchResult, Skipped, Span,
 };
@@ -17,7 +18,6 @@ use aeterna_query::tree::{self, Count, Select};
 use axum::http::StatusCode;
 
 use crate::advice::advise;
-use crate::answer::read_results;
 use crate::predicates::ARCHIVED;
 pub(super) use crate::related::alert as notice;
 use crate::resolved::{typed_span, without_position};
@@ -269,7 +269,7 @@ impl Pages<'_> {
 impl Sink for Pages<'_> {
     fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
         let mut is_full = false;
-        for result in read_results(&ranked) {
+        for result in ranked.iter().flat_map(|one| &one.results).filter_map(|json| counted(json)) {
             let files = self.files_of(&result);
             let Tally { sums, total, .. } = &mut self.tally;
             (total.matches, total.files) =
@@ -292,6 +292,18 @@ impl Sink for Pages<'_> {
         }
         ControlFlow::Continue(())
     }
+}
+
+/// Reads a result. A file of a submodule counts for the parent, to which `repo:` and `path:` apply.
+fn counted(json: &[u8]) -> Option<SearchResult> {
+    let read = FoundResult::from_json(json);
+    let FoundResult { origin, mut result } =
+        read.inspect_err(|error| tracing::error!(%error, "a result cannot be read")).ok()?;
+    if let Some(parent) = origin.submodule {
+        result.path = format!("{}/{}", parent.path, result.path);
+        result.repository = parent.repository;
+    }
+    Some(result)
 }
 
 /// Returns the number of matches in a result as the value with this name. A repository is one match.

@@ -120,6 +120,7 @@ impl<'a> LocalRun<'a> {
     fn search_index(&self, request: &SearchRequest) -> SearchRun<'a> {
         let search = self.pages.manager.index().run_in_steps(request, AS_JSON);
         let search = search.with_query(&self.request.query());
+        let search = search.with_submodules(self.request.submodules().cloned());
         let search = match self.request.output() {
             Output::Json => search,
             Output::Lines => search.with_lines(&write_file),

@@ -50,9 +50,9 @@ pub(crate) use self::error::GatherFailure;
 pub(crate) use self::long_lists::ShardLists;
 pub use self::part::{PartSlot, PartStream, ShardEpochs};
 use self::plan::Plan;
-pub(crate) use self::releases::has_earlier_release;
 #[doc(hidden)]
 pub use self::releases::refusal_by_earlier_release;
+pub(crate) use self::releases::{has_earlier_release, lacks_submodules};
 pub(crate) use self::scope::{NameLookups, shards_of};
 #[doc(hidden)]
 pub use self::serve::PartService;
@@ -190,6 +190,7 @@ pub(crate) fn find(
         slow_after: cluster
             .hedging()
             .bound()
+            .filter(|_| request.mounts().is_empty())
             .filter(|_| parsed.history_kind().is_none() && !parsed.names_past_revision()),
         held_back: Vec::new(),
         held: request.require_complete.then(Held::default),

@@ -126,6 +126,7 @@ fn needs_owners(request: &Request) -> bool {
     let query = request.query();
     query.history_kind().is_some()
         || query.names_revision()
+        || !request.mounts().is_empty()
         || request.file_order().is_some_and(|after| after.repository().is_some())
 }
 

@@ -50,6 +50,12 @@ pub(super) fn unknown_term(cluster: &Cluster, node: &NodeName, term: &str) -> Op
     })
 }
 
+/// Returns whether some node with shards cannot search submodules.
+pub(crate) fn lacks_submodules(cluster: &Cluster) -> bool {
+    let plan = cluster.router().plan_search();
+    plan.by_node.iter().any(|(node, _)| runs_before(cluster, &node.name, 4) == Some(true))
+}
+
 /// Returns whether a node's replicas decline a search when they are behind. Others only replace a failed owner.
 pub(super) fn can_decline(cluster: &Cluster, node: &NodeName) -> bool {
     runs_before(cluster, node, 4) == Some(false)

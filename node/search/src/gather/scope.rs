@@ -66,7 +66,8 @@ pub(crate) fn shards_of(
     let parts = records.iter().flat_map(|one| std::iter::once(&one.repository).chain(&one.others));
     // The holder of the repository that a listing has reached reports if it was removed.
     let reached = request.file_order().and_then(|position| position.repository());
-    let ids = parts.map(|part| part.id).chain(reached);
+    let mounted = request.mounts().iter().flat_map(|mount| &mount.parts).copied();
+    let ids = parts.map(|part| part.id).chain(reached).chain(mounted);
     let shards: BTreeSet<u32> = ids.map(|id| state.manager.index().number_of(id)).collect();
     Some(shards.into_iter().collect())
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use aeterna_access::Actor;
 use aeterna_index::search::{
     CountMethod, FilePosition, Limits, Place, Progress, RankKey, Ranked, SearchRequest, SourceEnd,
-    Visible,
+    SubmoduleScope, SubmoduleStep, Visible,
 };
 use aeterna_node_api::json;
 use aeterna_node_api::problem::Refusal;
@@ -42,6 +42,15 @@ pub const COUNT_METADATA: &str = "aeterna-count";
 pub const AFTER_METADATA: &str = "aeterna-after-bin";
 /// Metadata of a search call in which a replica leaves the copies that are behind to their owners. Earlier releases ignore it.
 const DECLINE_METADATA: &str = "aeterna-may-decline";
+/// Metadata of a search call with [`SubmoduleStep::Detect`]. Earlier releases search as usual.
+const DETECT_METADATA: &str = "aeterna-detect-submodules";
+/// Metadata of a search call whose cursor is JSON, and pins submodules as well as snapshots. Earlier releases refuse such a
+/// cursor, so they never answer without the submodules.
+const SCOPE_METADATA: &str = "aeterna-submodules";
+
+pub(super) fn scope_in_cursor(request: &Request) -> Option<&SubmoduleScope> {
+    request.submodules().map(Arc::as_ref).filter(|scope| scope.step != SubmoduleStep::Detect)
+}
 
 /// Options for which the message has no fields are sent as metadata.
 pub(super) fn encode_request(
@@ -74,6 +83,13 @@ pub(super) fn encode_request(
         first: request.first.unwrap_or_default() as u64,
         search: Uuid::new_v4().as_u64_pair().1,
     });
+    if let Some(scope) = scope_in_cursor(request) {
+        let cursor = &mut call.get_mut().cursor;
+        *cursor = String::from_utf8_lossy(&json(&(scope, cursor.as_str()))).into_owned();
+        call.metadata_mut().insert(SCOPE_METADATA, 1_u64.into());
+    } else if request.submodules().is_some() {
+        call.metadata_mut().insert(DETECT_METADATA, 1_u64.into());
+    }
     let metadata = call.metadata_mut();
     metadata.insert(RANGES_METADATA, (request.limits.ranges_per_document as u64).into());
     metadata.insert(LINE_BYTES_METADATA, (request.limits.line_bytes as u64).into());
@@ -96,8 +112,15 @@ pub(super) fn decode_request(
     config: &Config,
     caller: &Actor,
     metadata: &MetadataMap,
-    message: proto::SearchRequest,
+    mut message: proto::SearchRequest,
 ) -> Result<Request, Status> {
+    let detect = SubmoduleScope { step: SubmoduleStep::Detect, mounts: Vec::new() };
+    let mut scope = metadata.contains_key(DETECT_METADATA).then_some(detect);
+    if metadata.contains_key(SCOPE_METADATA) {
+        let read = serde_json::from_slice::<(_, String)>(message.cursor.as_bytes());
+        (scope, message.cursor) =
+            read.map_err(|_| Status::invalid_argument("the submodules are malformed"))?;
+    }
     let text = |name: &'static str| metadata.get(name)?.to_str().ok();
     let number = |name: &'static str| text(name)?.parse::<u32>().ok();
     let ranges = number(RANGES_METADATA).map(|most| most.min(MAX_RANGES_PER_FILE) as usize);
@@ -135,7 +158,11 @@ pub(super) fn decode_request(
         // `part::start` replaces this set, once it has determined which shards are searched.
         ..SearchRequest::new(message.query, Visible::Only(Arc::default()))
     };
-    Ok(Request::from(engine)
+    let mut request = Request::from(engine);
+    if let Some(SubmoduleScope { step, mounts }) = scope {
+        request = request.with_submodules(step, mounts);
+    }
+    Ok(request
         .with_output(Output::new(takes_lines, method))
         .with_file_order(after.transpose()?)
         .with(Flag::MayDecline, metadata.contains_key(DECLINE_METADATA)))
