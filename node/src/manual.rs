@@ -81,7 +81,7 @@ pub static PAGES: &[Page] = pages![
         "decisions/0013-derived-sections"
         "decisions/0014-segments-wait-together"
         "decisions/0015-hot-and-cold-crates"
-        "decisions/0016-sieves-rule-out-segments",
+        "decisions/0016-sieves-rule-out-segments"
         "decisions/0017-pull-requests-are-a-companion-repository"
     ];
 ];
