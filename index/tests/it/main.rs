@@ -33,6 +33,7 @@ mod omitted_files;
 mod oracle;
 mod own_contents;
 mod planned;
+mod pull_requests;
 mod pulled;
 mod questions;
 mod ranked;
