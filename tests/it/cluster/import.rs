@@ -139,7 +139,7 @@ fn pull_requests_are_followed_after_an_import_into_other_shards() {
         forge.host.set_answer("/api/v1/repos/acme/app/pulls", Some(list));
     };
     let mut server = Server::start_in(&data, &ServerOptions::set(&[PLAIN]));
-    forge.add_credential(&server, "");
+    forge.host.change_account("");
     forge.has(&[forge.repository(1, "acme/app")]);
     open(1, "before");
     assert_says(&mut server.command(&["connect", &forge.url(), "--pull-requests"]), 0, "");
