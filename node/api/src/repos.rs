@@ -1,13 +1,20 @@
-//! Repositories, their events and their files.
+//! Repositories, and the requests that add and change them.
 
-use aeterna_index::{OmitReason, OmittedChange, encoding};
+mod events;
+mod files;
+mod not_indexed;
+mod submodules;
+
 use aeterna_repo as repo;
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{bytes_of, encode_cursor, text_of, time_of};
+pub use self::events::{Event, EventList, Transition, TransitionList};
+pub use self::files::{File, Tree, TreeEntry};
+pub use self::not_indexed::{NotIndexedFile, NotIndexedList};
+#[doc(hidden)]
+pub use self::submodules::{SubmoduleEntry, SubmoduleList};
+use super::time_of;
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -263,196 +270,6 @@ pub struct RepositoryList {
     pub next_cursor: Option<String>,
 }
 
-/// Events of a repository, newest first.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-pub struct EventList {
-    /// The newest events, up to `limit`.
-    pub events: Vec<Event>,
-}
-
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-pub struct Event {
-    pub at: String,
-    /// Machine-readable kind of the event.
-    pub kind: String,
-    /// Human-readable description.
-    pub message: String,
-}
-
-/// Changes of a repository's state, newest first.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-pub struct TransitionList {
-    /// The newest changes, up to `limit`.
-    pub transitions: Vec<Transition>,
-}
-
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-pub struct Transition {
-    pub at: String,
-    pub from: String,
-    pub to: String,
-    /// The principal who caused the change; null for the server itself.
-    pub principal: Option<String>,
-    pub reason: String,
-}
-
-impl From<repo::catalog::Transition> for Transition {
-    fn from(one: repo::catalog::Transition) -> Self {
-        Self {
-            at: time_of(one.at),
-            from: one.from.as_str().to_owned(),
-            to: one.to.as_str().to_owned(),
-            principal: one.principal,
-            reason: one.reason,
-        }
-    }
-}
-
-/// A page of files whose content or definitions are not in the index, by path.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct NotIndexedList {
-    /// The files on this page.
-    pub files: Vec<NotIndexedFile>,
-    /// Cursor of the next page; null on the last one.
-    pub next_cursor: Option<String>,
-}
-
-impl NotIndexedList {
-    /// Builds a page. An extra file beyond `limit` indicates that another page follows.
-    pub fn of(mut files: Vec<repo::NotIndexed>, limit: usize) -> Self {
-        let more = files.len() > limit;
-        files.truncate(limit);
-        let next_cursor = files.last().filter(|_| more).map(|last| encode_cursor(&last.path));
-        Self { files: files.into_iter().map(NotIndexedFile::from).collect(), next_cursor }
-    }
-
-    /// Like [`NotIndexedList::of`], for changes in the history.
-    pub fn of_changes(mut changes: Vec<OmittedChange>, limit: usize) -> Self {
-        let more = changes.len() > limit;
-        changes.truncate(limit);
-        let next_cursor = changes.last().filter(|_| more).map(|last| encode_cursor(&last.position));
-        let file = |OmittedChange { commit, path, reason, .. }| {
-            let mut file =
-                NotIndexedFile::from(repo::NotIndexed { path, reason, revisions: vec![commit] });
-            if reason == OmitReason::TooLarge {
-                "the change exceeds a size limit of the history".clone_into(&mut file.message);
-            }
-            file
-        };
-        Self { files: changes.into_iter().map(file).collect(), next_cursor }
-    }
-
-    /// Like [`NotIndexedList::of`], for excluded files.
-    pub fn of_excluded(mut files: Vec<repo::manager::ExcludedFile>, limit: usize) -> Self {
-        let more = files.len() > limit;
-        files.truncate(limit);
-        let next_cursor = files.last().filter(|_| more).map(|last| encode_cursor(&last.path));
-        let file = |file: repo::manager::ExcludedFile| {
-            let (path, path_base64) = text_of(file.path);
-            let reason = "excluded".to_owned();
-            let message = "excluded by a pattern or by .sourcegraph/ignore".to_owned();
-            NotIndexedFile { path, path_base64, reason, message, revisions: file.revisions }
-        };
-        Self { files: files.into_iter().map(file).collect(), next_cursor }
-    }
-
-    /// Merges the pages of a repository's parts into one page, ordered by path.
-    pub fn united(mut self, others: Vec<Self>, limit: usize) -> Self {
-        let mut more = self.next_cursor.is_some();
-        for other in others {
-            more |= other.next_cursor.is_some();
-            self.files.extend(other.files);
-        }
-        self.files.sort_by_cached_key(NotIndexedFile::path_bytes);
-        more |= self.files.len() > limit;
-        self.files.truncate(limit);
-        let last = self.files.last().filter(|_| more);
-        self.next_cursor = last.map(|last| encode_cursor(&last.path_bytes()));
-        self
-    }
-}
-
-impl NotIndexedFile {
-    fn path_bytes(&self) -> Vec<u8> {
-        bytes_of(&self.path, self.path_base64.as_deref())
-    }
-}
-
-/// A file whose content or definitions are not in the index.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct NotIndexedFile {
-    /// Path from the repository's root.
-    pub path: String,
-    /// The path's bytes in base64, if they are not UTF-8.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub path_base64: Option<String>,
-    /// Machine-readable reason.
-    pub reason: String,
-    /// Human-readable reason.
-    pub message: String,
-    /// The revisions that contain the file; with `history=true`, the commit that changed the file.
-    pub revisions: Vec<String>,
-}
-
-/// The content and metadata of a file at a revision.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct File {
-    /// Path from the repository's root.
-    pub path: String,
-    /// The path's bytes in base64, if they are not UTF-8.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub path_base64: Option<String>,
-    /// Revision that was read.
-    pub revision: String,
-    /// Id of the commit that `revision` points to.
-    pub commit: String,
-    /// Git object id.
-    pub object: String,
-    /// `file`, `executable` or `symlink` (the content is the link's target).
-    pub kind: String,
-    /// Size of the file, in bytes.
-    pub size_bytes: u64,
-    /// The content; undecodable bytes are replaced by U+FFFD.
-    pub content: String,
-    /// The exact bytes in base64, if they are not UTF-8.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub content_base64: Option<String>,
-    /// The content's encoding, such as `windows-1252`, if it was decoded.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub encoding: Option<String>,
-    /// The file's owners, by the `CODEOWNERS` of the default branch.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub owners: Vec<String>,
-}
-
-/// The listing of a folder at a revision.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-pub struct Tree {
-    /// Folders first, then by name.
-    pub entries: Vec<TreeEntry>,
-}
-
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct TreeEntry {
-    /// The last component of `path`.
-    pub name: String,
-    /// Path from the repository's root.
-    pub path: String,
-    /// The path's bytes in base64, if they are not UTF-8.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub path_base64: Option<String>,
-    /// `folder`, `file`, `executable`, `symlink` or `submodule`.
-    pub kind: String,
-    /// Git object id.
-    pub object: String,
-    /// Size of a file or symbolic link in bytes; null if the server lacks its object.
-    pub size_bytes: Option<u64>,
-}
-
 fn readiness(of: repo::Readiness) -> String {
     let word = match of {
         repo::Readiness::Pending => "pending",
@@ -534,81 +351,5 @@ impl Phase {
             Self::Listing => "listing",
             Self::Indexing => "indexing",
         }
-    }
-}
-
-impl From<repo::Event> for Event {
-    fn from(event: repo::Event) -> Self {
-        Self { at: time_of(event.at), kind: event.kind.as_str().to_owned(), message: event.message }
-    }
-}
-
-impl From<repo::NotIndexed> for NotIndexedFile {
-    fn from(file: repo::NotIndexed) -> Self {
-        let (path, path_base64) = text_of(file.path);
-        let reason = serde_json::to_value(file.reason)
-            .ok()
-            .and_then(|value| value.as_str().map(str::to_owned))
-            .unwrap_or_default();
-        Self {
-            path,
-            path_base64,
-            reason,
-            message: file.reason.explain().to_owned(),
-            revisions: file.revisions,
-        }
-    }
-}
-
-impl From<repo::FileContent> for File {
-    fn from(file: repo::FileContent) -> Self {
-        let (path, path_base64) = text_of(file.path);
-        let size_bytes = file.content.len() as u64;
-        let (content, content_base64, encoding) = match encoding::decode(&file.content, None) {
-            Some((text, encoding)) => {
-                (text, Some(STANDARD.encode(&file.content)), Some(encoding.to_string()))
-            }
-            None => {
-                let (text, exact) = text_of(file.content);
-                (text, exact, None)
-            }
-        };
-        Self {
-            path,
-            path_base64,
-            revision: file.revision,
-            commit: file.commit,
-            object: file.object,
-            kind: kind_word(file.kind).to_owned(),
-            size_bytes,
-            content,
-            content_base64,
-            encoding,
-            owners: Vec::new(),
-        }
-    }
-}
-
-impl From<repo::TreeEntry> for TreeEntry {
-    fn from(entry: repo::TreeEntry) -> Self {
-        let (path, path_base64) = text_of(entry.path);
-        Self {
-            name: String::from_utf8_lossy(&entry.name).into_owned(),
-            path,
-            path_base64,
-            kind: kind_word(entry.kind).to_owned(),
-            object: entry.object,
-            size_bytes: entry.size,
-        }
-    }
-}
-
-fn kind_word(kind: repo::TreeKind) -> &'static str {
-    match kind {
-        repo::TreeKind::Folder => "folder",
-        repo::TreeKind::File => "file",
-        repo::TreeKind::Executable => "executable",
-        repo::TreeKind::Symlink => "symlink",
-        repo::TreeKind::Submodule => "submodule",
     }
 }

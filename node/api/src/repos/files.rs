@@ -1,0 +1,120 @@
+//! The files and folders of a revision.
+
+use aeterna_index::encoding;
+use aeterna_repo as repo;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::text_of;
+
+/// The content and metadata of a file at a revision.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct File {
+    /// Path from the repository's root.
+    pub path: String,
+    /// The path's bytes in base64, if they are not UTF-8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub path_base64: Option<String>,
+    /// Revision that was read.
+    pub revision: String,
+    /// Id of the commit that `revision` points to.
+    pub commit: String,
+    /// Git object id.
+    pub object: String,
+    /// `file`, `executable` or `symlink` (the content is the link's target).
+    pub kind: String,
+    /// Size of the file, in bytes.
+    pub size_bytes: u64,
+    /// The content; undecodable bytes are replaced by U+FFFD.
+    pub content: String,
+    /// The exact bytes in base64, if they are not UTF-8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub content_base64: Option<String>,
+    /// The content's encoding, such as `windows-1252`, if it was decoded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub encoding: Option<String>,
+    /// The file's owners, by the `CODEOWNERS` of the default branch.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub owners: Vec<String>,
+}
+
+/// The listing of a folder at a revision.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct Tree {
+    /// Folders first, then by name.
+    pub entries: Vec<TreeEntry>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct TreeEntry {
+    /// The last component of `path`.
+    pub name: String,
+    /// Path from the repository's root.
+    pub path: String,
+    /// The path's bytes in base64, if they are not UTF-8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub path_base64: Option<String>,
+    /// `folder`, `file`, `executable`, `symlink` or `submodule`.
+    pub kind: String,
+    /// Git object id.
+    pub object: String,
+    /// Size of a file or symbolic link in bytes; null if the server lacks its object.
+    pub size_bytes: Option<u64>,
+}
+
+impl From<repo::FileContent> for File {
+    fn from(file: repo::FileContent) -> Self {
+        let (path, path_base64) = text_of(file.path);
+        let size_bytes = file.content.len() as u64;
+        let (content, content_base64, encoding) = match encoding::decode(&file.content, None) {
+            Some((text, encoding)) => {
+                (text, Some(STANDARD.encode(&file.content)), Some(encoding.to_string()))
+            }
+            None => {
+                let (text, exact) = text_of(file.content);
+                (text, exact, None)
+            }
+        };
+        Self {
+            path,
+            path_base64,
+            revision: file.revision,
+            commit: file.commit,
+            object: file.object,
+            kind: kind_word(file.kind).to_owned(),
+            size_bytes,
+            content,
+            content_base64,
+            encoding,
+            owners: Vec::new(),
+        }
+    }
+}
+
+impl From<repo::TreeEntry> for TreeEntry {
+    fn from(entry: repo::TreeEntry) -> Self {
+        let (path, path_base64) = text_of(entry.path);
+        Self {
+            name: String::from_utf8_lossy(&entry.name).into_owned(),
+            path,
+            path_base64,
+            kind: kind_word(entry.kind).to_owned(),
+            object: entry.object,
+            size_bytes: entry.size,
+        }
+    }
+}
+
+fn kind_word(kind: repo::TreeKind) -> &'static str {
+    match kind {
+        repo::TreeKind::Folder => "folder",
+        repo::TreeKind::File => "file",
+        repo::TreeKind::Executable => "executable",
+        repo::TreeKind::Symlink => "symlink",
+        repo::TreeKind::Submodule => "submodule",
+    }
+}
