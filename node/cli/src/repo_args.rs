@@ -86,6 +86,9 @@ pub enum RepoCommand {
         /// Leave paths out of the index, by a pattern as in .gitignore; repeatable.
         #[arg(long = "exclude-path", value_name = "PATTERN")]
         exclude_paths: Vec<String>,
+        /// Also add its submodules, including nested ones, and wait for all. URL may be the name of an indexed repository.
+        #[arg(long)]
+        submodules: bool,
         /// Wait until it is searchable.
         #[arg(long)]
         wait: bool,

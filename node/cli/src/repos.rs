@@ -5,6 +5,7 @@ mod format;
 mod jobs;
 mod lists;
 mod paths;
+mod submodules;
 
 use std::io::{self, Write};
 
@@ -44,7 +45,7 @@ struct RepoCommands {
 impl RepoCommands {
     async fn run(&self, command: &RepoCommand) -> Result<Exit, CommandError> {
         match command {
-            RepoCommand::Add { url, name, branches, exclude_paths, wait } => {
+            RepoCommand::Add { url, name, branches, exclude_paths, submodules, wait } => {
                 let request = |url| AddRequest {
                     url,
                     name: name.clone(),
@@ -52,7 +53,7 @@ impl RepoCommands {
                     exclude_paths: exclude_paths.clone(),
                 };
                 let requests = Vec::from_iter(clones::sources(url).into_iter().map(request));
-                self.add_all(&requests, *wait).await
+                self.add_all(&requests, *wait, *submodules).await
             }
             RepoCommand::Set(change) => {
                 let before = self.get(&existing_repository(&change.repository)).await?;

@@ -16,6 +16,7 @@ impl RepoCommands {
         &self,
         requests: &[AddRequest],
         wait: bool,
+        submodules: bool,
     ) -> Result<Exit, CommandError> {
         if let [AddRequest { name: Some(_), .. }, _, ..] = requests {
             let count = requests.len();
@@ -25,7 +26,7 @@ impl RepoCommands {
         }
         let mut exit = Exit::Success;
         for request in requests {
-            match self.add(request, wait).await {
+            match self.add_parent(request.clone(), wait, submodules).await {
                 Ok(Exit::Success) => {}
                 Ok(failed) => exit = failed,
                 Err(CommandError::Client(ClientError::Problem(problem))) if requests.len() > 1 => {
@@ -38,7 +39,42 @@ impl RepoCommands {
         Ok(exit)
     }
 
-    async fn add(&self, request: &AddRequest, wait: bool) -> Result<Exit, CommandError> {
+    /// Adds a repository, and then adds or names its submodules.
+    async fn add_parent(
+        &self,
+        mut request: AddRequest,
+        wait: bool,
+        submodules: bool,
+    ) -> Result<Exit, CommandError> {
+        if submodules && !request.url.starts_with('/') && !request.url.contains(':') {
+            let known = self.get(&request.url).await?;
+            let has_options = request.name.is_some()
+                || !request.branches.is_empty()
+                || !request.exclude_paths.is_empty();
+            if !has_options && known.indexed_at.is_some() {
+                return self.add_submodules(&known.id).await;
+            }
+            request.url = known.repository.url;
+            if !has_options {
+                request.branches = known.repository.branches;
+            }
+        }
+        match self.add(&request, wait || submodules).await? {
+            (id, Exit::Success) if submodules => self.add_submodules(&id).await,
+            (id, Exit::Success) => {
+                self.name_submodules(&id).await;
+                Ok(Exit::Success)
+            }
+            (_, failed) => Ok(failed),
+        }
+    }
+
+    /// Returns the id of the repository, and the outcome of its job.
+    pub(super) async fn add(
+        &self,
+        request: &AddRequest,
+        wait: bool,
+    ) -> Result<(String, Exit), CommandError> {
         let post = self.client.request(Method::POST, &["api", "v1", "repos"]).json(request);
         let added = self.client.json::<RepositoryReport>(post).await;
         let earlier = match &added {
@@ -56,7 +92,7 @@ impl RepoCommands {
                 // A change needs more permissions than an addition.
                 Err(CommandError::Client(ClientError::Problem(problem)))
                     if problem.status == 403 => {}
-                changed => return changed,
+                changed => return Ok((earlier.repository.id, changed?)),
             }
         }
         let repository = added?;
@@ -68,10 +104,12 @@ impl RepoCommands {
         {
             eprintln!("note: {OPEN_TO_VISITORS}");
         }
+        let id = repository.id.clone();
         // The repository already existed, and its last sync failed. Retry, as the cause may have been fixed.
-        if wait && repository.state == "error" {
-            return self.start_job(&repository.id, "sync", true).await;
-        }
-        self.started(repository, None, wait).await
+        let exit = match wait && repository.state == "error" {
+            true => self.start_job(&id, "sync", true).await?,
+            false => self.started(repository, None, wait).await?,
+        };
+        Ok((id, exit))
     }
 }
