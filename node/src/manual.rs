@@ -20,6 +20,7 @@ pub static PAGES: &[Page] = pages![
         "command-line"
         "web"
         "history"
+        "submodules"
         "navigation"
         "questions"
         "pasted-errors"

@@ -82,6 +82,7 @@ mod serve;
 mod set_aside;
 mod storage;
 mod structure;
+mod submodules;
 mod tokens;
 mod topics;
 mod traces;

@@ -65,6 +65,7 @@ mod scip;
 mod scip_parts;
 mod src_upload;
 pub mod starting;
+mod submodules;
 mod tokens;
 
 use std::sync::Arc;
@@ -123,6 +124,7 @@ fn described(state: &Arc<ServerState>) -> OpenApiRouter<RouteState> {
         .routes(routes!(repos::not_indexed))
         .routes(routes!(files::file))
         .routes(routes!(files::tree))
+        .routes(routes!(submodules::submodules))
         .routes(routes!(history::history))
         .routes(routes!(history::blame))
         .routes(routes!(commits::commit))

@@ -12,7 +12,7 @@ use aeterna_index::OmittedChange;
 use aeterna_repo::catalog::Transition;
 use aeterna_repo::catalog::naming::RepositoryChanges;
 use aeterna_repo::catalog::scip::Upload;
-use aeterna_repo::git::{CommitDetails, CommitLog, LineOrigins, PathLog};
+use aeterna_repo::git::{CommitDetails, CommitLog, DeclaredSubmodule, LineOrigins, PathLog};
 use aeterna_repo::manager::{CommitFiles, Comparison, Diff, ExcludedFile};
 use aeterna_repo::{
     Event, ExclusionError, FileContent, ManagerError, NotIndexed, Operations, Repository, TreeEntry,
@@ -199,6 +199,14 @@ impl CheckedRepository {
         path: &[u8],
     ) -> Result<Vec<TreeEntry>, ManagerError> {
         self.operations().tree(self.id, revision, path).await
+    }
+
+    pub async fn submodules(
+        &self,
+        revision: Option<&str>,
+        limit: usize,
+    ) -> Result<Vec<(DeclaredSubmodule, String)>, ManagerError> {
+        self.operations().submodules(self.id, revision, limit).await
     }
 
     pub async fn path_log(

@@ -21,6 +21,7 @@ pub mod problem;
 pub mod proxy;
 pub mod search;
 mod server;
+pub mod submodules;
 pub mod visible;
 
 pub use self::server::Server;

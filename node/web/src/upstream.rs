@@ -165,7 +165,7 @@ async fn connected(visitor: &Visitor, url: &mut Url, is_web: bool) -> Option<(Ki
 }
 
 /// Converts the URL of a git remote to that of its web page.
-pub fn web_url(remote: &str) -> Option<Url> {
+fn web_url(remote: &str) -> Option<Url> {
     let remote = match remote.split_once(':') {
         Some((host, path)) if !path.starts_with("//") => format!("ssh://{host}/{path}"),
         _ => remote.to_owned(),

@@ -64,6 +64,7 @@ mod history_archives;
 pub mod import;
 mod issue_notifications;
 mod jobs;
+mod locations;
 mod memory;
 mod memory_refresh;
 mod migrations;

@@ -81,6 +81,8 @@ migrations! {
     "20270102000021_import",
     "20270103000001_pull_requests",
     "20270103000002_pull_request_readers",
+    "20270103000050_origins",
+    "20270103000051_url_paths",
 }
 
 /// The table in which `sqlx migrate run` records migrations too. Nodes ignore unknown entries in it, so that nodes of

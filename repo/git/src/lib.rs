@@ -127,6 +127,7 @@ pub use self::{
     renames::find_renames,
     selection::newest,
     snapshot::{FolderFiles, Snapshot, committed},
+    submodules::{DeclaredSubmodule, cloned_from, declared_submodules},
     tips::{Tip, Tips, committed_at},
     wiki_pages::{Page, read_pages},
 };

@@ -149,6 +149,9 @@ pub(super) async fn fetch(
             Err(_) => git::remove_folder(&temporary)?,
         }
         inner.note_fetch(&runtime, &repository, (&remote, &context), fetched.as_ref().err())?;
+        if let (RemoteUrl::Local(path), Ok(_)) = (&url, &fetched) {
+            runtime.block_on(inner.catalog.set_origin(id, git::cloned_from(path).as_ref()))?;
+        }
         Ok(fetched?)
     };
     let record_failure = |error: &ManagerError| spans::failed(&tracing::Span::current(), error);

@@ -54,6 +54,7 @@ mod shard_backend;
 mod shards;
 mod shutdown;
 mod status;
+mod submodules;
 mod types;
 mod unindexed_files;
 mod update;
@@ -95,6 +96,8 @@ pub use operations::{ForgeFacts, NewUrl, Operations};
 pub use pushes::{PushReader, PushedFiles};
 pub use remote_access::{RemoteAccess, RemoteCall, RemoteObserver};
 pub use scip::CommitFiles;
+#[doc(hidden)]
+pub use submodules::ResolvedSubmodule;
 pub use types::{
     AddRepository, Added, FileContent, Health, IdleDays, NotIndexed, PartPlacer, Pause, TreeEntry,
     TreeKind,

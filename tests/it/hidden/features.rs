@@ -4,6 +4,7 @@
 //! can reveal it.
 
 mod requests;
+mod submodules;
 
 use self::requests::Outsider;
 use super::{VISITOR, World, comparable};
