@@ -63,7 +63,9 @@ pub(super) async fn waits_for_code(
     let (Some(code), None) = (code_of_pull_requests(&repository.url), repository.indexed_at) else {
         return Ok(false);
     };
-    if inner.index.shard_of(code)?.is_indexed(code)
+    // The source replaces a companion that an import has separated from its code.
+    if inner.index.number_of(code) != inner.index.number_of(repository.id)
+        || inner.index.shard_of(code)?.is_indexed(code)
         || inner
             .catalog
             .record(code)
