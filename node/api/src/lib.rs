@@ -50,6 +50,8 @@ pub mod origin;
 pub mod pasted;
 pub mod problem;
 #[doc(hidden)]
+pub mod pull_request_file;
+#[doc(hidden)]
 pub mod qualified;
 pub mod query;
 pub mod question;
@@ -60,6 +62,7 @@ pub mod report;
 pub mod repos;
 pub mod requests;
 pub mod result;
+mod result_names;
 pub mod saved;
 pub mod search;
 pub mod similar;

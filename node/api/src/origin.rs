@@ -79,6 +79,13 @@ pub struct Origin {
 }
 
 impl Origin {
+    /// Returns whether a result in the JSON of an answer has one of these fields.
+    #[doc(hidden)]
+    pub fn occurs_in(answer: &[u8]) -> bool {
+        std::str::from_utf8(answer)
+            .is_ok_and(|text| text.contains("\"pullRequest\":") || text.contains("\"submodule\":"))
+    }
+
     /// Reads these fields from the JSON of a result, as the server has written it.
     pub fn from_json(result: &[u8]) -> serde_json::Result<Self> {
         if result.starts_with(USUAL_START) {
