@@ -57,6 +57,18 @@ proptest! {
 }
 
 #[test]
+fn steps_for_submodules_reach_the_other_node_and_its_cache_key() {
+    let plain = request([2; 17]);
+    for step in [SubmoduleStep::Detect, SubmoduleStep::List, SubmoduleStep::Search] {
+        for cursor in [None, Some("00ff".to_owned())] {
+            let sent = plain.clone().after(cursor).with_submodules(step, Vec::new());
+            assert_eq!(format!("{:?}", received(&sent)), format!("{sent:?}"));
+            assert_ne!(sent.cache_key(), plain.cache_key());
+        }
+    }
+}
+
+#[test]
 fn nodes_without_access_control_refuse_signed_in_callers() {
     let begin = || Begin { map_version: 7, away: Vec::new(), pinned: String::new() };
     let guarded = encode_message(NodeMessage::Begin(begin()), true).unwrap();
