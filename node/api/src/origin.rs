@@ -7,7 +7,6 @@ use std::ops::{Deref, DerefMut};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::json;
 use crate::search::SearchResult;
 
 /// The start of a result that has no [`Origin`].
@@ -52,15 +51,6 @@ pub struct Submodule {
 impl Submodule {
     pub fn new(repository: impl Into<String>, path: impl Into<String>) -> Self {
         Self { repository: repository.into(), path: path.into() }
-    }
-
-    /// Adds the field `submodule` to the JSON of a result.
-    pub fn add_to(&self, result: &mut Vec<u8>) {
-        if let Some(fields) = result.strip_prefix(b"{") {
-            let own = json(self);
-            let parts: [&[u8]; 4] = [b"{\"submodule\":", &own, b",", fields];
-            *result = parts.concat();
-        }
     }
 }
 

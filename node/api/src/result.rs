@@ -12,7 +12,7 @@ use serde::Serialize;
 use time::OffsetDateTime;
 
 use super::changes::{Change, MatchedHunk};
-use super::origin::PullRequest;
+use super::origin::{PullRequest, Submodule};
 use super::search::{ForgePage, SearchResult};
 use super::{json, time_of};
 #[allow(deprecated)]
@@ -63,13 +63,16 @@ fn write_before_chunks(found: &Finding, into: &mut Vec<u8>) {
         (None, MatchKind::Symbol) => "symbol",
         (None, MatchKind::Repository) => "repository",
     };
-    match found.pull_request.as_deref() {
-        Some(pull_request) => {
-            field(into, "{\"pullRequest\":", &PullRequest::from(pull_request));
-            write_string(into, ",\"type\":", kind);
-        }
-        None => write_string(into, "{\"type\":", kind),
+    into.push(b'{');
+    if let Some(pull_request) = found.pull_request.as_deref() {
+        field(into, "\"pullRequest\":", &PullRequest::from(pull_request));
+        into.push(b',');
     }
+    if let Some(place) = found.submodule.as_deref() {
+        field(into, "\"submodule\":", &Submodule::new(&place.repository, &place.path));
+        into.push(b',');
+    }
+    write_string(into, "\"type\":", kind);
     write_string(into, ",\"repository\":", &found.repository.name);
     write_string(into, ",\"repositoryId\":", &found.repository.whole().to_string());
     match ticket {
@@ -190,7 +193,7 @@ mod tests {
     use aeterna_index::{ContentId, RepositoryId, RepositoryInfo};
 
     use super::*;
-    use crate::origin::{FoundResult, Submodule};
+    use crate::origin::FoundResult;
     use crate::search::SearchResult;
 
     fn position(offset: u64) -> Position {
@@ -257,17 +260,14 @@ mod tests {
     }
 
     #[test]
-    fn results_name_their_pull_request_or_submodule() {
-        let (mut found, mut included, mut changed) = (full(), Vec::new(), Vec::new());
-        write_finding(&found, &mut included);
-        Submodule::new("o/parent", "lib").add_to(&mut included);
+    fn a_result_names_its_pull_request() {
+        let (mut found, mut written) = (full(), Vec::new());
         found.pull_request =
             Some(Box::new(aeterna_index::PullRequest { number: 7, ..Default::default() }));
-        write_finding(&found, &mut changed);
-        let read = [&included, &changed].map(|written| FoundResult::from_json(written).unwrap());
-        assert_eq!(read[0].origin.submodule, Some(Submodule::new("o/parent", "lib")));
-        assert_eq!(read[1].origin.pull_request.as_ref().map(|one| one.number), Some(7));
-        assert_eq!(read.map(|one| json(&one)), [included, changed]);
+        write_finding(&found, &mut written);
+        let read = FoundResult::from_json(&written).unwrap();
+        assert_eq!(read.origin.pull_request.as_ref().map(|one| one.number), Some(7));
+        assert_eq!(json(&read), written);
     }
 
     #[test]
