@@ -20,6 +20,7 @@ pub static PAGES: &[Page] = pages![
         "command-line"
         "web"
         "history"
+        "pull-requests"
         "submodules"
         "navigation"
         "questions"
