@@ -113,7 +113,7 @@ impl Finder<'_> {
                     self.skip(GapReason::RepositoryNotIndexed, NO_URL, name(path));
                     continue;
                 };
-                let known = declared.iter().rposition(|one| one.url == entry.url);
+                let known = declared.iter().rposition(|one| one == entry);
                 pins.push((known.unwrap_or(declared.len()), path, commit, revision));
                 declared.extend(known.is_none().then(|| entry.clone()));
             }
