@@ -1,0 +1,36 @@
+//! The names under which pages, commands and tools show results from pull requests and submodules.
+
+use super::bytes_of;
+use super::origin::{FoundResult, PullRequest};
+
+impl FoundResult {
+    /// Returns the repository that was searched, which is the parent for a file in a submodule.
+    pub fn outer_repository(&self) -> &str {
+        self.origin.submodule.as_ref().map_or(&self.result.repository, |one| &one.repository)
+    }
+
+    /// Returns the path from the root of [`Self::outer_repository`].
+    pub fn outer_path(&self) -> Vec<u8> {
+        let path = bytes_of(&self.path, self.path_base64.as_deref());
+        match &self.origin.submodule {
+            Some(submodule) => [submodule.path.as_bytes(), path.as_slice()].join(&b'/'),
+            None => path,
+        }
+    }
+
+    /// Returns the revision at which the file can be read in its own repository.
+    pub fn revision(&self) -> &str {
+        match self.origin.submodule {
+            Some(_) => &self.commit,
+            None => self.branches.first().map_or("", String::as_str),
+        }
+    }
+}
+
+impl PullRequest {
+    /// Returns `"TITLE" by AUTHOR URL`. The caller must escape control characters.
+    pub fn described(&self) -> String {
+        let by = if self.author.is_empty() { "" } else { " by " };
+        format!("\"{}\"{by}{} {}", self.title, self.author, self.url)
+    }
+}
