@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 use std::io::{self, BufWriter, IsTerminal, Stdout};
 
+use aeterna_node_api::origin::FoundResult;
 use aeterna_node_api::report::total;
 use aeterna_node_api::search::{Count, Relation, ResultType, SearchResult};
 use aeterna_query::{About, Query};
 
 use super::PrintError;
 use super::paths::LocalPaths;
-use super::printer::{Form, Lines, Printer};
+use super::printer::{Form, Lines, Printer, source};
 use super::spool::{Entry, SpooledAnswer};
 use super::text::printable;
 
@@ -29,6 +30,8 @@ pub struct Listing {
     kind: Option<ResultType>,
     /// Repositories of the results in `Form::Vimgrep`, which prints paths without their repository.
     repositories: BTreeSet<String>,
+    /// Numbers of their pull requests.
+    pull_requests: BTreeSet<u64>,
     cut: TruncatedFiles,
 }
 
@@ -52,6 +55,7 @@ impl Listing {
             is_full: false,
             kind: None,
             repositories: BTreeSet::new(),
+            pull_requests: BTreeSet::new(),
             cut: TruncatedFiles::default(),
         }
     }
@@ -88,7 +92,7 @@ impl Listing {
     /// Prints related results, whose passages are never shortened.
     pub fn passages(&mut self, related: &[SearchResult]) -> Result<(), PrintError> {
         self.printer.show_whole_files();
-        related.iter().try_for_each(|result| self.add(result))
+        related.iter().try_for_each(|result| self.add(&result.clone().into()))
     }
 
     /// Ends the output without reporting omitted results.
@@ -107,12 +111,14 @@ impl Listing {
         Ok(())
     }
 
-    fn add(&mut self, result: &SearchResult) -> Result<(), PrintError> {
+    fn add(&mut self, result: &FoundResult) -> Result<(), PrintError> {
         self.kind.get_or_insert(result.kind);
         if self.form == Form::Vimgrep {
             check_file(result)?;
-            self.repositories
-                .extend(self.printer.names_repositories().then(|| result.repository.clone()));
+            self.repositories.extend(
+                self.printer.names_repositories().then(|| result.outer_repository().to_owned()),
+            );
+            self.pull_requests.extend(result.origin.pull_request.as_ref().map(|one| one.number));
         }
         // With `-l` and `--count` the limit counts files, so further definitions in a listed file do not exceed it.
         self.is_full |= self.limit == Some(self.shown) && !self.printer.has(result);
@@ -131,6 +137,7 @@ impl Listing {
         self.printer.finish()?;
         self.cut.warn();
         warn_of_several_repositories(&self.repositories);
+        warn_of_several_pull_requests(&self.pull_requests);
         if has_more || self.is_full {
             rest(query, count, self.kind, self.shown);
         }
@@ -150,7 +157,7 @@ fn check_file(result: &SearchResult) -> Result<(), PrintError> {
         | ResultType::Org
         | ResultType::Diff
         | ResultType::Commit => {
-            let detail = "`--vimgrep` prints positions in files, but this query finds no files: remove `type:`";
+            let detail = "`--vimgrep` prints positions in files, but this query finds no files: remove `type:`, `added:` and `removed:`";
             Err(PrintError::Answer(detail.to_owned()))
         }
     }
@@ -167,6 +174,14 @@ fn warn_of_several_repositories(repositories: &BTreeSet<String>) {
     }
 }
 
+fn warn_of_several_pull_requests(numbers: &BTreeSet<u64>) {
+    if let (true, Some(first)) = (numbers.len() > 1, numbers.first()) {
+        eprintln!(
+            "note: these files are in several pull requests, which the paths do not name; add pr:{first} to search one"
+        );
+    }
+}
+
 /// Files with more matches than the server returns per file.
 #[derive(Default)]
 struct TruncatedFiles {
@@ -175,9 +190,9 @@ struct TruncatedFiles {
 }
 
 impl TruncatedFiles {
-    fn add(&mut self, result: &SearchResult) {
+    fn add(&mut self, result: &FoundResult) {
         if self.files == 0 {
-            self.first = printable(format!("{}:{}", result.repository, result.path).as_bytes());
+            self.first = printable(&[source(result).into_bytes(), result.outer_path()].join(&b':'));
         }
         self.files += 1;
     }

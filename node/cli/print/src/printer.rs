@@ -7,9 +7,8 @@ use std::io::{self, BufRead, Write};
 
 use aeterna_node_api::bytes_of;
 use aeterna_node_api::change_lines::short_commit;
-use aeterna_node_api::search::{
-    Chunk, Explain, Facets, ForgePage, Position, ResultType, SearchResult,
-};
+use aeterna_node_api::origin::FoundResult;
+use aeterna_node_api::search::{Chunk, Explain, Facets, ForgePage, Position, ResultType};
 use aeterna_node_api::worth::LineWorths;
 use anstyle::{AnsiColor, Style};
 use xxhash_rust::xxh3::xxh3_64;
@@ -20,6 +19,7 @@ use super::text::{one_line, paint, printable};
 const PATH: Style = AnsiColor::Magenta.on_default().bold();
 const LINE: Style = AnsiColor::Green.on_default();
 const MATCH: Style = AnsiColor::Red.on_default().bold();
+const SOURCE: Style = AnsiColor::Yellow.on_default();
 const DIM: Style = Style::new().dimmed();
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,8 +70,8 @@ pub struct Printer<W> {
     paths: HashSet<u64>,
     /// In `Form::Counts`: the current file and its matches so far.
     counted: Option<(Vec<u8>, u64)>,
-    /// The commit in the last heading that was printed, so that its heading is not repeated.
-    commit: String,
+    /// The commit or pull request in the last heading that was printed, so that its heading is not repeated.
+    source: String,
     local: LocalPaths,
     /// The typed query, by which the lines of a shortened file are chosen.
     query: String,
@@ -96,7 +96,7 @@ impl<W: Write> Printer<W> {
             printed: false,
             paths: HashSet::new(),
             counted: None,
-            commit: String::new(),
+            source: String::new(),
             local: LocalPaths::default(),
             query: String::new(),
         }
@@ -121,7 +121,7 @@ impl<W: Write> Printer<W> {
     }
 
     /// Writes one result. Returns false if its file was printed or counted already.
-    pub fn result(&mut self, result: &SearchResult) -> io::Result<bool> {
+    pub fn result(&mut self, result: &FoundResult) -> io::Result<bool> {
         let title = self.title(result);
         match self.form {
             Form::Grouped => self.grouped(&title, result)?,
@@ -173,7 +173,7 @@ impl<W: Write> Printer<W> {
     }
 
     /// Returns whether the result's file has already been printed.
-    pub fn has(&self, result: &SearchResult) -> bool {
+    pub fn has(&self, result: &FoundResult) -> bool {
         match self.form {
             Form::Grouped | Form::Plain | Form::Vimgrep => false,
             Form::Paths => self.paths.contains(&xxh3_64(&self.title(result))),
@@ -205,19 +205,15 @@ impl<W: Write> Printer<W> {
         Ok(self.out)
     }
 
-    /// Returns `owner/name:path`, or only the name for a repository. Results from the history have `@COMMIT` after the
-    /// name.
-    fn title(&self, result: &SearchResult) -> Vec<u8> {
-        let path = bytes_of(&result.path, result.path_base64.as_deref());
-        let mut title = result.repository.clone().into_bytes();
-        if result.change.is_some() {
-            title.extend_from_slice(format!("@{}", short_commit(&result.commit)).as_bytes());
-        }
+    /// Returns the [`source`] with `:path`, or without it for a repository.
+    fn title(&self, result: &FoundResult) -> Vec<u8> {
+        let path = result.outer_path();
+        let mut title = source(result).into_bytes();
         if !path.is_empty() {
             title.push(b':');
             title.extend_from_slice(&path);
         }
-        let on_disk = self.local.find(result.repository.as_bytes(), &path);
+        let on_disk = self.local.find(result.outer_repository().as_bytes(), &path);
         let title = on_disk.filter(|_| result.change.is_none()).unwrap_or(title);
         match (self.safe, self.lines.null) {
             (true, _) => printable(&title).into_bytes(),
@@ -233,7 +229,7 @@ impl<W: Write> Printer<W> {
     }
 
     /// Formats the metadata of an issue, a pull request, a wiki page or an account.
-    fn about(&self, result: &SearchResult) -> String {
+    fn about(&self, result: &FoundResult) -> String {
         let Some(ForgePage { title, state, author, labels, url, .. }) = &result.page else {
             return String::new();
         };
@@ -257,11 +253,27 @@ impl<W: Write> Printer<W> {
         self.out.write_all(b"\n")
     }
 
-    fn grouped(&mut self, title: &[u8], result: &SearchResult) -> io::Result<()> {
+    /// Describes the pull request or commit of a result, unless the last heading did. Returns whether it wrote a line.
+    fn heading(&mut self, result: &FoundResult) -> io::Result<bool> {
+        let source = printable(source(result).as_bytes());
+        if self.source == source {
+            return Ok(false);
+        }
+        if std::mem::replace(&mut self.printed, true) {
+            self.out.write_all(b"\n")?;
+        }
+        paint(&mut self.out, SOURCE, self.colors, source.as_bytes())?;
+        writeln!(self.out, " {}", summary(result))?;
+        self.source = source;
+        Ok(true)
+    }
+
+    fn grouped(&mut self, title: &[u8], result: &FoundResult) -> io::Result<()> {
         if let Some(change) = &result.change {
             return self.grouped_change(result, change);
         }
-        if self.printed && !result.chunks.is_empty() {
+        let has_heading = result.origin.pull_request.is_some() && self.heading(result)?;
+        if self.printed && !has_heading && !result.chunks.is_empty() {
             self.out.write_all(b"\n")?;
         }
         self.printed = true;
@@ -302,9 +314,9 @@ impl<W: Write> Printer<W> {
         Ok(())
     }
 
-    fn plain(&mut self, title: &[u8], result: &SearchResult) -> io::Result<()> {
-        if let Some(change) = &result.change {
-            return self.plain_change(title, result, change);
+    fn plain(&mut self, title: &[u8], result: &FoundResult) -> io::Result<()> {
+        if result.change.is_some() {
+            return self.plain_change(title, result);
         }
         if result.chunks.is_empty() {
             self.end_line(title, self.about(result).as_bytes())?;
@@ -326,9 +338,10 @@ impl<W: Write> Printer<W> {
     }
 
     /// Columns count bytes from 1. For a match over several lines, only the first line is printed.
-    fn vimgrep(&mut self, result: &SearchResult) -> io::Result<()> {
-        let path = bytes_of(&result.path, result.path_base64.as_deref());
-        let path = self.local.find(result.repository.as_bytes(), &path).map_or(path, Into::into);
+    fn vimgrep(&mut self, result: &FoundResult) -> io::Result<()> {
+        let path = result.outer_path();
+        let path =
+            self.local.find(result.outer_repository().as_bytes(), &path).map_or(path, Into::into);
         let path = if self.safe { printable(&path).into_bytes() } else { one_line(&path) };
         let mut is_bare = true;
         for chunk in result.chunks.iter().map(Chunk::readable) {
@@ -363,7 +376,7 @@ impl<W: Write> Printer<W> {
     }
 
     /// Writes a definition that was requested without its lines.
-    fn symbol(&mut self, result: &SearchResult) -> io::Result<()> {
+    fn symbol(&mut self, result: &FoundResult) -> io::Result<()> {
         let Some(symbol) = &result.symbol else { return Ok(()) };
         let line = symbol.range.start.line.to_string();
         paint(&mut self.out, LINE, self.colors, line.as_bytes())?;
@@ -402,6 +415,26 @@ impl<W: Write> Printer<W> {
             None => self.out.write_all(bytes),
         }
     }
+}
+
+/// Returns `owner/name`, followed by `#NUMBER` for a pull request, or `@COMMIT` for a result from the history.
+pub(crate) fn source(result: &FoundResult) -> String {
+    let name = result.outer_repository();
+    match (&result.origin.pull_request, &result.change) {
+        (Some(pull_request), _) => format!("{name}#{}", pull_request.number),
+        (None, Some(_)) => format!("{name}@{}", short_commit(&result.commit)),
+        (None, None) => name.to_owned(),
+    }
+}
+
+/// Describes a result's pull request or commit. It is escaped even in a pipe, because it is no part of a file.
+fn summary(result: &FoundResult) -> String {
+    let text = match (&result.origin.pull_request, &result.change) {
+        (Some(pull_request), _) => pull_request.described(),
+        (None, Some(change)) => change.summary(),
+        (None, None) => String::new(),
+    };
+    printable(text.as_bytes())
 }
 
 impl Lines {

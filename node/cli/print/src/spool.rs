@@ -5,11 +5,10 @@ use std::fmt;
 use std::io::{self, BufReader, Read, Seek, Write};
 
 use aeterna_node_api::lines::{END, FILE, RESULT, read_header, split_file};
+use aeterna_node_api::origin::{FoundResult, Origin};
 use aeterna_node_api::report::Completeness;
 use aeterna_node_api::search::{SearchAnswer, SearchResult};
-use serde::de::{
-    DeserializeOwned, DeserializeSeed, Error, IgnoredAny, MapAccess, SeqAccess, Visitor,
-};
+use serde::de::{DeserializeOwned, DeserializeSeed, Error, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value};
 use tempfile::SpooledTempFile;
@@ -22,7 +21,7 @@ const BUFFER_BYTES: usize = 128 << 10;
 pub enum Entry<'a> {
     /// Repository, path and matching lines of a file.
     File([&'a [u8]; 3]),
-    Result(&'a SearchResult),
+    Result(&'a FoundResult),
 }
 
 /// A buffered search response whose results have not been parsed yet.
@@ -31,6 +30,8 @@ pub struct SpooledAnswer {
     body: SpooledTempFile,
     /// Whether the body is in the lines format, and not JSON.
     is_framed: bool,
+    /// Whether a body in JSON has results from pull requests or submodules, which take longer to parse.
+    has_origins: bool,
     /// All fields except the results.
     pub rest: SearchAnswer,
     /// The query that was run in place of the one that was sent.
@@ -44,13 +45,14 @@ pub struct SpooledAnswer {
 impl SpooledAnswer {
     /// Reads all fields except the results.
     pub fn read(mut body: SpooledTempFile) -> Result<Self, PrintError> {
-        let mut results = 0;
-        let count = |_: IgnoredAny| {
+        let (mut results, mut has_origins) = (0, false);
+        let count = |origin: Origin| {
+            has_origins |= origin != Origin::default();
             results += 1;
             Ok(())
         };
         let rest = parse(&mut body, count)?;
-        Self::new(body, &rest, results)
+        Ok(Self { has_origins, ..Self::new(body, &rest, results)? })
     }
 
     /// Like [`read`](Self::read), for the lines format. It fails unless the answer is whole.
@@ -75,7 +77,16 @@ impl SpooledAnswer {
         let completeness = completeness
             .filter(|value| rest.complete || *value != Completeness::Complete)
             .unwrap_or_else(|| Completeness::decode(rest.complete, &rest.skipped));
-        Ok(Self { body, is_framed: false, rest, query, completeness, results, has_lines: false })
+        Ok(Self {
+            body,
+            is_framed: false,
+            has_origins: false,
+            rest,
+            query,
+            completeness,
+            results,
+            has_lines: false,
+        })
     }
 
     /// Passes on the results of an answer in either format.
@@ -83,15 +94,21 @@ impl SpooledAnswer {
         &mut self,
         mut take: impl FnMut(Entry<'_>) -> Result<(), PrintError>,
     ) -> Result<(), PrintError> {
+        if self.has_origins {
+            return self.each(|result: Value| {
+                let found = FoundResult::from_json(&aeterna_node_api::json(&result));
+                take(Entry::Result(&found.map_err(unreadable)?))
+            });
+        }
         if !self.is_framed {
-            return self.each(|result: SearchResult| take(Entry::Result(&result)));
+            return self.each(|result: SearchResult| take(Entry::Result(&result.into())));
         }
         let end = frames(&mut self.body, |kind, payload| match kind {
             FILE => {
                 let file = split_file(payload).ok_or_else(|| unreadable("a file has no path"))?;
                 take(Entry::File(file))
             }
-            RESULT => take(Entry::Result(&serde_json::from_slice(payload).map_err(unreadable)?)),
+            RESULT => take(Entry::Result(&FoundResult::from_json(payload).map_err(unreadable)?)),
             // Later releases may add kinds, which are no results.
             _ => Ok(()),
         });

@@ -2,15 +2,14 @@
 
 use std::io::{self, Write};
 
-use aeterna_node_api::change_lines::short_commit;
 use aeterna_node_api::changes::{Change, LineChange};
-use aeterna_node_api::search::{ResultType, SearchResult};
+use aeterna_node_api::origin::FoundResult;
+use aeterna_node_api::search::ResultType;
 use anstyle::{AnsiColor, Style};
 
-use super::{DIM, Lines, PATH, Printer, lines, separator};
+use super::{DIM, Lines, PATH, Printer, lines, separator, summary};
 use crate::text::{paint, printable};
 
-const COMMIT: Style = AnsiColor::Yellow.on_default();
 const ADDED: Style = AnsiColor::Green.on_default();
 const REMOVED: Style = AnsiColor::Red.on_default();
 /// Default number of changed lines above and below a match on a terminal.
@@ -20,19 +19,10 @@ impl<W: Write> Printer<W> {
     /// Writes a heading for each commit, and below it the lines of its message or of each file.
     pub(super) fn grouped_change(
         &mut self,
-        result: &SearchResult,
+        result: &FoundResult,
         change: &Change,
     ) -> io::Result<()> {
-        let commit =
-            printable(format!("{}@{}", result.repository, short_commit(&result.commit)).as_bytes());
-        if self.commit != commit {
-            if std::mem::replace(&mut self.printed, true) {
-                self.out.write_all(b"\n")?;
-            }
-            paint(&mut self.out, COMMIT, self.colors, commit.as_bytes())?;
-            writeln!(self.out, " {}", printable(change.summary().as_bytes()))?;
-            self.commit = commit;
-        }
+        self.heading(result)?;
         if result.kind == ResultType::Commit {
             for chunk in &result.chunks {
                 // Skip line 1, the subject, which the heading already shows.
@@ -55,14 +45,9 @@ impl<W: Write> Printer<W> {
     }
 
     /// Writes `owner/name@COMMIT:path:-LINE:text` for each changed line, or one line for a commit.
-    pub(super) fn plain_change(
-        &mut self,
-        title: &[u8],
-        result: &SearchResult,
-        change: &Change,
-    ) -> io::Result<()> {
+    pub(super) fn plain_change(&mut self, title: &[u8], result: &FoundResult) -> io::Result<()> {
         if result.hunks.is_empty() {
-            let summary = printable(format!(": {}", change.summary()).as_bytes());
+            let summary = format!(": {}", summary(result));
             return self.end_line(title, summary.as_bytes());
         }
         self.changed_lines(result, Some(title), self.lines.context)
@@ -70,7 +55,7 @@ impl<W: Write> Printer<W> {
 
     fn changed_lines(
         &mut self,
-        result: &SearchResult,
+        result: &FoundResult,
         title: Option<&[u8]>,
         context: usize,
     ) -> io::Result<()> {

@@ -1,4 +1,5 @@
-use aeterna_node_api::search::{Position, Range, ResultType, Symbol};
+use aeterna_node_api::search::{Position, Range, ResultType, SearchResult, Symbol};
+use serde_json::{Value, json};
 
 use super::*;
 
@@ -55,7 +56,7 @@ fn printed_lines(
 ) -> String {
     let mut printer = Printer::new(Vec::new(), form, colors, terminal);
     for result in results {
-        printer.result(result).unwrap();
+        printer.result(&result.clone().into()).unwrap();
     }
     String::from_utf8(printer.finish().unwrap()).unwrap()
 }
@@ -186,4 +187,48 @@ fn a_file_with_very_many_matches_is_shortened_for_people() {
     defining.chunks[0].symbols.push(Symbol { name, kind, container: None, range });
     let text = printed_lines((Form::Grouped, short), false, true, &[defining]);
     assert!(text.contains("\n19:x\n45:x\n+30 matches in this file"), "{text}");
+}
+
+/// Prints a result with one matching line for each origin.
+fn printed_from(form: Form, origins: &[Value]) -> String {
+    let mut printer = Printer::new(Vec::new(), (form, Lines::default()), false, false);
+    for origin in origins {
+        let mut found = FoundResult::from(result("a.rs", "two", (0, 1), &[(0, 3)]));
+        found.chunks[0].ranges[0].start.line = 1;
+        found.origin = serde_json::from_value(origin.clone()).unwrap();
+        printer.result(&found).unwrap();
+    }
+    String::from_utf8(printer.finish().unwrap()).unwrap()
+}
+
+#[test]
+fn the_same_file_in_two_pull_requests_is_printed_for_each() {
+    let origins = [(7, "Fix\u{1b}[2J\n", "ann"), (8, "Add", "")].map(|(number, title, author)| {
+        json!({"pullRequest": {"number": number, "title": title, "author": author, "url": "URL"}})
+    });
+    let grouped = "o/r#7 \"Fix\\x1b[2J\\x0a\" by ann URL\no/r#7:a.rs\n1:two\n\n\
+        o/r#8 \"Add\" URL\no/r#8:a.rs\n1:two\n";
+    for (form, expected) in [
+        (Form::Grouped, grouped),
+        (Form::Plain, "o/r#7:a.rs:1:two\no/r#8:a.rs:1:two\n"),
+        (Form::Paths, "o/r#7:a.rs\no/r#8:a.rs\n"),
+        (Form::Counts, "o/r#7:a.rs:1\no/r#8:a.rs:1\n"),
+    ] {
+        assert_eq!(printed_from(form, &origins), expected);
+    }
+}
+
+#[test]
+fn a_file_in_a_submodule_has_its_path_in_the_parent() {
+    let origins =
+        ["x", "y/z"].map(|path| json!({"submodule": {"repository": "o/p", "path": path}}));
+    for (form, expected) in [
+        (Form::Grouped, "o/p:x/a.rs\n1:two\n\no/p:y/z/a.rs\n1:two\n"),
+        (Form::Plain, "o/p:x/a.rs:1:two\no/p:y/z/a.rs:1:two\n"),
+        (Form::Vimgrep, "x/a.rs:1:1:two\ny/z/a.rs:1:1:two\n"),
+        (Form::Paths, "o/p:x/a.rs\no/p:y/z/a.rs\n"),
+        (Form::Counts, "o/p:x/a.rs:1\no/p:y/z/a.rs:1\n"),
+    ] {
+        assert_eq!(printed_from(form, &origins), expected);
+    }
 }
