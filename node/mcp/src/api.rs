@@ -168,7 +168,7 @@ pub(crate) async fn ask_history<T: DeserializeOwned>(
     parse(&api.ask_history(call).await?)
 }
 
-fn parse<T: DeserializeOwned>(answer: &[u8]) -> Result<T, Failure> {
+pub(crate) fn parse<T: DeserializeOwned>(answer: &[u8]) -> Result<T, Failure> {
     serde_json::from_slice(answer)
         .map_err(|error| Failure(format!("the server's answer cannot be read: {error}")))
 }

@@ -11,6 +11,7 @@ use super::api::{Api, Failure, HistoryCall, Location, ask_history};
 use super::commit::{message, summary};
 use super::cursor::Cursor;
 use super::files::{Excerpt, write_group};
+use super::origins::refuse_pull_request;
 use super::rows::pieces;
 
 /// Maximum number of rows of the message that follows lines with a single commit.
@@ -23,6 +24,7 @@ pub async fn blame(
     mut answer: Answer,
     from: Option<Cursor>,
 ) -> Result<String, Failure> {
+    refuse_pull_request(location.revision.as_deref())?;
     let excerpt = Excerpt::read(api, location.clone(), lines).await?;
     let Location { repository, path, .. } = &location;
     let call = HistoryCall::new(repository, "blame", Some(&excerpt.file.commit));

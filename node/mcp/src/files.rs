@@ -2,15 +2,18 @@
 
 use std::ops::RangeInclusive;
 
+use aeterna_node_api::pull_request_file;
 use aeterna_node_api::repos::{File, Tree};
+use aeterna_node_api::search::SearchAnswer;
+use aeterna_query::regex::escaped;
 use aeterna_query::{Qualifier, Query};
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Call, Failure, Location, ask};
 use super::cursor::{Cursor, Digest, outdated};
-use super::notebook;
-use super::query::tool_query;
+use super::query::{at_path, tool_query};
 use super::rows::{one_line, pieces};
+use super::{notebook, origins};
 
 /// Parses `owner/name:path`, the format of titles in answers.
 pub fn location(text: &str, revision: Option<&str>) -> Location {
@@ -22,16 +25,24 @@ pub fn location(text: &str, revision: Option<&str>) -> Location {
     }
 }
 
-/// Returns the query for the files that match a glob; `None` if the path is not a glob.
+/// Returns the query for the files that match a glob, or that a pull request changes below a folder. Returns `None`
+/// for any other path.
 pub fn glob(location: &Location) -> Option<Query> {
+    let pull_request = origins::pull_request(location.revision.as_deref())
+        .map(|number| pull_request_file::filters(&location.repository, number));
     if !location.path.contains(['*', '?', '{']) {
-        return None;
+        let all = tool_query(pull_request?).with_type("path");
+        let below = Qualifier::Path.matching(&format!("^{}/", escaped(&location.path)));
+        return Some(if location.path.is_empty() { all } else { all.with_filter(&below) });
     }
     let is_plain = |c: char| c.is_alphanumeric() || "*{},._-+@#/".contains(c);
     // `?` matches any character, including those that would end a word of the query.
     let path = location.path.trim_start_matches("./");
     let path: String = path.chars().map(|c| if is_plain(c) { c } else { '?' }).collect();
     let query = tool_query(Qualifier::Path.unquoted(&path));
+    if let Some(filters) = pull_request {
+        return Some(query.with_filter(&filters).with_type("path"));
+    }
     let query =
         query.with_filter(&Qualifier::Repository.with(&location.repository)).with_type("path");
     let revision = location.revision.iter().map(|name| Qualifier::Revision.with(name));
@@ -60,6 +71,19 @@ pub async fn folder(
     write_group(answer, group, version, from, |shown| format!("{shown} of {total} entries so far"))
 }
 
+pub async fn fetch(api: &impl Api, location: Location) -> Result<File, Failure> {
+    let Some(number) = origins::pull_request(location.revision.as_deref()) else {
+        return ask(api, Call::File(location)).await;
+    };
+    let Location { repository, path, .. } = &location;
+    let search = pull_request_file::search(repository, number, at_path(path));
+    let found: SearchAnswer = ask(api, Call::Search(Box::new(search))).await?;
+    let result = found.results.iter().find(|one| one.repository.eq_ignore_ascii_case(repository));
+    result.and_then(pull_request_file::file).ok_or_else(|| {
+        Failure(pull_request_file::missing(repository, number, path, &found.skipped))
+    })
+}
+
 /// A range of a text file's lines.
 pub struct Excerpt {
     pub file: File,
@@ -77,7 +101,7 @@ impl Excerpt {
         lines: Option<&str>,
     ) -> Result<Self, Failure> {
         let name = one_line(&format!("{}:{}", location.repository, location.path));
-        let file: File = ask(api, Call::File(location)).await?;
+        let file = fetch(api, location).await?;
         if file.content.contains('\0') {
             return Err(Failure(format!("{name} is a binary file of {} bytes", file.size_bytes)));
         }

@@ -44,6 +44,7 @@ mod listing;
 mod locate;
 mod mistyped;
 mod notebook;
+mod origins;
 mod patch;
 mod positions;
 mod query;

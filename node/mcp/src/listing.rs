@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use aeterna_index::search::Intent;
+use aeterna_node_api::origin::FoundResult;
 use aeterna_node_api::pasted::PastedKind;
 use aeterna_node_api::reading::phrase_of_words;
 use aeterna_node_api::report::total;
@@ -15,6 +16,7 @@ use super::api::{Api, Failure};
 use super::blame::body;
 use super::cursor::{Cursor, Digest, outdated};
 use super::definitions::{self, Names};
+use super::origins::{self, Described};
 use super::query::known_prefix;
 use super::references::Uses;
 use super::results::{Content, Results, Section};
@@ -65,11 +67,14 @@ impl View {
     async fn group(
         &self,
         api: &impl Api,
-        (result, section, context): (&SearchResult, Section, u64),
+        (result, section, context): (&FoundResult, Section, u64),
         has_words: bool,
         sources: &mut Sources,
         answer: &mut Answer,
     ) -> Option<Group<Vec<Row>>> {
+        if let (Some(change), Some(_)) = (&result.change, &result.origin.pull_request) {
+            return Some(rows::changed_file(result, change, context.into()));
+        }
         match self {
             // A passage is shown whole, including lines that have no word of the question.
             _ if section == Section::Related => Some(rows::matches(result, u64::MAX)),
@@ -171,7 +176,7 @@ pub async fn write(
     let mut digest = Digest::default().with(&[results.query.text(), &context.to_string()]);
     let mut is_checked = from == Cursor::default();
     let mut sources = Sources::default();
-    let mut versions = Versions::default();
+    let (mut versions, mut described) = (Versions::default(), Described::default());
     let (mut count, mut owners, mut rest) = (0, Vec::new(), None);
     let prefix = known_prefix(&results.query).filter(|_| !matches!(view, View::Paths));
     let (has_words, mut has_passage) = (phrase_of_words(&results.query).is_some(), false);
@@ -183,7 +188,11 @@ pub async fn write(
         let commit = result.change.as_ref().map(|_| &*result.commit);
         let object = commit.or(result.object.as_deref()).unwrap_or_default();
         digest = digest.with(&[&result.repository, &result.path, object]);
-        let revision = versions.revision_to_name(&result).filter(|_| commit.is_none());
+        let origin = origins::revision(&result);
+        digest = origin.as_deref().map_or(digest, |origin| digest.with(&[origin]));
+        let revision = origin
+            .as_deref()
+            .or_else(|| versions.revision_to_name(&result).filter(|_| commit.is_none()));
         let is_further_passage =
             section == Section::Related && is_brief && std::mem::replace(&mut has_passage, true);
         if position < from.results {
@@ -242,7 +251,10 @@ pub async fn write(
                 owners.extend(found.map(|index| source.definitions[index].name.clone()));
             }
         }
-        if let Some(path) = prefix.as_ref().and_then(|prefix| title.strip_prefix(prefix)) {
+        // A path without its repository is looked up in the indexed branches, which may lack this file.
+        if origin.is_none()
+            && let Some(path) = prefix.as_ref().and_then(|prefix| title.strip_prefix(prefix))
+        {
             title = path.to_owned();
         }
         if let Some(revision) = revision {
@@ -258,6 +270,7 @@ pub async fn write(
             Section::Generated => " (generated)",
             Section::Related => " (related, not exact)",
         });
+        described.add(&result, &mut title);
         if let Some(rows) = answer.add(Group { title, rows }, skipped) {
             let shown = match from.is_for_one_file {
                 true => "The file has more matches".to_owned(),
@@ -286,7 +299,6 @@ fn with_message(result: &SearchResult, mut group: Group<Vec<Row>>) -> Group<Vec<
     group
 }
 
-/// Returns `7` or `at least 7`.
 /// The first content that was seen at each path of each repository.
 #[derive(Debug, Default)]
 struct Versions(HashMap<(String, String), Option<String>>);

@@ -130,6 +130,10 @@ async fn of_definitions(
         return Err(Failure(advice.to_owned()));
     }
     let query = filtered(&exact_query(&[typed.to_owned()]), arguments.text("filter"))?;
+    if query.searches_pull_requests() {
+        let advice = "implementations are not found in pull requests; leave out `then`, or `pr:` in `filter`";
+        return Err(Failure(advice.to_owned()));
+    }
     let page = first_page(api, &query, Content::Lines(0), answer).await?;
     page.found.skipped.iter().for_each(|gap| answer.gap(gap.sentence()));
     let names = Names::exactly(vec![split_name(typed).1]);

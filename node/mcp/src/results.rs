@@ -3,18 +3,18 @@
 use std::collections::VecDeque;
 
 use aeterna_index::search::{Intent, reads_as_sentence};
+use aeterna_node_api::origin::{FoundResult, Origin};
 use aeterna_node_api::pasted::{PastedKind, may_be_pasted};
 use aeterna_node_api::qualified::{QualifiedName, take_definitions};
 use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::reading::SENTENCE_RANGES;
-use aeterna_node_api::search::{
-    Count, Relation, ResultType, SearchAnswer, SearchParameters, SearchResult,
-};
+use aeterna_node_api::search::{Count, Relation, ResultType, SearchAnswer, SearchParameters};
 use aeterna_query::{Qualifier, Query, negated};
 
 use super::answer::Answer;
-use super::api::{Api, Call, Failure, ask};
+use super::api::{Api, Call, Failure, parse};
 use super::gaps::Gaps;
+use super::origins;
 use super::query::{lists_files, restricted, selects};
 
 /// Maximum number of files that are shown for a pasted message or bug report.
@@ -33,12 +33,14 @@ pub struct Page {
     pub query: Query,
     pub content: Content,
     pub found: SearchAnswer,
+    /// The origin of each result, if any has one.
+    origins: Vec<Origin>,
 }
 
 impl Page {
     pub async fn first(api: &impl Api, query: &Query, content: Content) -> Result<Self, Failure> {
-        let found = search(api, query, parameters(query, content)).await?;
-        Ok(Self { query: query.clone(), content, found })
+        let (found, origins) = search(api, query, parameters(query, content)).await?;
+        Ok(Self { query: query.clone(), content, found, origins })
     }
 
     pub fn is_empty(&self) -> bool {
@@ -69,6 +71,7 @@ pub async fn sample(api: &impl Api, query: &Query, size: i64) -> Result<SearchAn
         SearchParameters { page_size: Some(size), ..parameters(query, Content::None) },
     )
     .await
+    .map(|(found, _)| found)
 }
 
 fn parameters(query: &Query, content: Content) -> SearchParameters {
@@ -85,31 +88,39 @@ async fn search(
     api: &impl Api,
     query: &Query,
     mut parameters: SearchParameters,
-) -> Result<SearchAnswer, Failure> {
+) -> Result<(SearchAnswer, Vec<Origin>), Failure> {
     let may_have_related =
         Intent::from(query) == Intent::Either || QualifiedName::in_query(query).is_some();
     if parameters.mode.is_some() || !may_have_related {
-        return ask(api, Call::Search(Box::new(parameters))).await;
+        return ask(api, parameters).await;
     }
     parameters.mode = Some(SearchMode::Exact);
-    match ask(api, Call::Search(Box::new(parameters.clone()))).await {
+    match ask(api, parameters.clone()).await {
         // `aeterna mcp` may be newer than its server. A server that rejects `mode` always searches exactly.
         Err(Failure(text)) if text.contains("unknown field `mode`") => {
-            ask(api, Call::Search(Box::new(SearchParameters { mode: None, ..parameters }))).await
+            ask(api, SearchParameters { mode: None, ..parameters }).await
         }
         found => found,
     }
+}
+
+async fn ask(
+    api: &impl Api,
+    parameters: SearchParameters,
+) -> Result<(SearchAnswer, Vec<Origin>), Failure> {
+    let json = api.ask(Call::Search(Box::new(parameters))).await?;
+    Ok((parse(&json)?, origins::in_answer(&json)?))
 }
 
 /// Fetches the `size` files that answer a query best, if it is read as a question.
 pub async fn best_answers(api: &impl Api, query: &Query, size: i64) -> Result<Page, Failure> {
     let content = Content::Lines(0);
     let (mode, page_size) = (Some(SearchMode::Question), Some(size));
-    let mut found =
+    let (mut found, origins) =
         search(api, query, SearchParameters { mode, page_size, ..parameters(query, content) })
             .await?;
     found.next_cursor = None;
-    Ok(Page { query: query.clone(), content, found })
+    Ok(Page { query: query.clone(), content, found, origins })
 }
 
 /// Returns the first page of a pasted message or stack trace, whose related results are the lines that it leads to.
@@ -121,9 +132,9 @@ pub async fn pasted(api: &impl Api, query: &Query, content: Content) -> Option<(
     let ranges_per_file = reads_as_sentence(query).then_some(SENTENCE_RANGES);
     let asked = SearchParameters { mode, ranges_per_file, ..parameters(query, content) };
     // The exact search that follows reports errors.
-    let found = search(api, query, asked).await.ok()?;
+    let (found, origins) = search(api, query, asked).await.ok()?;
     let kind = PastedKind::in_answer(&found)?;
-    Some((Page { query: query.clone(), content, found }, kind))
+    Some((Page { query: query.clone(), content, found, origins }, kind))
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -144,14 +155,19 @@ pub enum Section {
 struct Queue {
     section: Section,
     query: Query,
-    results: VecDeque<SearchResult>,
+    results: VecDeque<FoundResult>,
     next_page: Option<String>,
 }
 
 impl Queue {
-    fn fill(&mut self, found: SearchAnswer) {
-        let results = if self.section == Section::Related { found.related } else { found.results };
-        (self.results, self.next_page) = (results.into(), found.next_cursor);
+    fn fill(&mut self, found: SearchAnswer, origins: Vec<Origin>) {
+        let (results, origins) = match self.section {
+            Section::Related => (found.related, Vec::new()),
+            _ => (found.results, origins),
+        };
+        self.results = results.into_iter().map(FoundResult::from).collect();
+        self.results.iter_mut().zip(origins).for_each(|(result, origin)| result.origin = origin);
+        self.next_page = found.next_cursor;
     }
 }
 
@@ -216,8 +232,9 @@ impl Results {
         }
         let mut results = Self::new(api, page, answer).await?;
         results.total.value += lines.len() as u64;
+        let lines = lines.into_iter().map(FoundResult::from).collect();
         let section = Section::Pasted(kind);
-        results.queues.push_front(Queue { section, query, results: lines.into(), next_page: None });
+        results.queues.push_front(Queue { section, query, results: lines, next_page: None });
         Ok(results)
     }
 
@@ -228,8 +245,10 @@ impl Results {
         }
         let (mode, page_size) = (Some(SearchMode::Auto), Some(1));
         let asked = SearchParameters { mode, page_size, ..parameters(query, self.content) };
-        let results = match search(api, query, asked).await {
-            Ok(mut found) => VecDeque::from(take_definitions(&mut found)),
+        let results: VecDeque<FoundResult> = match search(api, query, asked).await {
+            Ok((mut found, _)) => {
+                take_definitions(&mut found).into_iter().map(FoundResult::from).collect()
+            }
             Err(error) => return answer.note(format!("no definition is shown: {error}")),
         };
         self.total.value += results.len() as u64;
@@ -263,10 +282,15 @@ impl Results {
         Ok((!written.is_empty()).then_some((written, generated)))
     }
 
-    fn push(&mut self, section: Section, Page { query, found, .. }: Page, answer: &mut Answer) {
+    fn push(
+        &mut self,
+        section: Section,
+        Page { query, found, origins, .. }: Page,
+        answer: &mut Answer,
+    ) {
         self.gaps.note(&found, answer);
         let mut queue = Queue { section, query, results: VecDeque::new(), next_page: None };
-        queue.fill(found);
+        queue.fill(found, origins);
         self.queues.push_back(queue);
     }
 
@@ -275,7 +299,7 @@ impl Results {
         &mut self,
         api: &impl Api,
         answer: &mut Answer,
-    ) -> Result<Option<(SearchResult, Section)>, Failure> {
+    ) -> Result<Option<(FoundResult, Section)>, Failure> {
         while let Some(queue) = self.queues.front_mut() {
             if let Some(result) = queue.results.pop_front() {
                 return Ok(Some((result, queue.section)));
@@ -285,11 +309,11 @@ impl Results {
                 continue;
             };
             let first = parameters(&queue.query, self.content);
-            let found =
+            let (found, origins) =
                 search(api, &queue.query, SearchParameters { cursor: Some(cursor), ..first })
                     .await?;
             self.gaps.note(&found, answer);
-            queue.fill(found);
+            queue.fill(found, origins);
         }
         Ok(None)
     }

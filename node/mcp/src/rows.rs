@@ -37,7 +37,10 @@ impl From<u64> for Context {
 /// Returns the matching lines as `LINE:text`, and the lines around them as `LINE-text`.
 pub fn matches(result: &SearchResult, context: impl Into<Context>) -> Group<Vec<Row>> {
     if let Some(change) = &result.change {
-        return changes(result, change, context.into());
+        let mut group = changed_file(result, change, context.into());
+        let commit = short_commit(&result.commit);
+        group.title.push_str(&one_line(&format!(" commit {commit} {}", change.summary())));
+        return group;
     }
     selected(result, context, |_, _| true).unwrap_or_else(|| {
         let rows = result.symbol.iter().map(|symbol| {
@@ -48,12 +51,10 @@ pub fn matches(result: &SearchResult, context: impl Into<Context>) -> Group<Vec<
     })
 }
 
-/// Returns a commit with its changed lines as `-LINE:text` and `+LINE:text`, or with lines of its message. The rows
+/// Returns a file's changed lines as `-LINE:text` and `+LINE:text`, or the lines of a commit's message. The rows
 /// have no `line`, since they do not belong to a single version of a file.
-fn changes(result: &SearchResult, change: &Change, context: Context) -> Group<Vec<Row>> {
+pub fn changed_file(result: &SearchResult, change: &Change, context: Context) -> Group<Vec<Row>> {
     let note = change.file_note().map_or(String::new(), |note| format!(" ({note})"));
-    let commit = short_commit(&result.commit);
-    let about = one_line(&format!("{note} commit {commit} {}", change.summary()));
     let message = result.chunks.iter().flat_map(|chunk| lines(chunk, &chunk.ranges, context));
     // The subject is already in the title.
     let message = message.filter(|row| row.line != Some(1));
@@ -65,7 +66,7 @@ fn changes(result: &SearchResult, change: &Change, context: Context) -> Group<Ve
         let row = |(line, text): (u32, &str)| format!("{}{line}:{}{cut}", kind.sign(), text.trim());
         rows.extend(numbered.map(row).map(Row::plain));
     }
-    Group { title: title(result) + &about, rows }
+    Group { title: title(result) + &one_line(&note), rows }
 }
 
 /// Like [`matches()`], but only for the matches that `keep` selects. Returns `None` if the file is known to have no

@@ -106,7 +106,10 @@ async fn matches(
 async fn related(api: &impl Api, page: &Page, answer: &mut Answer) -> Option<Page> {
     let matched = &page.found.results;
     let has_few = matched.len() < ENOUGH_FILES && page.found.next_cursor.is_none();
-    if !has_few || Intent::from(&page.query) != Intent::Either {
+    if !has_few
+        || page.query.searches_pull_requests()
+        || Intent::from(&page.query) != Intent::Either
+    {
         return None;
     }
     let best = best_answers(api, &page.query, ANSWERS).await;

@@ -23,6 +23,7 @@ use super::follow_up::{with_owners_uses, with_uses};
 use super::listing::View;
 use super::locate::{Written, all_repositories, locate, normal, repository_of};
 use super::mistyped::{similar_repository, suggestions};
+use super::origins::refuse_pull_request;
 use super::positions;
 use super::query::tool_query;
 use super::references::references;
@@ -64,6 +65,9 @@ impl<A: Api> Tools<A> {
         let answer = answer_for(arguments);
         let text = |name| arguments.text(name).unwrap_or_default();
         let lookup = (text("name"), arguments.text("filter"), arguments.context());
+        if !matches!(tool.task, Task::Read | Task::List) {
+            refuse_pull_request(arguments.text("revision"))?;
+        }
         match tool.task {
             Task::Search => {
                 let context = Context { before: arguments.before(), after: arguments.context() };
@@ -147,7 +151,8 @@ impl<A: Api> Tools<A> {
             None => repository_of(&self.api, revisions(arguments).1.unwrap_or_default()).await?,
         };
         let show = |location| commit(&self.api, location, arguments, answer_for(arguments), from);
-        let name = Written::new(&path).name;
+        let Written { name, revision, .. } = Written::new(&path);
+        refuse_pull_request(revision.as_deref())?;
         let mut exact = files::location(&name, None);
         exact.path = normal(&exact.path);
         match show(exact).await {

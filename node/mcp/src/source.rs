@@ -6,13 +6,13 @@ use std::ops::RangeInclusive;
 use aeterna_index::languages::Language;
 use aeterna_index::symbols::{Extractor, Limits, SymbolKind};
 use aeterna_node_api::navigation::Place;
-use aeterna_node_api::repos::File;
-use aeterna_node_api::search::SearchResult;
+use aeterna_node_api::origin::FoundResult;
 use tokio::task::spawn_blocking;
 
 use super::answer::Answer;
-use super::api::{Api, Call, Failure, Location, ask};
+use super::api::{Api, Failure, Location};
 use super::rows::one_line;
+use super::{files, origins};
 
 const MAX_FILES: usize = 60;
 /// Size of the largest file that is parsed.
@@ -113,13 +113,14 @@ impl Sources {
     pub async fn read(
         &mut self,
         api: &impl Api,
-        result: &SearchResult,
+        result: &FoundResult,
         answer: &mut Answer,
     ) -> Option<Source> {
         if result.page.is_some() || result.path_base64.is_some() {
             return None;
         }
-        let file = [&result.repository, &result.path, &result.commit];
+        let revision = origins::revision(result);
+        let file = [&result.repository, &result.path, revision.as_ref().unwrap_or(&result.commit)];
         self.of_file(api, file, result.language.as_deref(), answer).await
     }
 
@@ -156,7 +157,7 @@ impl Sources {
 }
 
 async fn fetch(api: &impl Api, location: Location, language: Language) -> Result<Source, Failure> {
-    let file: File = ask(api, Call::File(location)).await?;
+    let file = files::fetch(api, location).await?;
     let parsed = spawn_blocking(move || Source::parse(language, file.content)).await;
     parsed.map_err(|error| Failure(format!("the parser failed: {error}")))?
 }

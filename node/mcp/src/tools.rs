@@ -95,6 +95,7 @@ pub const TOOLS: [ToolSpec; 8] = [
                 `path:src/**/*.rs`, `lang:go`, `-is:test`, `case:yes`, `type:path` (file names), `type:issue`, `rev:` (any commit or date; default: indexed branches and tags), \
                 `in:code`, `in:comment`, `patterntype:ast f($A, $$$)`, `file:has.owner(@team)`. \
                 History: `type:diff` (`added:`, `removed:`), `type:commit`, with `author:`, `after:`. \
+                `pr:open` or `pr:7`: files of open pull requests (also `added:`). `submodules:yes`. \
                 Paste a log message or stack trace to get its lines, or ask in English for passages (`patterntype:question`: more). \
                 These are marked `(related…)`; other results are exact. An answer of any tool is complete unless it has a cursor or a note \
                 `incomplete`",

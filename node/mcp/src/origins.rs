@@ -1,0 +1,68 @@
+//! Results from pull requests and submodules.
+//!
+//! The title of such a result names the file in its own repository, and the revision with which the other tools read
+//! it. For a pull request, that is `pr:NUMBER`, which cannot be the name of a branch.
+
+use std::collections::HashMap;
+
+use aeterna_node_api::change_lines::short_commit;
+use aeterna_node_api::origin::{FoundResult, Origin};
+use aeterna_query::Qualifier;
+use serde::Deserialize;
+
+use super::api::{Failure, parse};
+use super::rows::{one_line, short_line};
+
+/// Returns the origins of the results in a search's answer. The list is empty if no result has one.
+pub fn in_answer(json: &[u8]) -> Result<Vec<Origin>, Failure> {
+    #[derive(Deserialize)]
+    struct Origins {
+        results: Vec<Origin>,
+    }
+    if !Origin::occurs_in(json) {
+        return Ok(Vec::new());
+    }
+    Ok(parse::<Origins>(json)?.results)
+}
+
+/// Returns the revision of a result from a pull request or submodule.
+pub fn revision(result: &FoundResult) -> Option<String> {
+    match (&result.origin.pull_request, &result.origin.submodule) {
+        (Some(one), _) => Some(Qualifier::PullRequest.with(&one.number.to_string())),
+        (None, Some(_)) => Some(short_commit(&result.commit).to_owned()),
+        (None, None) => None,
+    }
+}
+
+/// Returns the number in a revision such as `pr:7`.
+pub fn pull_request(revision: Option<&str>) -> Option<u64> {
+    revision?.trim().strip_prefix(Qualifier::PullRequest.name())?.strip_prefix(':')?.parse().ok()
+}
+
+/// Fails for a pull request, whose commits and unchanged files are not indexed.
+pub fn refuse_pull_request(revision: Option<&str>) -> Result<(), Failure> {
+    let Some(number) = pull_request(revision) else { return Ok(()) };
+    Err(Failure(format!(
+        "only `read` and `list` take a pull request as `revision`; search `pr:{number} type:diff` with `repo:` for its \
+         changes, or put `pr:{number}` into `filter` for names"
+    )))
+}
+
+/// The title with which an answer first showed each pull request.
+#[derive(Debug, Default)]
+pub struct Described(HashMap<String, String>);
+
+impl Described {
+    /// Adds the place of a submodule to a title, or a line about the pull request to the title of its first file.
+    pub fn add(&mut self, result: &FoundResult, title: &mut String) {
+        if let Some(one) = &result.origin.submodule {
+            title.push_str(&one_line(&format!(" (submodule {}:{})", one.repository, one.path)));
+        }
+        let Some(one) = &result.origin.pull_request else { return };
+        let key = format!("{}#{}", result.repository, one.number);
+        if *self.0.entry(key).or_insert_with(|| title.clone()) == *title {
+            let about = short_line(&one.described().replace(char::is_control, " "));
+            title.push_str(&format!("\npull request #{} {about}", one.number));
+        }
+    }
+}
