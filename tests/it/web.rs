@@ -6,6 +6,7 @@ mod commits;
 mod estimates;
 mod forms;
 pub mod journeys;
+mod origins;
 mod previews;
 mod proxy;
 mod reader;

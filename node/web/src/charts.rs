@@ -231,7 +231,11 @@ pub async fn page(
 ) -> Result<Response, Problem> {
     let attributes = ATTRIBUTES.map(|(by, name)| (by.to_owned(), name.to_owned()));
     let mut ways = captures(&given.q);
-    ways.extend(attributes.into_iter().chain([(TIME.to_owned(), "Over time".to_owned())]));
+    ways.extend(attributes);
+    let query = new_query(given.q.as_str());
+    if !query.searches_pull_requests() && query.submodules() != Some(true) {
+        ways.push((TIME.to_owned(), "Over time".to_owned()));
+    }
     let mut export = format!("/counts.csv?{}", uri.query().unwrap_or_default());
     if given.by.is_empty() {
         given.by.clone_from(&ways[0].0);

@@ -14,6 +14,7 @@ use serde::Deserialize;
 
 use super::frame::{html, render_part};
 use super::links::{self, Target};
+use super::pull_requests;
 use super::snippets::{Excerpt, Snippets};
 use super::visitor::Visitor;
 
@@ -34,7 +35,7 @@ pub async fn lines(
     Parameters(wanted): Parameters<ExcerptParameters>,
 ) -> Result<Response, Problem> {
     let target = uri.path().strip_prefix("/excerpt").and_then(Target::read);
-    let Target { name, path, .. } = target.ok_or_else(|| {
+    let Target { name, part, path } = target.ok_or_else(|| {
         Problem::parameter("path", "the path of a file's page must follow `/excerpt`")
     })?;
     let ranges = ranges(&wanted.lines).ok_or_else(|| {
@@ -42,8 +43,16 @@ pub async fn lines(
             format!("`lines` must be ranges such as `1-5,9-9`, of {MAX_LINES} lines at most");
         Problem::parameter("lines", detail)
     })?;
-    let asked = links::api(&name, &format!("/file{}", links::api_path(&path, &wanted.rev)));
-    let file: File = visitor.get(&asked).await?;
+    let file: File = if part == "pull" {
+        let (_, file) = pull_requests::read(&visitor, &name, &path).await?;
+        if file.commit != wanted.rev {
+            return Err(Problem::parameter("rev", "the pull request has changed; search again"));
+        }
+        file
+    } else {
+        let asked = links::api(&name, &format!("/file{}", links::api_path(&path, &wanted.rev)));
+        visitor.get(&asked).await?
+    };
     let chunks = blocking::run(move || {
         let language = detect(&path, file.content.as_bytes()).map_or("", Language::name);
         let snippets = Snippets { page: "", language, is_passage: true, is_brief: false };

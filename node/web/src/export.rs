@@ -4,21 +4,19 @@ use std::ops::ControlFlow;
 
 use aeterna_index::search::{Ranked, new_query};
 use aeterna_node_api::changes::{Change, LineChange};
+use aeterna_node_api::origin::FoundResult;
 use aeterna_node_api::question::SearchMode;
-use aeterna_node_api::search::{
-    Chunk, ResultType, SearchAnswer, SearchParameters, SearchResult, Skipped,
-};
+use aeterna_node_api::search::{Chunk, ResultType, SearchAnswer, SearchParameters, Skipped};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::Purpose;
-use aeterna_node_search::answer::read_results;
 use aeterna_node_search::sink::Sink;
 use axum::http::{HeaderMap, Uri, header};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 
 use super::links;
-use super::searches::{request, within_limits};
+use super::searches::{read_found, request, within_limits};
 use super::sign_in::public_url;
 use super::visitor::Visitor;
 
@@ -28,6 +26,8 @@ const MAX_BYTES: usize = 16 << 20;
 const COLUMNS: [&str; 7] = ["repository", "path", "branch", "language", "line", "text", "url"];
 const COLUMNS_OF_HISTORY: [&str; 10] =
     ["repository", "commit", "date", "author", "subject", "path", "change", "line", "text", "url"];
+/// The columns that follow the others if the query has `pr:`.
+const COLUMNS_OF_PULL_REQUESTS: [&str; 4] = ["pr", "pr_title", "pr_author", "pr_url"];
 /// Spreadsheets evaluate a cell as a formula if it starts with one of these characters. Some also accept the full-width
 /// forms.
 const FORMULA_STARTS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
@@ -53,7 +53,9 @@ pub async fn csv(
     let query = new_query(q);
     let columns: &[&str] =
         if query.history_kind().is_some() { &COLUMNS_OF_HISTORY } else { &COLUMNS };
-    let mut table = Table::new(server.as_str().trim_end_matches('/'), columns);
+    let further: &[&str] =
+        if query.searches_pull_requests() { &COLUMNS_OF_PULL_REQUESTS } else { &[] };
+    let mut table = Table::new(server.as_str().trim_end_matches('/'), &[columns, further].concat());
     let request = request(&visitor, Purpose::Export, &query, SearchParameters::default())?;
     let rows = request.limits.documents.min(MAX_ROWS);
     let request = request.at_most(rows).with_page_size(rows).with_mode(SearchMode::Exact);
@@ -80,7 +82,7 @@ impl Sink for Table {
     fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
         // The search continues after the table is full, because only its final response reports what was skipped.
         if !self.is_full {
-            read_results(&ranked).for_each(|result| self.add(&result));
+            read_found(&ranked).iter().for_each(|result| self.add(result));
         }
         ControlFlow::Continue(())
     }
@@ -105,17 +107,18 @@ impl Table {
         Self { server: server.to_owned(), text, columns, rows: 0, is_full: false, cut_files: 0 }
     }
 
-    fn add(&mut self, result: &SearchResult) {
+    fn add(&mut self, result: &FoundResult) {
         self.cut_files += usize::from(result.ranges_cut);
         if let Some(change) = &result.change {
             return self.add_change(result, change);
         }
-        let branch = result.branches.first().map_or("", String::as_str);
-        let path = links::bytes(&result.path, result.path_base64.as_deref());
+        let branch = if result.origin.submodule.is_some() { "" } else { result.revision() };
+        let path = String::from_utf8_lossy(&result.outer_path()).into_owned();
+        let repository = result.outer_repository();
         let url = match (&result.page, result.kind) {
             (Some(page), _) => page.url.clone(),
             (None, ResultType::Repository) => self.url(&links::repository(&result.repository)),
-            (None, _) => self.url(&links::path("file", &result.repository, &path, branch)),
+            (None, _) => self.url(&links::file_of(result)),
         };
         let language = result.language.as_deref().unwrap_or_default();
         let mut lines: Vec<(u32, &str)> = result.chunks.iter().flat_map(matching_lines).collect();
@@ -125,24 +128,27 @@ impl Table {
         if lines.is_empty() {
             let title = result.page.as_ref().map(|page| &*page.title);
             let text = title.or(result.description.as_deref()).unwrap_or_default();
-            self.row(&[&result.repository, &result.path, branch, language, "", text, &url]);
+            self.row(result, &[repository, &path, branch, language, "", text, &url]);
         }
         for (line, text) in lines {
             let url = if result.page.is_some() { url.clone() } else { format!("{url}#L{line}") };
             let line = line.to_string();
-            self.row(&[&result.repository, &result.path, branch, language, &line, text, &url]);
+            self.row(result, &[repository, &path, branch, language, &line, text, &url]);
         }
     }
 
     /// Adds a row for each changed line with a match. Without such lines, adds one row for the file or commit.
-    fn add_change(&mut self, result: &SearchResult, change: &Change) {
-        let url = self.url(&links::commit(&result.repository, &result.commit));
+    fn add_change(&mut self, result: &FoundResult, change: &Change) {
+        let url = match &result.origin.pull_request {
+            Some(pull_request) => pull_request.url.clone(),
+            None => self.url(&links::commit(&result.repository, &result.commit)),
+        };
         let Change { committed_at, author, subject, .. } = change;
         let commit =
             [&result.repository, &result.commit, committed_at, author, subject, &result.path];
         let commit = commit.map(String::as_str);
         let mut row = |what: &str, line: &str, text: &str| {
-            self.row(&[&commit[..], &[what, line, text, &url]].concat());
+            self.row(result, &[&commit[..], &[what, line, text, &url]].concat());
         };
         let lines = result.hunks.iter().flat_map(|hunk| &hunk.lines);
         let mut matching = lines.filter(|line| !line.ranges.is_empty()).peekable();
@@ -159,17 +165,24 @@ impl Table {
         format!("{}{link}", self.server)
     }
 
-    fn row(&mut self, cells: &[&str]) {
+    fn row(&mut self, result: &FoundResult, cells: &[&str]) {
         self.is_full |= self.rows == MAX_ROWS || self.text.len() >= MAX_BYTES;
         if !self.is_full {
-            write_row(cells, &mut self.text);
+            let number;
+            let mut cells = cells.to_vec();
+            if let Some(one) = &result.origin.pull_request {
+                number = one.number.to_string();
+                cells.extend([&number, &one.title, &one.author, &one.url].map(String::as_str));
+            }
+            cells.resize(self.columns, "");
+            write_row(&cells, &mut self.text);
             self.rows += 1;
         }
     }
 
     /// Returns the CSV text and whether it is complete. The last row of an incomplete file gives the reasons.
     fn end(mut self, answer: &SearchAnswer) -> (String, bool) {
-        answer.related.iter().for_each(|passage| self.add(passage));
+        answer.related.iter().for_each(|passage| self.add(&passage.clone().into()));
         let mut reasons: Vec<String> = answer.skipped.iter().map(Skipped::sentence).collect();
         if self.is_full || answer.next_cursor.is_some() {
             let rows = self.rows;

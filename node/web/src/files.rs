@@ -30,10 +30,10 @@ use super::repositories::{events, not_indexed, nothing, overview, removal};
 use super::scope::{self, Scope};
 use super::upstream::{Site, Upstream};
 use super::visitor::Visitor;
-use super::{filters, names, submodules, text, tree};
+use super::{filters, names, pull_requests, submodules, text, tree};
 
 /// Maximum size of a file that is shown as a page.
-const MAX_SHOWN: usize = 8 << 20;
+pub const MAX_SHOWN: usize = 8 << 20;
 /// Maximum size of a file that is parsed for highlighting. Larger files are highlighted by the lexer, which is many
 /// times faster.
 const MAX_PARSED: usize = 64 << 10;
@@ -83,6 +83,7 @@ pub async fn get(
         "blame" => {
             file(&visitor, &name, &path, &wanted.rev, &wanted.q, &View::source(), true).await
         }
+        "pull" => pull_requests::get(&visitor, &name, &path, &wanted.q).await,
         "history" => history(&visitor, &name, &path, &wanted.rev, wanted.cursor.as_deref()).await,
         "last-change" if wanted.part == "line" => {
             last_commit(&visitor, &name, &path, &wanted.rev).await
@@ -375,6 +376,7 @@ async fn file(
     };
     let owners = file.owners.iter().map(files_of).collect();
     let scope = Scope::new(&repository, revision);
+    let searched = scope.query();
     let beside = async {
         if repository.any_archive().is_some() {
             // The file does not wait for the restore.
@@ -385,7 +387,7 @@ async fn file(
     };
     let (tree, matches, site) = tokio::join!(
         beside,
-        matches::find(visitor, &scope, path, &file, query),
+        matches::find(visitor, (searched.text(), scope.is_substitute), path, &file, query),
         Site::of(visitor, &repository),
     );
     let marks = matches.as_ref().map(|matches| matches.marks.clone()).unwrap_or_default();
@@ -427,7 +429,7 @@ async fn file(
 }
 
 /// Builds the file's markup and outline on blocking threads.
-async fn render_file(
+pub async fn render_file(
     language: Option<Language>,
     text: Vec<u8>,
     marks: Vec<Mark>,

@@ -57,6 +57,7 @@ mod places;
 mod policies;
 mod preview;
 mod proxy;
+mod pull_requests;
 mod repositories;
 mod requests;
 mod saved;

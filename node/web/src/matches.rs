@@ -2,10 +2,11 @@
 
 use aeterna_index::search::new_query;
 use aeterna_node_api::repos::File;
-use aeterna_node_api::search::{Count, Position, Range, Relation, SearchResult};
+use aeterna_node_api::search::{Count, Position, Range, Relation, SearchAnswer, SearchResult};
+use aeterna_query::Qualifier;
 
 use super::code::Mark;
-use super::scope::{self, Scope};
+use super::scope;
 use super::visitor::Visitor;
 use super::{links, text};
 
@@ -23,10 +24,11 @@ pub struct Matches {
     pub results: String,
 }
 
-/// Searches the file. Returns `None` for an empty query.
+/// Searches the file within `filters`. `is_substitute` says that these select another revision than the file's. Returns
+/// `None` for an empty query.
 pub async fn find(
     visitor: &Visitor,
-    scope: &Scope,
+    (filters, is_substitute): (&str, bool),
     path: &[u8],
     file: &File,
     query: &str,
@@ -41,19 +43,25 @@ pub async fn find(
         is_cut: false,
         results: links::search(query),
     };
-    let narrowed =
-        new_query(query).with_filter(scope.query().with_filter(&scope::file(path)).text());
-    let search = scope::search(visitor, narrowed, MAX_RESULTS, Some(0));
+    let typed = new_query(query);
+    let narrowed = typed.with_filter(new_query(filters).with_filter(&scope::file(path)).text());
+    let mut answer = scope::search(visitor, narrowed, MAX_RESULTS, Some(0)).await;
+    let is_of_file = |result: &SearchResult| result.object.as_ref() == Some(&file.object);
+    let has_file = |answer: &SearchAnswer| answer.results.iter().any(is_of_file);
+    if typed.submodules() == Some(true) && !answer.as_ref().is_ok_and(has_file) {
+        // The query's filters may name a parent of this repository, and paths in that parent.
+        let below = Qualifier::Path.matching(&format!("/{}$", scope::literal(path)));
+        answer = scope::search(visitor, typed.with_filter(&below), MAX_RESULTS, Some(0)).await;
+    }
     // The error is not shown here; the summary links to the results page, which explains it.
-    let Ok(answer) = search.await else {
+    let Ok(answer) = answer else {
         return Some(none("The search failed"));
     };
     let results = answer.results.iter().chain(&answer.related);
-    let results: Vec<&SearchResult> =
-        results.filter(|result| result.object.as_ref() == Some(&file.object)).collect();
+    let results: Vec<&SearchResult> = results.filter(|result| is_of_file(result)).collect();
     let found = ranges(&results);
     let Some((first, _)) = found.first() else {
-        let is_searched = answer.complete && !scope.is_substitute;
+        let is_searched = answer.complete && !is_substitute;
         return Some(none(if is_searched { "No matches" } else { "Not searched" }));
     };
     let is_cut = results.iter().any(|result| result.ranges_cut);

@@ -6,7 +6,8 @@
 
 use std::time::Duration;
 
-use aeterna_index::search::{CountMethod, Intent, new_query, reads_as_sentence};
+use aeterna_index::search::{CountMethod, Intent, Ranked, new_query, reads_as_sentence};
+use aeterna_node_api::origin::FoundResult;
 use aeterna_node_api::pasted::PastedKind;
 use aeterna_node_api::qualified::take_definitions;
 use aeterna_node_api::query::Counting;
@@ -19,7 +20,6 @@ use aeterna_node_request::blocking;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::Purpose;
-use aeterna_node_search::answer::Collected;
 use aeterna_query::{AlertCode, FilePlace, PatternType, Query, with_groups};
 use askama::Template;
 use axum::http::StatusCode;
@@ -38,7 +38,7 @@ use super::notices::{Advice, Notices};
 use super::phrase::{self, Phrase};
 use super::results::{Kind, Listing, PAGE_BYTES};
 use super::search_box::{self, Toggle};
-use super::searches::{request, within_limits};
+use super::searches::{read_found, request, within_limits};
 use super::start::{self, Searched};
 use super::switches::{Switch, switches};
 use super::visitor::Visitor;
@@ -114,6 +114,8 @@ struct Results {
     saving: String,
     /// A question has no matches that an alert could watch.
     is_question: bool,
+    /// Alerts cannot watch submodules either.
+    has_submodules: bool,
     /// Whether the query may be unfinished. The script then shows these results only after a pause in typing.
     is_doubtful: bool,
     pages: Pages,
@@ -194,11 +196,11 @@ pub async fn search(
         return Ok(html(facets(&visitor, &query, method).await));
     }
     let (status, results) = match found(&visitor, &query, cursor).await {
-        Ok((report, _)) if let Some(kind) = PastedKind::in_answer(&report.answer) => {
+        Ok((report, ..)) if let Some(kind) = PastedKind::in_answer(&report.answer) => {
             (StatusCode::OK, pasted(&visitor, &query, report.answer, kind).await?)
         }
-        Ok((report, reading)) => {
-            (StatusCode::OK, shown(&visitor, &query, cursor, report, reading).await?)
+        Ok((report, results, reading)) => {
+            (StatusCode::OK, shown(&visitor, &query, cursor, report, results, reading).await?)
         }
         Err(problem) if problem.status().is_client_error() => {
             let related = problem.body().related.clone();
@@ -235,7 +237,7 @@ async fn found(
     visitor: &Visitor,
     query: &Query,
     cursor: Option<&str>,
-) -> Result<(Report, Reading), Problem> {
+) -> Result<(Report, Vec<FoundResult>, Reading), Problem> {
     let config = &visitor.state.config;
     let [most, largest] = [config.max_context_lines, config.max_page_size]
         .map(|limit| i64::try_from(limit).unwrap_or(i64::MAX));
@@ -249,25 +251,24 @@ async fn found(
     let request = request(visitor, Purpose::Page, query, parameters)?.at_most(MAX_RESULTS);
     within_limits(visitor, request, |search| {
         if let Some(report) = search.pasted() {
-            return Ok((report, Reading::AsTyped));
+            return Ok((report, Vec::new(), Reading::AsTyped));
         }
         let (request, phrase) = (search.request, phrase::find(search));
-        let (query, mut results) = (request.query(), Collected::default());
+        let (query, mut results) = (request.query(), Vec::<Ranked>::new());
         if phrase.is_none() && request.is_first_page() && reads_as_sentence(&query) {
             let question = request.clone().with_page_size(PASSAGES).with_mode(SearchMode::Question);
             // If this fails, the exact search reports why.
             let report = search.with(&question).answer(&mut results).ok();
             if let Some(mut report) = report.filter(|report| !report.answer.related.is_empty()) {
                 report.answer.next_cursor = None;
-                return Ok((report, Reading::Question));
+                return Ok((report, Vec::new(), Reading::Question));
             }
         }
         let request =
             request.with_query(phrase.as_ref().map_or(query, |phrase| phrase.together.clone()));
         let mut report = search.with(&request).answer(&mut results)?;
-        report.answer.results = results.take();
         report.query.get_or_insert_with(|| request.query.clone());
-        Ok((report, phrase.map_or(Reading::AsTyped, Reading::Phrase)))
+        Ok((report, read_found(&results), phrase.map_or(Reading::AsTyped, Reading::Phrase)))
     })
     .await
 }
@@ -290,7 +291,7 @@ async fn pasted(
         notices: Notices::new(typed, alerts, skipped, true),
         filters: linked(typed),
         total: format!("{places} in {:.0} ms", stats.duration_ms.ceil()),
-        groups: listed(listing, related, PAGE_BYTES).await?,
+        groups: listed(listing, without_origins(related), PAGE_BYTES).await?,
         pasted: Some(kind.heading()),
         exactly: has_words.then(|| links::search(exact.text())),
         ..Results::default()
@@ -302,13 +303,14 @@ async fn shown(
     typed: &Query,
     cursor: Option<&str>,
     Report { mut answer, query, .. }: Report,
+    mut results: Vec<FoundResult>,
     reading: Reading,
 ) -> Result<Results, Problem> {
     let exactly = matches!(reading, Reading::Question)
         .then(|| links::search(typed.with_pattern_type(PatternType::Literal).text()));
     let mut query = typed.for_text(query.as_deref().unwrap_or(typed.text()));
     // All of a malformed query has matched as text, so no part of it may become a filter.
-    if query.is_literal() && !answer.results.is_empty() && !query.grouped().choices().is_empty() {
+    if query.is_literal() && !results.is_empty() && !query.grouped().choices().is_empty() {
         query = query.for_text(&with_groups(query.text(), &query.parse_options()));
     }
     let apart = match reading {
@@ -323,21 +325,24 @@ async fn shown(
     let definitions = take_definitions(&mut answer);
     let mut corrected = None;
     if let Some(instead) = answer.corrected.take() {
-        let Corrected { query: meant, results, stats, next_cursor } = *instead;
+        let Corrected { query: meant, results: others, stats, next_cursor } = *instead;
         query = typed.for_text(&meant);
         corrected = Some((links::search(&meant), meant));
-        remove_repeated(&mut answer.related, &results);
-        answer = SearchAnswer { results, stats, next_cursor, ..answer };
+        remove_repeated(&mut answer.related, &others);
+        results = without_origins(others);
+        answer = SearchAnswer { stats, next_cursor, ..answer };
         // The corrected results are already on the page, so a link to them is unnecessary.
         answer.alerts.iter_mut().for_each(|alert| alert.rewrite = None);
     }
     let intent = Intent::from(typed);
     let is_question = query.is_question();
     let files = answer.related.len() as u64;
-    let has_matches = !answer.results.is_empty();
+    let has_matches = !results.is_empty();
     let has_results = has_matches || !definitions.is_empty() || is_question && files > 0;
     let is_empty = !has_results && cursor.is_none();
-    let has_many_words = intent == Intent::Either && typed.words().len() >= QUESTION_WORDS;
+    let has_many_words = !query.searches_pull_requests()
+        && intent == Intent::Either
+        && typed.words().len() >= QUESTION_WORDS;
     let as_question = (has_many_words && files == 0 && !is_empty)
         .then(|| links::search(typed.as_question().text()));
     let nothing = if is_empty { Some(nothing(visitor, typed).await?) } else { None };
@@ -352,13 +357,15 @@ async fn shown(
         Counting::DocumentsOfRepositories => {
             let is_all = cursor.is_none() && answer.next_cursor.is_none();
             let relation = if is_all { stats.document_count.relation } else { Relation::Gte };
-            let count = Count { value: answer.results.len() as u64, relation };
+            let count = Count { value: results.len() as u64, relation };
             text::counted(count, "repository", "repositories")
         }
     };
     let is_half_typed =
         |alert: &SearchNotice| HALF_TYPED.iter().any(|code| code.as_str() == alert.code);
     let is_doubtful = !has_results && files == 0 || answer.alerts.iter().any(is_half_typed);
+    let has_submodules = query.submodules() == Some(true)
+        || results.iter().any(|one| one.origin.submodule.is_some());
     let counted = has_matches.then(|| query.clone());
     let export = has_matches.then(|| links::export(query.text()));
     let bytes = if has_matches && (files > 0 || !definitions.is_empty()) {
@@ -374,13 +381,13 @@ async fn shown(
     let listing = Listing::new(visitor.is_local, query.clone(), Kind::Matches);
     let place = FilePlace::find(typed.text()).filter(|_| corrected.is_some());
     let listing = listing.at_line(place.map(|place| place.line));
-    let groups = listed(listing, answer.results, bytes).await?;
+    let groups = listed(listing, results, bytes).await?;
     Ok(Results {
         error: None,
         notices: Notices::new(typed, answer.alerts, answer.skipped, !is_empty),
         filters: linked(filtered),
         switches: switches(filtered),
-        definitions: listed(places, definitions, bytes).await?,
+        definitions: listed(places, without_origins(definitions), bytes).await?,
         total: format!("{documents} in {:.0} ms", stats.duration_ms.ceil()),
         groups,
         pasted: None,
@@ -388,6 +395,7 @@ async fn shown(
         export,
         saving: links::value(query.text()),
         is_question,
+        has_submodules,
         is_doubtful,
         pages: Pages::new(&list, cursor, answer.next_cursor.as_deref()),
         nothing,
@@ -399,10 +407,14 @@ async fn shown(
     })
 }
 
+fn without_origins(results: Vec<SearchResult>) -> Vec<FoundResult> {
+    results.into_iter().map(FoundResult::from).collect()
+}
+
 /// Highlighting takes a while, and must not block other requests.
 async fn listed(
     listing: Listing,
-    results: Vec<SearchResult>,
+    results: Vec<FoundResult>,
     bytes: usize,
 ) -> Result<Html, Problem> {
     if results.is_empty() {
@@ -436,14 +448,15 @@ async fn nothing(visitor: &Visitor, query: &Query) -> Result<Nothing, Problem> {
 
 /// Searches commit diffs for a query that matches no current file. Errors are ignored, since this is only a suggestion.
 async fn history(visitor: &Visitor, query: &Query) -> Option<InHistory> {
-    let query = in_history(query)?;
+    let query = in_history(query).filter(|_| !query.searches_pull_requests())?;
     let request = request(visitor, Purpose::Probe, &query, SearchParameters::default()).ok()?;
     let request =
         request.probe(query.clone(), CHANGES).with_ranges(MATCHES).within(HISTORY_DEADLINE);
     let all = links::search(query.text());
     let listing = Listing::new(visitor.is_local, query, Kind::Matches);
     let groups = within_limits(visitor, request, move |search| {
-        listing.render(search.collect(search.request)?.0, PAGE_BYTES / 4).map_err(unrendered)
+        let results = without_origins(search.collect(search.request)?.0);
+        listing.render(results, PAGE_BYTES / 4).map_err(unrendered)
     });
     // Not every query is valid for the history.
     let groups = groups.await.ok().filter(|groups| !groups.0.is_empty())?;
@@ -489,7 +502,7 @@ impl Related {
         let question = if is_question { query.clone() } else { query.as_question() };
         let more = (!is_question).then(|| links::search(question.text()));
         let listing = Listing::new(visitor.is_local, question, Kind::Passages);
-        let groups = listed(listing, results, bytes).await?;
+        let groups = listed(listing, without_origins(results), bytes).await?;
         Ok(Some(Self { groups, more }))
     }
 }

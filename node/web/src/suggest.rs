@@ -70,6 +70,8 @@ const QUALIFIERS: &[(Qualifier, &str)] = &[
     (Qualifier::Set, "a repository set"),
     (Qualifier::License, "a licence, such as MIT"),
     (Qualifier::Topic, "repositories with this topic on their forge"),
+    (Qualifier::PullRequest, "files that pull requests change: open, or a number"),
+    (Qualifier::Submodules, "yes to search submodules at their pinned commits"),
     (Qualifier::State, "issues that are open or closed"),
     (Qualifier::Label, "issues with this label"),
     (Qualifier::Milestone, "issues of this milestone"),
@@ -87,6 +89,12 @@ const OF_HISTORY: &[(Qualifier, &str)] = &[
     (Qualifier::Before, "commits before a date"),
 ];
 
+/// Further qualifiers of a query with `pr:`.
+const OF_PULL_REQUESTS: &[(Qualifier, &str)] = &[
+    (Qualifier::Field(Field::Added), "text in lines that a pull request adds"),
+    (Qualifier::Field(Field::Removed), "text in lines that a pull request removes"),
+];
+
 /// The values of qualifiers that have a fixed set.
 const VALUES: &[(Qualifier, &[&str])] = &[
     (Qualifier::Type, &["file", "path", "repo", "symbol", "diff", "commit", "issue", "pr", "wiki"]),
@@ -97,6 +105,8 @@ const VALUES: &[(Qualifier, &[&str])] = &[
     (Qualifier::Archived, &["yes", "no", "only"]),
     (Qualifier::Fork, &["yes", "no", "only"]),
     (Qualifier::PatternType, &["literal", "regexp", "phrase", "question", "exact", "ast"]),
+    (Qualifier::PullRequest, &["open"]),
+    (Qualifier::Submodules, &["yes", "no"]),
     (Qualifier::In, &["code", "comment", "string"]),
 ];
 
@@ -149,10 +159,13 @@ pub async fn suggest(
     let revisions = all_of(revisions.map(|one| query.only(&one).to_string()));
     let names = Names { visitor: &visitor, scope: all_of([query.repository_scope(), revisions]) };
     let place = FilePlace::find(word).filter(|_| is_first);
-    let mut found = match qualified(word) {
+    let mut found = match qualified(word).or_else(|| before_its_value(word)) {
         _ if let Some(place) = &place => names.of_place(word, place).await?,
         Some((qualifier, value)) => {
             names.of_qualifier(name.unwrap_or_default(), qualifier, &value).await?
+        }
+        None if query.searches_pull_requests() => {
+            qualifiers(&[OF_PULL_REQUESTS, QUALIFIERS].concat(), word)
         }
         None if query.history_kind().is_some() => {
             qualifiers(&[OF_HISTORY, QUALIFIERS].concat(), word)
@@ -160,7 +173,7 @@ pub async fn suggest(
         None => qualifiers(QUALIFIERS, word),
     };
     // Names are suggested only for the first word; later, the list would cover the results while a sentence is typed.
-    if is_first && name.is_none() {
+    if is_first && name.is_none() && !query.searches_pull_requests() {
         found.extend(names.of_plain_word(word).await?);
     }
     found.truncate(MAX_SUGGESTIONS);
@@ -177,6 +190,13 @@ fn qualifiers(all: &[(Qualifier, &str)], word: &str) -> Vec<Suggestion> {
         target: None,
     };
     found.map(suggestion).collect()
+}
+
+/// Reads a term such as `pr:o`, whose name is a qualifier only once its value is whole.
+fn before_its_value(word: &str) -> Option<(Qualifier, String)> {
+    let (name, value) = word.split_once(':')?;
+    let (qualifier, _) = VALUES.iter().find(|(one, _)| one.name().eq_ignore_ascii_case(name))?;
+    Some((*qualifier, value.to_owned()))
 }
 
 fn fixed_values(qualifier: Qualifier) -> &'static [&'static str] {

@@ -2,7 +2,8 @@
 
 use aeterna_node_api::change_lines::{name_of, short_commit};
 use aeterna_node_api::changes::{Change, LineChange};
-use aeterna_node_api::search::{ResultType, SearchResult};
+use aeterna_node_api::origin::{FoundResult, PullRequest};
+use aeterna_node_api::search::ResultType;
 use aeterna_query::{Qualifier, Query, all_of, quoted};
 
 use super::code::marked;
@@ -14,9 +15,11 @@ use super::snippets::{Line, Room, Snippets};
 const CONTEXT: usize = 2;
 const SUBJECT_BYTES: usize = 300;
 
-/// A commit with its consecutive results.
+/// A commit or pull request with its consecutive results.
 pub struct CommitHit {
+    /// The id of the commit, or the number of the pull request.
     pub id: String,
+    pub noun: &'static str,
     pub link: String,
     pub subject: Html,
     /// Abbreviated id, author and day.
@@ -38,7 +41,10 @@ pub struct ChangedFile {
 
 /// Converts a search for files to a search for the same text in the history. Returns `None` for other searches.
 pub fn in_history(query: &Query) -> Option<Query> {
-    let is_for_files = !query.has(Qualifier::Type) && !query.has(Qualifier::Select);
+    let is_for_files = !query.has(Qualifier::Type)
+        && !query.has(Qualifier::Select)
+        && query.history_kind().is_none()
+        && query.submodules() != Some(true);
     let history = is_for_files.then(|| query.with_filter(&Qualifier::Type.with("diff")))?;
     history.history_kind().map(|_| history)
 }
@@ -53,17 +59,32 @@ pub fn changing(repository: &str, text: &str) -> String {
     ])
 }
 
-/// Appends a result to the last entry if both have the same commit, and otherwise starts a new entry.
-pub fn add(commits: &mut Vec<CommitHit>, result: &SearchResult, change: &Change, room: &mut Room) {
-    if commits.last().is_none_or(|last| last.id != result.commit) {
-        commits.push(commit(result, change, room));
-    }
+/// Appends a result to the last entry if both have the same commit or pull request, or else starts a new one.
+pub fn add(commits: &mut Vec<CommitHit>, result: &FoundResult, change: &Change, room: &mut Room) {
+    let is_new = |id: &str| commits.last().is_none_or(|last| last.id != id);
+    let new = match &result.origin.pull_request {
+        Some(one) => is_new(&one.number.to_string()).then(|| pull_request(one)),
+        None => is_new(&result.commit).then(|| commit(result, change, room)),
+    };
+    commits.extend(new);
     if let (Some(last), ResultType::Diff) = (commits.last_mut(), result.kind) {
         last.files.push(file(result, change, room));
     }
 }
 
-fn commit(result: &SearchResult, change: &Change, room: &mut Room) -> CommitHit {
+fn pull_request(PullRequest { number, title, author, url, .. }: &PullRequest) -> CommitHit {
+    CommitHit {
+        id: number.to_string(),
+        noun: "pull request",
+        link: links::forge(url),
+        subject: marked(format!("#{number} {title}").as_bytes(), &[]),
+        about: author.clone(),
+        message: Vec::new(),
+        files: Vec::new(),
+    }
+}
+
+fn commit(result: &FoundResult, change: &Change, room: &mut Room) -> CommitHit {
     let link = links::commit(&result.repository, &result.commit);
     let snippets = Snippets { page: &link, language: "", is_passage: false, is_brief: false };
     let (mut message, ..) = snippets.chosen(&result.chunks, room);
@@ -76,14 +97,28 @@ fn commit(result: &SearchResult, change: &Change, room: &mut Room) -> CommitHit 
     };
     message.retain(|lines| lines.iter().any(|line| line.is_match));
     let about = [short_commit(&result.commit), name_of(&change.author), change.day()].join(" · ");
-    CommitHit { id: result.commit.clone(), link, subject, about, message, files: Vec::new() }
+    CommitHit {
+        id: result.commit.clone(),
+        noun: "commit",
+        link,
+        subject,
+        about,
+        message,
+        files: Vec::new(),
+    }
 }
 
-fn file(result: &SearchResult, change: &Change, room: &mut Room) -> ChangedFile {
+fn file(result: &FoundResult, change: &Change, room: &mut Room) -> ChangedFile {
     let path = links::bytes(&result.path, result.path_base64.as_deref());
-    let after = links::path("file", &result.repository, &path, &result.commit);
     let old_path = change.old_path.as_ref().map_or(&*path, String::as_bytes);
-    let before = links::path("file", &result.repository, old_path, &format!("{}~1", result.commit));
+    let (before, after) = match &result.origin.pull_request {
+        // Only the forge shows the files at the merge base.
+        Some(one) => (links::forge(&one.url), links::file_of(result)),
+        None => (
+            links::path("file", &result.repository, old_path, &format!("{}~1", result.commit)),
+            links::path("file", &result.repository, &path, &result.commit),
+        ),
+    };
     let language = result.language.as_deref().unwrap_or_default();
     let (mut chunks, mut is_cut) = (Vec::new(), result.ranges_cut);
     for (kind, chunk) in result.changed_chunks(CONTEXT) {

@@ -84,7 +84,9 @@ impl<'q> List<'q> {
             (Qualifier::Repository, _) => "Repository",
             (Qualifier::Language, _) => "Language",
             (Qualifier::Topic, _) => "Topic",
-            (Qualifier::Author, _) if is_of_history => "Author",
+            (Qualifier::Author, _) if is_of_history || self.narrowed.searches_pull_requests() => {
+                "Author"
+            }
             (_, _) if is_of_history => "Committed in",
             (
                 Qualifier::Author,

@@ -4,6 +4,7 @@ use aeterna_index::search::new_query;
 use aeterna_node_api::bytes_of;
 use aeterna_node_api::links::SEPARATOR;
 pub use aeterna_node_api::links::{api, api_path, commit, path, repository, value};
+use aeterna_node_api::origin::FoundResult;
 use percent_encoding::percent_decode_str;
 
 pub fn search(query: &str) -> String {
@@ -26,6 +27,15 @@ pub fn with_query(page: &str, query: &str) -> String {
         return page.to_owned();
     }
     with(page, &format!("q={query}"))
+}
+
+/// Links to the page of a result's file, in the version that was found.
+pub fn file_of(result: &FoundResult) -> String {
+    let file = bytes(&result.path, result.path_base64.as_deref());
+    match &result.origin.pull_request {
+        Some(one) => path(&format!("pull/{}", one.number), &result.repository, &file, ""),
+        None => path("file", &result.repository, &file, result.revision()),
+    }
 }
 
 pub fn export(query: &str) -> String {

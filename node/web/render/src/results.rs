@@ -1,7 +1,9 @@
 //! Groups search results by repository, and fits their lines into the size limit of a page.
 
 use aeterna_node_api::bytes_of;
-use aeterna_node_api::search::{Count, ForgePage, Relation, ResultType, SearchResult};
+use aeterna_node_api::change_lines::short_commit;
+use aeterna_node_api::origin::{FoundResult, PullRequest};
+use aeterna_node_api::search::{Count, ForgePage, Relation, ResultType};
 use aeterna_query::regex::escaped;
 use aeterna_query::{Qualifier, Query};
 use askama::Template;
@@ -24,6 +26,8 @@ pub const PAGE_BYTES: usize = 100_000;
 const FILE_BYTES: usize = 1_500;
 /// Estimated bytes of markup around a file's lines, excluding its names and the query.
 const HEADING_BYTES: usize = 620;
+/// Estimated bytes of markup around the name of a pull request or submodule.
+const ORIGIN_BYTES: usize = 200;
 const SHOWN_BRANCHES: usize = 3;
 
 #[derive(Template)]
@@ -52,6 +56,9 @@ struct Hit {
     path: Html,
     /// Language, number of matches and branches.
     about: Vec<String>,
+    pull_request: Option<PullRequest>,
+    /// The repository and pinned commit of a submodule, and the link to its files.
+    submodule: Option<(String, String)>,
     /// The commit from which the browser loads more context lines; empty if the result is not a file.
     commit: String,
     /// Link to the commit that last changed the file, if the query filters by that change.
@@ -93,7 +100,7 @@ impl Listing {
     }
 
     /// Renders results in about `bytes` of HTML at most. The HTML is empty if there are none.
-    pub fn render(&self, results: Vec<SearchResult>, bytes: usize) -> askama::Result<Html> {
+    pub fn render(&self, results: Vec<FoundResult>, bytes: usize) -> askama::Result<Html> {
         let mut groups = self.groups(results, bytes);
         if let Some(line) = self.line {
             let hits = groups.iter_mut().flat_map(|group| &mut group.files);
@@ -106,24 +113,29 @@ impl Listing {
     }
 
     /// Groups consecutive results by repository, in their order.
-    fn groups(&self, results: Vec<SearchResult>, bytes: usize) -> Vec<Group> {
+    fn groups(&self, results: Vec<FoundResult>, bytes: usize) -> Vec<Group> {
         let query = &self.query;
         let mut groups: Vec<Group> = Vec::new();
         let narrowed = (results.len() > 1).then(|| query.grouped());
         let lines = (PAGE_LINES / results.len().max(1)).max(FILE_LINES);
         let in_links = 2 * links::value(self.carried()).len();
-        let heading = |result: &SearchResult| {
-            HEADING_BYTES + in_links + 6 * result.repository.len() + 4 * result.path.len()
+        let heading = |result: &FoundResult| {
+            let origin = match (&result.origin.pull_request, &result.origin.submodule) {
+                (Some(one), _) => ORIGIN_BYTES + one.title.len() + one.author.len() + one.url.len(),
+                (None, Some(one)) => ORIGIN_BYTES + 4 * one.repository.len() + 2 * one.path.len(),
+                (None, None) => 0,
+            };
+            HEADING_BYTES + in_links + origin + 6 * result.repository.len() + 4 * result.path.len()
         };
         let mut left = bytes.saturating_sub(results.iter().map(heading).sum());
         for (files_left, result) in (1..=results.len()).rev().zip(results) {
             let share = (left / files_left).max(FILE_BYTES.min(left));
             let mut room = Room { lines, bytes: share };
-            let is_same = |group: &mut Group| group.repository == result.repository;
+            let is_same = |group: &mut Group| group.repository == result.outer_repository();
             let mut group = groups.pop_if(is_same).unwrap_or_else(|| Group {
                 matching: matching(query, &result),
-                repository: result.repository.clone(),
-                link: links::repository(&result.repository),
+                repository: result.outer_repository().to_owned(),
+                link: links::repository(result.outer_repository()),
                 description: result.description.clone(),
                 files: Vec::new(),
                 commits: Vec::new(),
@@ -145,7 +157,7 @@ impl Listing {
     }
 }
 
-fn matching(query: &Query, result: &SearchResult) -> Option<(String, String)> {
+fn matching(query: &Query, result: &FoundResult) -> Option<(String, String)> {
     if result.kind != ResultType::Repository || result.match_count == 0 {
         return None;
     }
@@ -162,20 +174,26 @@ fn matching(query: &Query, result: &SearchResult) -> Option<(String, String)> {
 }
 
 /// Prepares a file with as many lines as fit. `narrowed` is given if the page also has other files.
-fn hit(result: &SearchResult, listing: &Listing, narrowed: Option<&Query>, room: &mut Room) -> Hit {
+fn hit(result: &FoundResult, listing: &Listing, narrowed: Option<&Query>, room: &mut Room) -> Hit {
     let (query, is_passage) = (&listing.query, listing.kind != Kind::Matches);
     let path = bytes_of(&result.path, result.path_base64.as_deref());
-    let revision = result.branches.first().map_or("", String::as_str);
+    let revision = result.revision();
+    let outer_path = result.outer_path();
+    let in_outer_path = |offset: u64| outer_path.len() - path.len() + offset as usize;
     let marks: Vec<Mark> = result
         .path_ranges
         .iter()
-        .map(|span| Mark { range: span.start as usize..span.end as usize, is_definition: false })
+        .map(|span| Mark {
+            range: in_outer_path(span.start)..in_outer_path(span.end),
+            is_definition: false,
+        })
         .collect();
     let (page, name) = match &result.page {
         Some(page) => (links::forge(&page.url), marked(page.title.as_bytes(), &[])),
         None => {
-            let file = links::path("file", &result.repository, &path, revision);
-            (links::with_query(&file, listing.carried()), marked(&path, &marks))
+            let in_parent = result.origin.submodule.as_ref().map(|_| from_parent(query, result));
+            let carried = in_parent.as_ref().map_or(listing.carried(), Query::text);
+            (links::with_query(&links::file_of(result), carried), marked(&outer_path, &marks))
         }
     };
     let language = result.language.as_deref().unwrap_or_default();
@@ -187,14 +205,12 @@ fn hit(result: &SearchResult, listing: &Listing, narrowed: Option<&Query>, room:
     let first = best(&chunks);
     let is_cut = is_cut || result.ranges_cut;
     let is_file = result.page.is_none() && result.path_base64.is_none();
-    let all =
-        narrowed.filter(|_| is_cut && is_file && listing.kind != Kind::Places).map(|narrowed| {
-            let path = Qualifier::Path.matching(&format!("^{}$", escaped(&result.path)));
-            let repository = Qualifier::Repository.with(&result.repository);
-            links::search(narrowed.with_filter(&repository).with_filter(&path).text())
-        });
-    let has_last_change =
-        result.page.is_none() && (query.has(Qualifier::Updated) || query.has(Qualifier::Author));
+    let all = narrowed
+        .filter(|_| is_cut && is_file && listing.kind != Kind::Places)
+        .map(|narrowed| links::search(in_file(narrowed, result).text()));
+    let has_last_change = result.page.is_none()
+        && result.origin.pull_request.is_none()
+        && (query.has(Qualifier::Updated) || query.has(Qualifier::Author));
     Hit {
         is_passage,
         last_change: has_last_change
@@ -202,10 +218,36 @@ fn hit(result: &SearchResult, listing: &Listing, narrowed: Option<&Query>, room:
         link: first.map_or_else(|| page.clone(), |line| line.link.clone()),
         path: name,
         about: about(result, listing),
+        pull_request: result.origin.pull_request.clone(),
+        submodule: result.origin.submodule.as_ref().map(|_| {
+            let name = format!("{}@{}", result.repository, short_commit(revision));
+            (name, links::path("tree", &result.repository, b"", revision))
+        }),
         commit: result.commit.clone(),
         chunks: split_at_gaps(chunks),
         is_cut,
         all,
+    }
+}
+
+/// Narrows a query to the file of one of its results.
+fn in_file(query: &Query, result: &FoundResult) -> Query {
+    let path = format!("^{}$", escaped(&String::from_utf8_lossy(&result.outer_path())));
+    let query = query
+        .with_filter(&Qualifier::Repository.with(result.outer_repository()))
+        .with_filter(&Qualifier::Path.matching(&path));
+    match &result.origin.pull_request {
+        Some(one) => query.with_filter(&Qualifier::PullRequest.with(&one.number.to_string())),
+        None => query,
+    }
+}
+
+/// Returns the query with which the page of a submodule's file finds its matches through the parent.
+fn from_parent(query: &Query, result: &FoundResult) -> Query {
+    let query = query.with_option(Qualifier::Submodules, "yes");
+    match query.names_repositories() {
+        true => query,
+        false => query.with_filter(&Qualifier::Repository.with(result.outer_repository())),
     }
 }
 
@@ -222,7 +264,7 @@ fn split_at_gaps(chunks: Vec<Vec<Line>>) -> Vec<Vec<Line>> {
     runs
 }
 
-fn about(result: &SearchResult, listing: &Listing) -> Vec<String> {
+fn about(result: &FoundResult, listing: &Listing) -> Vec<String> {
     if let Some(page) = &result.page {
         return about_page(page);
     }
@@ -230,6 +272,9 @@ fn about(result: &SearchResult, listing: &Listing) -> Vec<String> {
     if result.kind == ResultType::Content && result.match_count > 1 && listing.kind == Kind::Matches
     {
         about.push(format!("{} matches", text::number(result.match_count)));
+    }
+    if result.origin.pull_request.is_some() || result.origin.submodule.is_some() {
+        return about;
     }
     if listing.is_on_disk {
         about.push("on disk".to_owned());
@@ -261,11 +306,11 @@ mod tests {
 
     use super::*;
 
-    fn groups(query: &Query, results: Vec<SearchResult>, bytes: usize) -> Vec<Group> {
+    fn groups(query: &Query, results: Vec<FoundResult>, bytes: usize) -> Vec<Group> {
         Listing::new(false, query.clone(), Kind::Matches).groups(results, bytes)
     }
 
-    fn result(repository: &str, changes: &serde_json::Value) -> SearchResult {
+    fn result(repository: &str, changes: &serde_json::Value) -> FoundResult {
         let mut result = json!({
             "type": "content", "repository": repository, "repositoryId": "", "commit": "c", "branches": ["main"],
             "path": "a/<b>.rs", "pathRanges": [{"start": 2, "end": 5}], "language": "Rust", "indexedAt": "",
@@ -340,5 +385,31 @@ mod tests {
                 .to_owned();
         assert_eq!(shape(10), (4, true, Some(all.clone())));
         assert_eq!(shape(100), (4, true, Some(all)));
+    }
+
+    #[test]
+    fn the_title_and_link_of_a_pull_request_are_untrusted() {
+        let about =
+            json!({"number": 7, "title": "<i>\u{202e}", "author": "<u>", "url": "javascript:x"});
+        let found = result("o/r", &json!({"pullRequest": about, "branches": []}));
+        let listing = Listing::new(false, new_query("pr:open"), Kind::Matches);
+        let html = listing.render(vec![found], PAGE_BYTES).unwrap().0;
+        assert!(
+            html.contains("/r/o/r/-/pull/7/a/%3Cb%3E.rs") && html.contains("#7 &lt;i&gt;"),
+            "{html}"
+        );
+        for text in ["<i>", "<u>", "\u{202e}", "javascript:"] {
+            assert!(!html.contains(text), "{html}");
+        }
+    }
+
+    #[test]
+    fn a_file_in_a_submodule_is_named_by_its_parent_and_opens_at_the_pinned_commit() {
+        let found = result("o/r", &json!({"submodule": {"repository": "o/p", "path": "lib"}}));
+        assert_eq!(in_file(&new_query("x"), &found).text(), r"x repo:o/p path:/^lib\/a\/<b>\.rs$/");
+        let group = groups(&new_query("x"), vec![found], PAGE_BYTES).swap_remove(0);
+        let hit = &group.files[0];
+        assert_eq!((&*group.repository, &*hit.path.0), ("o/p", "lib/a/<mark>&lt;b&gt;</mark>.rs"));
+        assert!(hit.link.starts_with("/r/o/r/-/file/a/%3Cb%3E.rs?rev=c&"), "{}", hit.link);
     }
 }
