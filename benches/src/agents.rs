@@ -1,5 +1,5 @@
 //! `cargo xtask bench agents`: replays tasks of a coding agent with the MCP tools and with `git grep`, and compares the
-//! calls and characters that each needs. `benches/README.md` has the rules for tasks.
+//! calls and characters that each needs. `docs/benchmarks.md` has the rules for tasks.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -15,10 +15,10 @@ use super::measure::to_f64;
 use super::plot;
 use super::results::{Indexing, Latency, Run, Scale};
 
-/// The page with the comparisons and figures that users need.
+/// The page with the measurements of one server.
 pub(super) const MANUAL: &str = "docs/benchmarks.md";
-/// The page with the measurements of single components.
-pub(super) const COMPONENTS: &str = "benches/README.md";
+/// The page with the measurements of clusters and large indexes.
+pub(super) const CLUSTERS: &str = "docs/cluster-benchmarks.md";
 const DETAILS: &str = "run.md";
 const PLOT: &str = "run.svg";
 const OURS: &str = "Aeterna";

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use crate::engines::aeterna::Aeterna;
 use crate::machine::{self, Origin};
 use crate::measure::Distribution;
-use crate::report::{COMPONENTS, grouped, print_verdict, write_tables};
+use crate::report::{CLUSTERS, grouped, print_verdict, write_tables};
 use crate::{imports, indexing};
 
 const BEGIN: &str = "<!-- written by `cargo xtask bench visible`: begin -->";
@@ -121,7 +121,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     }
     print!("{table}");
     if options.repositories == REPOSITORIES {
-        write_tables(COMPONENTS, &table, (BEGIN, END))?;
+        write_tables(CLUSTERS, &table, (BEGIN, END))?;
     }
     section.done();
     Ok(())

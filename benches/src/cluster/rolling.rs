@@ -13,7 +13,7 @@ use super::results::Served;
 use super::{Bench, NODES, load};
 use crate::machine;
 use crate::measure::to_f64;
-use crate::report::{COMPONENTS, bytes, print_verdict, write_tables};
+use crate::report::{CLUSTERS, bytes, print_verdict, write_tables};
 
 const BEGIN: &str = "<!-- rolling restart, written by `cargo xtask bench cluster`: begin -->";
 const END: &str = "<!-- rolling restart, written by `cargo xtask bench cluster`: end -->";
@@ -74,7 +74,7 @@ pub(super) fn run(bench: &Bench) -> Result<()> {
     for (wanted, measured, is_met) in figures.verdicts() {
         print_verdict(&format!("rolling restart: {wanted}"), &measured, is_met);
     }
-    write_tables(COMPONENTS, &text, (BEGIN, END))
+    write_tables(CLUSTERS, &text, (BEGIN, END))
 }
 
 /// Takes each node out of the load balancer when it is told to stop, as Kubernetes does.

@@ -22,7 +22,7 @@ use crate::machine;
 use crate::measure::to_f64;
 use crate::patterns::{Pattern, Sampler};
 use crate::quick::kept;
-use crate::report::{COMPONENTS, write_tables};
+use crate::report::{CLUSTERS, write_tables};
 use crate::subject::Subject;
 
 const DISK_MARKS: (&str, &str) = (
@@ -61,7 +61,7 @@ pub(super) struct Options {
     /// Random seed; the same seed gives the same patterns
     #[arg(long, default_value_t = 61)]
     seed: u64,
-    /// Print the tables, and leave benches/README.md as it is
+    /// Print the tables, and leave docs/cluster-benchmarks.md as it is
     #[arg(long)]
     print_only: bool,
 }
@@ -117,7 +117,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     let report = |tables: String, marks| {
         let text = format!("{heading}\n\n{tables}");
         println!("\n{text}");
-        if options.print_only { Ok(()) } else { write_tables(COMPONENTS, &text, marks) }
+        if options.print_only { Ok(()) } else { write_tables(CLUSTERS, &text, marks) }
     };
     if options.only != Some(Part::Bucket) {
         report(pages::measure(&bench)?, DISK_MARKS)?;
@@ -188,7 +188,11 @@ mod tests {
     #[test]
     fn the_page_has_places_for_the_tables() {
         for marks in [DISK_MARKS, BUCKET_MARKS] {
-            let text = crate::report::replaced(include_str!("../../README.md"), "| new |", marks);
+            let text = crate::report::replaced(
+                include_str!("../../../docs/cluster-benchmarks.md"),
+                "| new |",
+                marks,
+            );
             assert!(text.unwrap().contains("| new |"));
         }
     }

@@ -69,7 +69,7 @@ pub(super) struct Options {
     /// Record the new program with perf into DIR/ROW.data and DIR/ROW-no-match.data
     #[arg(long, value_name = "DIR")]
     profile: Option<PathBuf>,
-    /// Write the tables whose rows are all measured into benches/README.md; the default without --rows
+    /// Write the tables whose rows are all measured into docs/cluster-benchmarks.md; the default without --rows
     #[arg(long)]
     write: bool,
     /// Number of literals to sample from each corpus

@@ -13,7 +13,7 @@ use crate::patterns::Pattern;
 use crate::quick::lines::word;
 use crate::quick::literals;
 use crate::quick::table::Table;
-use crate::report::{COMPONENTS, ratio, write_tables};
+use crate::report::{CLUSTERS, ratio, write_tables};
 use crate::results::{CorpusFacts, Machine};
 use crate::turns::Target;
 
@@ -250,7 +250,7 @@ fn marks(table: &str) -> [String; 2] {
 fn write(bench: &Bench<'_>, table: &str, text: &str) -> Result<()> {
     if (bench.options.write || bench.options.rows.is_empty()) && bench.differing.get() == 0 {
         let [begin, end] = marks(table);
-        write_tables(COMPONENTS, text, (begin.as_str(), end.as_str()))?;
+        write_tables(CLUSTERS, text, (begin.as_str(), end.as_str()))?;
     }
     Ok(())
 }
@@ -262,7 +262,7 @@ mod tests {
     #[test]
     fn the_page_has_a_place_for_each_table() {
         for mark in ["nodes", "repositories", "capacity", "server"].into_iter().flat_map(marks) {
-            assert!(include_str!("../../README.md").contains(&mark), "{mark}");
+            assert!(include_str!("../../../docs/cluster-benchmarks.md").contains(&mark), "{mark}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Compares navigation in a folder with an oracle, and prints a row of the table in `benches/README.md`.
+//! Compares navigation in a folder with an oracle, and prints a row of the table in `docs/navigation-accuracy.md`.
 //! `cargo xtask bench navigation` runs it with the arguments `FOLDER ORACLE CLICKS SHOW`. `SHOW` is `none`, `clicks` or
 //! `mistakes`.
 
