@@ -61,6 +61,7 @@ pub static PAGES: &[Page] = pages![
         "languages"
         "navigation-accuracy"
         "benchmarks"
+        "cluster-benchmarks"
     ];
     None => [
         "chaos"
