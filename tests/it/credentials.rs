@@ -78,8 +78,10 @@ fn a_private_repository_is_added_rotated_and_revoked() {
     assert!(succeeded(&added).contains("1 repository that was refused is fetched again"));
     succeeded(&server.cli(&["repo", "add", &url, "--wait"]));
     assert_eq!(found(&server), ["plan.txt"]);
-    let tested = server.cli(&["credential", "test", &name]);
-    assert!(succeeded(&tested).contains("accepts the credential"), "{tested:?}");
+    for prefix in [&name, &format!("http://{name}/")] {
+        let tested = server.cli(&["credential", "test", prefix]);
+        assert!(succeeded(&tested).contains("accepts the credential"), "{tested:?}");
+    }
 
     host.change_account(SECOND);
     git.write("second.txt", b"a private sequel\n");

@@ -4,6 +4,7 @@ use std::fs;
 use std::io::{self, IsTerminal, Read, Write};
 use std::path::Path;
 
+use aeterna_access::credential::Prefix;
 use aeterna_access::token::Secret;
 use aeterna_node_api::credentials::{
     Credential, CredentialChanged, CredentialList, CredentialRequest, CredentialTestRequest,
@@ -98,11 +99,11 @@ fn print_outcome(changed: &CredentialChanged, what: &str, json: bool) -> Result<
     Ok(())
 }
 
-/// Finds a credential by its id or prefix.
+/// Finds a credential by its id, or by its prefix in any form that `credential add` accepts.
 async fn find(client: &Client, which: &str) -> Result<Credential, CommandError> {
     let list: CredentialList = get(client, &["credentials"], &[]).await?;
-    let wanted = which.trim_end_matches('/');
-    let is_meant = |one: &Credential| one.id == wanted || one.prefix.eq_ignore_ascii_case(wanted);
+    let wanted = which.parse::<Prefix>().map_or_else(|_| which.to_owned(), String::from);
+    let is_meant = |one: &Credential| one.id == wanted || one.prefix.eq_ignore_ascii_case(&wanted);
     let mut found = list.credentials.into_iter().filter(is_meant);
     let which = printable(which.as_bytes());
     match (found.next(), found.next()) {
