@@ -83,8 +83,7 @@ impl Problem {
         let mut problem = Self::new(
             StatusCode::SERVICE_UNAVAILABLE,
             INCOMPLETE,
-            "the search is incomplete, and requireComplete=true was set; \
-             `skipped` says what and why",
+            "the search is incomplete, but a complete answer was required",
         );
         problem.body.skipped = skipped;
         problem.retry_after_seconds = Some(5);
