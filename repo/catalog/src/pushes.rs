@@ -5,7 +5,7 @@
 //!
 //! The events are recorded under the shard's epoch.
 
-use aeterna_index::RepositoryId;
+use aeterna_index::{PullRequest, RepositoryId};
 use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
 use uuid::Uuid;
@@ -16,6 +16,35 @@ use super::{Catalog, CatalogError, Fence, in_transaction, millis, on, time_of};
 
 /// Maximum number of queued pushes per revision. Further pushes are merged into the newest queued push.
 pub(super) const MAX_QUEUED: i64 = 100;
+
+/// Takes the place of the commit of a pull request that is left out.
+#[doc(hidden)]
+pub const NO_COMMIT: &str = "";
+/// Takes the place of the commit of a pull request that was open at the first indexing, until it is fetched.
+const AWAITED: &str = "awaited";
+
+/// The branches of the open pull requests whose newest commit is not indexed.
+#[derive(Default)]
+#[doc(hidden)]
+pub struct UnindexedPullRequests {
+    /// Alerts report that these were not searched.
+    pub left_out: Vec<String>,
+    /// These may still be fetched, and count as unchanged until then.
+    pub waiting: Vec<String>,
+}
+
+impl UnindexedPullRequests {
+    pub(super) fn added_to(&self, mut indexed: Revisions, before: Option<&Revisions>) -> Revisions {
+        for name in &self.left_out {
+            indexed.insert(name.clone(), NO_COMMIT.to_owned());
+        }
+        for name in &self.waiting {
+            let former = before.map_or(Some(AWAITED), |all| all.get(name).map(String::as_str));
+            indexed.extend(former.map(|commit| (name.clone(), commit.to_owned())));
+        }
+        indexed
+    }
+}
 
 /// A change of one branch or tag between two indexing runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,6 +59,9 @@ pub struct Push {
     pub is_new: bool,
     pub commit: String,
     pub indexed_at: OffsetDateTime,
+    /// The pull request that the events name. The evaluation reads it from the mirror.
+    #[doc(hidden)]
+    pub pull_request: Option<PullRequest>,
 }
 
 impl Push {
@@ -53,8 +85,11 @@ pub(super) fn changes<'a>(
         };
         let is_new = !before.contains_key(name);
         let base = before.get(name).or_else(other);
-        (base != Some(commit) && (is_same_selection || !is_new))
-            .then(|| (name.as_str(), base.map(String::as_str), commit.as_str(), is_new))
+        let is_changed = match is_new {
+            true => is_same_selection && (base != Some(commit) || commit == NO_COMMIT),
+            false => base.is_some_and(|base| base != commit && base != AWAITED),
+        };
+        is_changed.then(|| (name.as_str(), base.map(String::as_str), commit.as_str(), is_new))
     };
     now.iter().filter_map(change).collect()
 }
@@ -65,7 +100,7 @@ pub(super) fn changes<'a>(
 /// If `$is_fetched` is false, nothing is queued and the recorded revisions are kept, because a restored mirror may be
 /// older than the commits that alerts have already evaluated.
 macro_rules! queue_pushes {
-    ($catalog:expr, $tx:ident, $id:expr, $is_fetched:expr) => {{
+    ($catalog:expr, $tx:ident, $id:expr, $is_fetched:expr, $unindexed:expr) => {{
         use $crate::pushes::{MAX_QUEUED, changes};
         use $crate::revisions::{Revisions, stored_revisions};
         let failed = || CatalogError::database("queueing pushes for alerts");
@@ -85,7 +120,7 @@ macro_rules! queue_pushes {
             let before = before.and_then(|text| serde_json::from_str::<Revisions>(&text).ok());
             let (revisions, branches) = match (&before, &former_branches) {
                 (Some(before), Some(former)) if !$is_fetched => (before.clone(), former.clone()),
-                _ => (indexed, branches),
+                _ => ($unindexed.added_to(indexed, before.as_ref()), branches),
             };
             let is_same_selection = former_branches.as_ref() == Some(&branches);
             let pushes = before.iter().flat_map(|before| {
@@ -174,7 +209,7 @@ impl Catalog {
                     .execute(&mut *tx)
                     .await
                     .map_err(CatalogError::database("queueing pushes for alerts"))?;
-                queue_pushes!(self, tx, id, true);
+                queue_pushes!(self, tx, id, true, UnindexedPullRequests::default());
             });
         }
         Ok(())
@@ -211,6 +246,7 @@ impl Catalog {
             is_new,
             commit,
             indexed_at: time_of(at),
+            pull_request: None,
         };
         Ok(row.map_err(CatalogError::database("reading a push"))?.map(push))
     }
@@ -236,9 +272,50 @@ impl Catalog {
             .await
             .map_err(CatalogError::database("recording the events of a push"))?;
             if removed.rows_affected() > 0 {
-                record_alert_events!(tx, events);
+                let recorded = record_alert_events!(tx, events);
+                for event in recorded {
+                    let Some(pull_request) = &push.pull_request else { break };
+                    sqlx::query(
+                        "UPDATE codesearch_alert_events SET pull_request_number = $2, pull_request_url = $3, \
+                         pull_request_title = $4, pull_request_author = $5 WHERE id = $1",
+                    )
+                    .bind(event)
+                    .bind(pull_request.number.cast_signed())
+                    .bind(&pull_request.url)
+                    .bind(&pull_request.title)
+                    .bind(&pull_request.author)
+                    .execute(&mut *tx)
+                    .await
+                    .map_err(CatalogError::database("recording the events of a push"))?;
+                }
             }
         });
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pull_requests_that_are_not_indexed_are_queued_once() {
+        let names = |text: &str| Vec::from_iter(text.chars().map(String::from));
+        let mut before: Option<Revisions> = None;
+        for (indexed, left_out, waiting, queued) in [
+            ("", "1", "2", ""),
+            ("", "13", "24", "3"),
+            ("24", "13", "", "4"),
+            ("2", "1", "34", ""),
+            ("14", "23", "", "12"),
+        ] {
+            let unindexed =
+                UnindexedPullRequests { left_out: names(left_out), waiting: names(waiting) };
+            let indexed = names(indexed).into_iter().map(|name| (name.clone(), name)).collect();
+            let now = unindexed.added_to(indexed, before.as_ref());
+            let pushes = changes((before.as_ref().unwrap_or(&now), &now), None, true);
+            assert_eq!(pushes.iter().map(|push| push.0).collect::<String>(), queued);
+            before = Some(now);
+        }
     }
 }

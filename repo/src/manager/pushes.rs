@@ -1,6 +1,7 @@
 //! Provides the queued pushes of this node's shards to the alert evaluation, and builds a temporary index of each
 //! push's changes.
 
+mod pull_requests;
 mod readable;
 
 use std::collections::{BTreeMap, HashSet};
@@ -9,8 +10,8 @@ use std::time::{Duration, Instant};
 
 use aeterna_index::{
     CodeOwners, CommitKey, CommitNode, CommitUpdate, ContentId, FileEntry, FileKind, ForgeTexts,
-    Mailmap, NoProgress, PathAttributes, RepositoryId, RepositoryInfo, RepositoryUpdate,
-    RevisionChange, Scratch,
+    Mailmap, NoProgress, PathAttributes, PullRequest, PullRequests, RepositoryId, RepositoryInfo,
+    RepositoryUpdate, RevisionChange, Scratch,
 };
 use aeterna_repo_boxed::boxed;
 use gix::hash::ObjectId;
@@ -21,10 +22,12 @@ use super::revisions::main_commit;
 use super::running::attempts::{Attempt, Work};
 use crate::ManagerError;
 use crate::catalog::alerts::NewAlertEvent;
-use crate::catalog::pushes::Push;
+use crate::catalog::pushes::{NO_COMMIT, Push};
 use crate::catalog::{Fence, Record};
+use crate::collection::is_of_pull_requests;
 use crate::git::{
-    GitError, Mirror, MirrorSource, ObjectDb, Trees, commit_log, node, object_id, read_commit,
+    GitError, Mirror, MirrorSource, ObjectDb, Trees, commit_log, node, object_id,
+    pull_request_files, pull_request_of, read_commit,
 };
 
 /// Limits on the changes of one push that are evaluated. Bytes count the old and the new files.
@@ -115,10 +118,13 @@ impl RepoManager {
             texts: record.texts(),
             push: push.clone(),
             main: main_commit((&record.repository).into()),
-            range: Err(UNREADABLE),
+            range: Err(UNREADABLE.to_owned()),
             cut: None,
+            pull_request: None,
         };
-        if let Some(commit) = commit {
+        if is_of_pull_requests(&record.repository.tenant) {
+            reader.read_pull_request(commit)?;
+        } else if let Some(commit) = commit {
             let found = reader.with_trees(|trees| find_base(trees, push.is_new, base, commit))?;
             if let Some((base, cut)) = found {
                 (reader.range, reader.cut) = (Ok((base, commit)), cut);
@@ -174,14 +180,45 @@ pub struct PushReader {
     /// The commit whose `.mailmap` applies.
     main: Option<ObjectId>,
     /// The commits before and after the push, or the reason why they are unknown.
-    range: Result<(Option<ObjectId>, ObjectId), &'static str>,
+    range: Result<(Option<ObjectId>, ObjectId), String>,
     cut: Option<&'static str>,
+    pull_request: Option<PullRequest>,
 }
 
 impl PushReader {
     /// The commit that the push is compared with.
     pub fn base(&self) -> Option<String> {
-        self.range.ok()?.0.map(|base| base.to_string())
+        self.range.as_ref().ok()?.0.map(|base| base.to_string())
+    }
+
+    /// Returns the pushed version of a pull request, unless it was replaced and can no longer be read.
+    #[doc(hidden)]
+    pub fn pull_request(&self) -> Option<&PullRequest> {
+        self.pull_request.as_ref()
+    }
+
+    /// Compares a pull request with its merge base, which is the parent of its tip.
+    fn read_pull_request(&mut self, tip: Option<ObjectId>) -> Result<(), ManagerError> {
+        // No pull request may supply `CODEOWNERS` or `.mailmap`.
+        self.main = None;
+        let id = self.push.repository;
+        if let Some(tip) = tip {
+            let read = self.with_trees(|trees| {
+                let base = node(trees, tip)?.and_then(|one| one.parents.first().copied());
+                Ok((pull_request_of(trees, tip)?, base))
+            })?;
+            if let Some((pull_request, base)) = read {
+                (self.pull_request, self.range) = (pull_request, Ok((base, tip)));
+            }
+        } else if self.push.commit == NO_COMMIT
+            && let Some(open) = self.inner.index.shard_of(id)?.pull_requests(id)
+            && let Some(one) = open.of_branch(&self.push.revision)
+            && let Some(reason) = &one.left_out
+        {
+            self.range = Err(format!("The pull request was not searched: {reason}."));
+            self.pull_request = Some(one.clone());
+        }
+        Ok(())
     }
 
     pub fn is_cancelled(&self) -> bool {
@@ -206,12 +243,17 @@ impl PushReader {
     pub fn files(&self) -> Result<PushedFiles, ManagerError> {
         let unread =
             |reason: &str| PushedFiles { cut: Some(reason.to_owned()), ..PushedFiles::default() };
-        let (base, commit) = match self.range {
-            Ok(range) => range,
+        let (base, commit) = match &self.range {
+            Ok(range) => *range,
             Err(reason) => return Ok(unread(reason)),
         };
         let files = self.with_trees(|trees| {
-            let (mut old, mut new) = changed_files(trees, base, commit)?;
+            let (mut old, mut new) = match base.filter(|_| self.pull_request.is_some()) {
+                Some(base) => {
+                    (pull_request_files(trees, base)?, pull_request_files(trees, commit)?)
+                }
+                None => changed_files(trees, base, commit)?,
+            };
             let excluded = self.inner.excluded(self.push.repository);
             old.retain(|file| !excluded.has(&file.path));
             new.retain(|file| !excluded.has(&file.path));
@@ -230,6 +272,13 @@ impl PushReader {
         };
         let (scratch, source) = (self.inner.index.scratch()?, MirrorSource::new(&self.objects));
         scratch.shard().apply_described(&update, Some(&self.texts), &source, &NoProgress)?;
+        if let Some(pull_request) = &self.pull_request {
+            let (id, open) = (self.push.repository, vec![pull_request.clone()]);
+            scratch.shard().set_pull_requests(id, PullRequests { open, has_unlisted: false })?;
+            if let Some(owners) = self.inner.index.shard_of(id)?.owners_file(id) {
+                scratch.shard().set_owners_file(id, Some(owners))?;
+            }
+        }
         Ok(scratch)
     }
 
@@ -286,7 +335,7 @@ impl PushReader {
             })?;
         }
         let count = commits.len();
-        let cut = match self.range {
+        let cut = match &self.range {
             Err(reason) => Some(reason.to_owned()),
             Ok(_) if has_all => self.cut.map(str::to_owned),
             Ok(_) => Some(format!("Only the newest {count} commits of the push were searched.")),

@@ -16,7 +16,7 @@ use crate::revisions::Revisions;
 use crate::{Catalog, CatalogError, in_transaction, millis, on};
 
 /// Number of events that are read or changed at once.
-const BATCH: i64 = 500;
+pub(super) const BATCH: i64 = 500;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct CheckedCommits {
@@ -40,7 +40,9 @@ fn json(value: &impl Serialize) -> Result<String, CatalogError> {
     serde_json::to_string(value).map_err(|error| failed(sqlx::Error::Encode(error.into())))
 }
 
-fn events_of(rows: Result<Vec<EventRow>, sqlx::Error>) -> Result<Vec<AlertEvent>, CatalogError> {
+pub(super) fn events_of(
+    rows: Result<Vec<EventRow>, sqlx::Error>,
+) -> Result<Vec<AlertEvent>, CatalogError> {
     let rows = rows.map_err(CatalogError::database("reading the events of a repository"))?;
     rows.into_iter().map(event_of).collect()
 }
@@ -142,23 +144,38 @@ impl Catalog {
             let mut changed = Vec::new();
             for mut event in events {
                 if event.content.remove_matches(|commit| commits.contains(commit)) {
-                    changed.push((event.id, json(&event.content)?));
+                    changed.push((event, false));
                 }
             }
-            if changed.is_empty() {
-                continue;
-            }
-            in_transaction!(self, "erasing matches of alerts", tx => {
-                for (id, content) in &changed {
-                    sqlx::query("UPDATE codesearch_alert_events SET content = $2 WHERE id = $1")
-                        .bind(*id)
-                        .bind(content)
-                        .execute(&mut *tx)
-                        .await
-                        .map_err(CatalogError::database("erasing matches of alerts"))?;
-                }
-            });
+            self.replace_alert_events(&changed).await?;
         }
+    }
+
+    /// Stores events that have lost matches. The flag also erases the title and the author of an event's pull request.
+    #[doc(hidden)]
+    pub async fn replace_alert_events(
+        &self,
+        events: &[(AlertEvent, bool)],
+    ) -> Result<(), CatalogError> {
+        if events.is_empty() {
+            return Ok(());
+        }
+        in_transaction!(self, "erasing matches of alerts", tx => {
+            for (event, is_closed) in events {
+                sqlx::query(
+                    "UPDATE codesearch_alert_events SET content = $2, \
+                     pull_request_title = CASE WHEN $3 THEN NULL ELSE pull_request_title END, \
+                     pull_request_author = CASE WHEN $3 THEN NULL ELSE pull_request_author END WHERE id = $1",
+                )
+                .bind(event.id)
+                .bind(json(&event.content)?)
+                .bind(*is_closed)
+                .execute(&mut *tx)
+                .await
+                .map_err(CatalogError::database("erasing matches of alerts"))?;
+            }
+        });
+        Ok(())
     }
 
     /// Records a check and marks the `events` that it added as checked. Commits whose events have expired are dropped.

@@ -57,7 +57,7 @@ pub struct AlertMatch {
     pub author: Option<String>,
     /// Number of an issue or pull request.
     pub number: Option<u64>,
-    /// An issue's page on its forge.
+    /// The page of an issue or pull request on its forge.
     pub url: Option<String>,
 }
 
@@ -78,7 +78,7 @@ pub struct EventContent {
 }
 
 impl EventContent {
-    /// Returns the commit of each match. Issues and pull requests have none.
+    /// Returns the commit of each match. Matches of `type:issue` and `type:pr` have none.
     pub fn commits(&self) -> impl Iterator<Item = &str> {
         self.matches.iter().filter_map(|one| one.commit.as_deref().or(self.commit.as_deref()))
     }

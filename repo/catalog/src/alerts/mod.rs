@@ -2,13 +2,16 @@
 //! an event has a delivery for each channel.
 
 mod commits;
+mod compat;
 mod deliveries;
 mod events;
+mod pull_requests;
 
 use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
+use self::compat::{query_columns, query_of};
 pub use self::deliveries::{Delivery, DeliveryOutcome, DeliveryState, DueDelivery};
 pub(crate) use self::events::record_alert_events;
 pub use self::events::{
@@ -71,6 +74,7 @@ struct AlertRow {
     credential: String,
     name: String,
     query: String,
+    pull_request_query: Option<String>,
     paused: bool,
     problem: Option<String>,
     feed_hash: Option<String>,
@@ -86,6 +90,7 @@ from_row!(AlertRow {
     credential,
     name,
     query,
+    pull_request_query,
     paused,
     problem,
     feed_hash,
@@ -102,7 +107,7 @@ impl From<AlertRow> for Alert {
             owner: row.owner,
             credential: row.credential,
             name: row.name,
-            query: row.query,
+            query: query_of(row.query, row.pull_request_query),
             paused: row.paused,
             problem: row.problem,
             feed_hash: row.feed_hash,
@@ -128,7 +133,7 @@ macro_rules! select_alerts {
     ($rest:literal) => {
         concat!(
             "SELECT id, tenant, owner, credential, name, query, paused, problem, feed_hash, \
-             created_at, since, last_event_at FROM codesearch_alerts ",
+             created_at, since, last_event_at, pull_request_query FROM codesearch_alerts ",
             $rest
         )
     };
@@ -164,6 +169,7 @@ impl Catalog {
     ) -> Result<Result<(), AlertRefusal>, CatalogError> {
         check_text("the name", &alert.name)?;
         check_text("the query", &alert.query)?;
+        let (query, pull_request_query) = query_columns(&alert.query);
         let failed = || CatalogError::database("adding an alert");
         let is_postgres = matches!(self.pool, super::Pool::Postgres(_));
         Ok(in_transaction!(self, "adding an alert", tx => {
@@ -196,16 +202,18 @@ impl Catalog {
             } else {
                 sqlx::query(
                     "INSERT INTO codesearch_alerts (id, tenant, owner, credential, name, query, \
-                     feed_hash, created_at, since) VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $8)",
+                     feed_hash, created_at, since, pull_request_query) \
+                     VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $8, $9)",
                 )
                 .bind(alert.id)
                 .bind(&alert.tenant)
                 .bind(&alert.owner)
                 .bind(&alert.credential)
                 .bind(&alert.name)
-                .bind(&alert.query)
+                .bind(query)
                 .bind(&alert.feed_hash)
                 .bind(millis(alert.created_at))
+                .bind(pull_request_query)
                 .execute(&mut *tx)
                 .await
                 .map_err(failed())?;
@@ -225,21 +233,24 @@ impl Catalog {
     ) -> Result<Result<(), AlertRefusal>, CatalogError> {
         check_text("the name", &alert.name)?;
         check_text("the query", &alert.query)?;
+        let (query, pull_request_query) = query_columns(&alert.query);
         let failed = || CatalogError::database("changing an alert");
         Ok(in_transaction!(self, "changing an alert", tx => {
             let updated = sqlx::query(concat!(
-                "UPDATE codesearch_alerts SET since = CASE WHEN query = $3 THEN since ELSE $6 END, \
+                "UPDATE codesearch_alerts SET since = CASE WHEN query = $3 \
+                 AND pull_request_query IS NOT DISTINCT FROM $8 THEN since ELSE $6 END, pull_request_query = $8, \
                  name = $2, query = $3, credential = $4, feed_hash = $5 WHERE id = $1 AND ($7 OR NOT ",
                 is_held!(),
                 ")"
             ))
             .bind(alert.id)
             .bind(&alert.name)
-            .bind(&alert.query)
+            .bind(query)
             .bind(&alert.credential)
             .bind(&alert.feed_hash)
             .bind(now())
             .bind(even_if_held)
+            .bind(pull_request_query)
             .execute(&mut *tx)
             .await;
             if matches!(&updated, Err(sqlx::Error::Database(error)) if error.is_unique_violation()) {

@@ -6,7 +6,9 @@ use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
 use gix::hash::ObjectId;
 
+use super::pull_requests;
 use crate::catalog::Record;
+use crate::collection::is_of_pull_requests;
 use crate::manager::RepoManager;
 use crate::manager::browse::ReadRequest;
 use crate::repository::{Repository, State};
@@ -47,7 +49,7 @@ impl RepoManager {
     }
 
     /// Returns those of the commits that can be read, according to the mirror. `None` unless this node serves the
-    /// repository's shard.
+    /// repository's shard, and for pull requests, whose commits no mirror has.
     pub async fn readable_commits(
         &self,
         id: RepositoryId,
@@ -59,6 +61,9 @@ impl RepoManager {
         let Some(repository) = indexed(self.inner.catalog.record(id).await?) else {
             return Ok(Some(BTreeSet::new()));
         };
+        if is_of_pull_requests(&repository.tenant) {
+            return Ok(None);
+        }
         match self.in_history(repository.clone(), commits.clone()).await {
             Err(ManagerError::MirrorPending { .. }) => {
                 self.check_all_readable(repository, commits.clone()).await.map(Some)
@@ -128,7 +133,11 @@ impl RepoManager {
         let Some(indexed_at) = repository.indexed_at else { return Ok(()) };
         let (mut checked, _) = catalog.checked_commits(id).await?;
         let tips = tips(&repository);
-        if checked.tips != tips || !events.is_empty() {
+        if is_of_pull_requests(&repository.tenant) {
+            pull_requests::erase_gone(&self.inner, &repository, &events, &checked.tips).await?;
+            checked.tips = tips;
+            events.iter().for_each(|event| checked.add(event));
+        } else if checked.tips != tips || !events.is_empty() {
             checked.tips = tips;
             events.iter().for_each(|event| checked.add(event));
             let revisions = repository.revisions.iter();
