@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::credentials::exposed;
+use super::origin::PullRequest;
 use super::{links, time_of};
 
 /// An alert to create. All channels are optional.
@@ -196,7 +197,7 @@ pub struct AlertMatch {
     pub author: Option<String>,
     /// Number of an issue or pull request.
     pub number: Option<u64>,
-    /// URL of the page that shows the match: on this server, or on the forge for an issue.
+    /// URL of the page that shows the match: on this server, or on the forge for an issue or pull request.
     pub url: String,
 }
 
@@ -236,10 +237,8 @@ impl AlertEvent {
 fn page_of(content: &stored::EventContent, one: &stored::AlertMatch, server: &str) -> String {
     let name = &content.repository;
     let commit = one.commit.as_deref().or(content.commit.as_deref()).unwrap_or_default();
-    // The URL comes from a forge, and may have any scheme.
-    let on_forge = one.url.as_deref().and_then(|url| url::Url::parse(url).ok());
-    if let Some(url) = on_forge.filter(|url| matches!(url.scheme(), "http" | "https")) {
-        return url.into();
+    if let Some(url) = &one.url {
+        return page_on_forge(url, name, server);
     }
     let page = match content.kind {
         MatchKind::Code if !one.path.is_empty() => {
@@ -252,7 +251,51 @@ fn page_of(content: &stored::EventContent, one: &stored::AlertMatch, server: &st
     format!("{server}{page}")
 }
 
+/// A forge may send a URL with any scheme. The repository's page replaces one that is no web address.
+fn page_on_forge(url: &str, repository: &str, server: &str) -> String {
+    match url::Url::parse(url) {
+        Ok(url) if matches!(url.scheme(), "http" | "https") => url.into(),
+        _ => format!("{server}{}", links::repository(repository)),
+    }
+}
+
+/// An event with the pull request that it is about.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct AlertEventReport {
+    #[serde(flatten)]
+    pub event: AlertEvent,
+    /// Present if the alert's query has `pr:`. The title and the author of a closed pull request are empty.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pull_request: Option<PullRequest>,
+}
+
+impl AlertEventReport {
+    #[doc(hidden)]
+    pub fn new(event: AlertEvent, mut pull_request: Option<PullRequest>, server: &str) -> Self {
+        if let Some(one) = &mut pull_request {
+            one.url = page_on_forge(&one.url, &event.repository, server);
+        }
+        Self { event, pull_request }
+    }
+}
+
 /// Events, the newest first.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = AlertEventList)]
+#[non_exhaustive]
+pub struct AlertEventReports {
+    pub events: Vec<AlertEventReport>,
+}
+
+impl From<Vec<AlertEventReport>> for AlertEventReports {
+    fn from(events: Vec<AlertEventReport>) -> Self {
+        Self { events }
+    }
+}
+
+/// Events without their pull requests, the newest first.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct AlertEventList {
     pub events: Vec<AlertEvent>,

@@ -3,7 +3,8 @@
 
 use askama::Template;
 
-use crate::alerts::{AlertEvent, AlertMatch};
+use crate::alerts::{AlertEvent, AlertEventReport, AlertMatch};
+use crate::origin::PullRequest;
 
 /// Maximum number of characters shown of a match's location and title.
 const MAX_LABEL_CHARS: usize = 200;
@@ -31,6 +32,24 @@ pub struct Item {
 impl Summary {
     /// Describes an event with at most `most` of its matches.
     pub fn new(event: &AlertEvent, most: usize) -> Self {
+        Self::at(event, event.revision.as_deref(), most)
+    }
+
+    /// Like [`Self::new`], with a first item for the event's pull request. Anyone may choose its title, so the headline,
+    /// which is shown in subjects and notifications, has only its number.
+    #[doc(hidden)]
+    pub fn of_report(report: &AlertEventReport, most: usize) -> Self {
+        let Some(PullRequest { number, title, author, url, .. }) = &report.pull_request else {
+            return Self::new(&report.event, most);
+        };
+        let mut summary = Self::at(&report.event, Some(&format!("pull request #{number}")), most);
+        let author = if author.is_empty() { String::new() } else { format!("({author})") };
+        let label = one_line(format!("#{number} {title} {author}").trim_end());
+        summary.items.insert(0, Item { label, text: String::new(), url: url.clone() });
+        summary
+    }
+
+    fn at(event: &AlertEvent, revision: Option<&str>, most: usize) -> Self {
         if event.test {
             let notes = vec!["New matches of this alert will arrive in the same way.".to_owned()];
             return Self { headline: "Test message".to_owned(), items: Vec::new(), notes };
@@ -41,7 +60,7 @@ impl Summary {
             (total, None) => format!("{total} new matches"),
             (total, Some(_)) => format!("{total} or more new matches"),
         };
-        let revision = event.revision.as_ref().map(|name| format!(" ({name})")).unwrap_or_default();
+        let revision = revision.map(|name| format!(" ({name})")).unwrap_or_default();
         let items: Vec<Item> =
             event.matches.iter().take(most).map(|one| item(event, one)).collect();
         let unlisted = match event.total.saturating_sub(items.len() as u64) {

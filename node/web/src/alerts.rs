@@ -3,7 +3,7 @@
 use aeterna_access::Action;
 use aeterna_access::token::Secret;
 use aeterna_node_api::alerts::{
-    AlertChange, AlertDelivery, AlertDeliveryList, AlertEventList, AlertList, AlertRequest,
+    AlertChange, AlertDelivery, AlertDeliveryList, AlertEventReports, AlertList, AlertRequest,
     CreatedAlert, SavedAlert,
 };
 use aeterna_node_api::summary::Summary;
@@ -244,8 +244,8 @@ async fn shown(
     if is_own && secrets.is_empty() {
         deliveries = visitor.get::<AlertDeliveryList>(&newest("deliveries")).await?.deliveries;
         let server = format!("{}/", visitor.state.url);
-        for event in visitor.get::<AlertEventList>(&newest("events")).await?.events {
-            let mut summary = Summary::new(&event, usize::MAX);
+        for report in visitor.get::<AlertEventReports>(&newest("events")).await?.events {
+            let mut summary = Summary::of_report(&report, usize::MAX);
             // The visitor may reach this server under another host name than its public URL.
             for item in &mut summary.items {
                 if let Some(page) =
@@ -254,7 +254,7 @@ async fn shown(
                     item.url = format!("/{page}");
                 }
             }
-            events.push((text::time(&event.created_at), summary));
+            events.push((text::time(&report.event.created_at), summary));
         }
     }
     let is_locked = alert.held && !visitor.may(Action::ManageTokens);

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
 use aeterna_index::RepositoryId;
-use aeterna_node_api::alerts::AlertEvent;
+use aeterna_node_api::alerts::{AlertEvent, AlertEventReport};
+use aeterna_node_api::origin::PullRequest;
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::alerts as stored;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -18,13 +19,15 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 const GONE: &str =
     "Matches are withheld: their commit is no longer in the history of an indexed branch or tag.";
+const GONE_FROM_PULL_REQUEST: &str =
+    "Matches are withheld: the pull request is closed, or its indexed files no longer have them.";
 const UNCHECKED: &str = "Matches are withheld: the server cannot check now whether their commit can still be read. Try again later.";
 
 /// Whether each commit can be read. Commits that could not be checked are missing.
 type Readability = BTreeMap<String, bool>;
 
 pub(super) struct DisclosedEvent {
-    pub(super) event: AlertEvent,
+    pub(super) event: AlertEventReport,
     /// False if matches are withheld only because their commit could not be checked.
     pub(super) is_checked: bool,
 }
@@ -36,6 +39,15 @@ impl Alerts {
         &self,
         events: Vec<stored::AlertEvent>,
     ) -> Result<Vec<AlertEvent>, ManagerError> {
+        Ok(self.reports(events).await?.into_iter().map(|one| one.event).collect())
+    }
+
+    /// Like [`Self::disclose`], with the events' pull requests.
+    #[doc(hidden)]
+    pub async fn reports(
+        &self,
+        events: Vec<stored::AlertEvent>,
+    ) -> Result<Vec<AlertEventReport>, ManagerError> {
         Ok(self.check(events).await?.into_iter().map(|one| one.event).collect())
     }
 
@@ -44,18 +56,32 @@ impl Alerts {
         events: Vec<stored::AlertEvent>,
     ) -> Result<Vec<DisclosedEvent>, ManagerError> {
         let known = self.readability(&events).await?;
-        let disclose = |mut event: stored::AlertEvent| {
+        let disclose = |mut event: stored::AlertEvent, pull_request: Option<PullRequest>| {
             let known = event.repository.and_then(|id| known.get(&id));
             let is_readable = |commit: &str| known.and_then(|known| known.get(commit)).copied();
             let content = &mut event.content;
             let is_unchecked = content.remove_matches(|commit| is_readable(commit).is_none());
             content.remove_matches(|commit| is_readable(commit) == Some(false));
-            let reason = if is_unchecked { UNCHECKED } else { GONE };
+            let gone = if pull_request.is_some() { GONE_FROM_PULL_REQUEST } else { GONE };
+            let reason = if is_unchecked { UNCHECKED } else { gone };
             let withheld = content.lacks_matches().then(|| reason.to_owned());
             let is_checked = !is_unchecked || withheld.is_none();
-            DisclosedEvent { event: AlertEvent::new(event, withheld, &self.server), is_checked }
+            let event = AlertEvent::new(event, withheld, &self.server);
+            DisclosedEvent {
+                event: AlertEventReport::new(event, pull_request, &self.server),
+                is_checked,
+            }
         };
-        Ok(events.into_iter().map(disclose).collect())
+        let mut disclosed = Vec::new();
+        for event in events {
+            // The awaited check erases single matches of a pull request, so the event is read again.
+            let current = self.manager.catalog().event_with_pull_request(&event).await?;
+            disclosed.push(match current {
+                Some((event, pull_request)) => disclose(event, Some((&pull_request).into())),
+                None => disclose(event, None),
+            });
+        }
+        Ok(disclosed)
     }
 
     async fn readability(

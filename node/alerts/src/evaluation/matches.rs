@@ -99,6 +99,17 @@ pub(super) fn in_code(old: &[Finding], new: &[Finding]) -> Vec<AlertMatch> {
     unpaired.into_iter().map(|(one, _)| one).collect()
 }
 
+/// Drops the matches that the earlier version of a pull request had too. Lines may have moved to other files.
+pub(super) fn subtract(found: &mut Vec<AlertMatch>, earlier: &[AlertMatch]) {
+    let key =
+        |one: &AlertMatch| (one.path.clone(), one.line.map(|_| (one.removed, one.text.clone())));
+    let mut in_same_file = Unpaired::new(earlier.iter().map(|one| (key(one), 1)));
+    found.retain(|one| !in_same_file.take(&key(one)));
+    let left = in_same_file.0.into_iter().map(|((_, line), count)| (line, count));
+    let mut elsewhere = Unpaired::new(left);
+    found.retain(|one| one.line.is_none() || !elsewhere.take(&key(one).1));
+}
+
 /// Returns the issues or pull requests that did not match before or have a new matching line,
 /// unless they were last changed before `since`, in seconds since 1970.
 pub(super) fn in_tickets(old: &[Finding], new: &[Finding], since: i64) -> Vec<AlertMatch> {

@@ -162,8 +162,8 @@ async fn evaluate_all(
     queries: Arc<Queries>,
     repository: RepositoryId,
 ) -> Result<(), EvaluationError> {
-    while let Some(push) = state.manager.catalog().oldest_push(repository).await? {
-        let evaluation = push::evaluate(&state, &queries, &push);
+    while let Some(mut push) = state.manager.catalog().oldest_push(repository).await? {
+        let evaluation = push::evaluate(&state, &queries, &mut push);
         let events = state.manager.attempt_evaluation(repository, evaluation).await?;
         state.manager.finish_push(&push, &events).await?;
         let metrics = &state.metrics.evaluation;

@@ -5,6 +5,9 @@
 //!
 //! An alert is searched only after its owner's permissions were read from the catalog. If a limit, unknown owners or a file
 //! that cannot be parsed cut the evaluation of a push, each alert concerned gets an event that says so.
+//!
+//! Both versions of a changed pull request are compared with their own merge bases, and the difference between the two
+//! results is new.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -21,14 +24,16 @@ use aeterna_node_search::saved::resolve_sets;
 use aeterna_node_search::state::ServerState;
 use aeterna_query::Qualifier;
 use aeterna_repo::catalog::Record;
-use aeterna_repo::catalog::alerts::{Alert, EventContent, MAX_MATCHES, MatchKind, NewAlertEvent};
-use aeterna_repo::catalog::pushes::Push;
-use aeterna_repo::collection::{is_of_documents, is_of_issues, tenant_of};
+use aeterna_repo::catalog::alerts::{
+    Alert, AlertMatch, EventContent, MAX_MATCHES, MatchKind, NewAlertEvent,
+};
+use aeterna_repo::catalog::pushes::{NO_COMMIT, Push};
+use aeterna_repo::collection::{is_of_documents, is_of_issues, is_of_pull_requests, tenant_of};
 use aeterna_repo::manager::PushReader;
 use aeterna_repo::{ManagerError, RepoManager};
 use tokio::task::spawn_blocking;
 
-use super::query::{Queries, covers_revision, kind_of};
+use super::query::{Queries, covers_pull_request, covers_revision, kind_of};
 use super::{EvaluationError, matches};
 
 /// Limits of one search. Once the searches of a push have taken `PUSH_TIME` in total, each further
@@ -47,10 +52,11 @@ const OWNERS_UNKNOWN: &str =
 const NOT_PARSED: &str =
     "Some changed files that may match could not be parsed; `lang:` or `-path:` leaves them out.";
 
+/// Returns the events of a push, and sets its pull request.
 pub(super) async fn evaluate(
     state: &Arc<ServerState>,
     queries: &Arc<Queries>,
-    push: &Push,
+    push: &mut Push,
 ) -> Result<Vec<NewAlertEvent>, EvaluationError> {
     let catalog = state.manager.catalog();
     let Some(record) = catalog.record(push.repository).await?.filter(|record| !record.removed)
@@ -69,7 +75,9 @@ pub(super) async fn evaluate(
         if watches.is_empty() {
             return Ok(None);
         }
-        let changes = Changes::index(&manager, record, queued, &watches)?;
+        let Some(changes) = Changes::index(&manager, record, queued, &watches)? else {
+            return Ok(None);
+        };
         let candidates = changes.candidates(watches)?;
         Ok::<_, EvaluationError>(Some((changes, candidates)).filter(|(_, all)| !all.is_empty()))
     };
@@ -88,7 +96,9 @@ pub(super) async fn evaluate(
         }
     }
     state.metrics.evaluation.searches.inc_by(permitted.len() as u64);
-    spawn_blocking(move || changes.events(&permitted)).await?
+    push.pull_request = changes.reader.pull_request().cloned();
+    let manager = Arc::clone(&state.manager);
+    spawn_blocking(move || changes.events(&manager, &permitted)).await?
 }
 
 /// The owners of alerts, by their credentials.
@@ -157,6 +167,7 @@ fn watches(alerts: Vec<Alert>, queries: &Queries, record: &Record, push: &Push) 
         let query = queries.get(&alert.query).inspect_err(invalid).ok()?;
         let is_of_kind = match query.about().branch() {
             Some(branch) => is_of_issues(&info.tenant) && branch == push.revision,
+            None if query.query().searches_pull_requests() => is_of_pull_requests(&info.tenant),
             None => !is_of_documents(&info.tenant),
         };
         let kind = kind_of(&query).filter(|_| is_of_kind && query.covers(&info, &texts))?;
@@ -186,13 +197,17 @@ struct Changes {
 }
 
 impl Changes {
+    /// Returns `None` for a version of a pull request that is gone. Its next version then counts as its first.
     fn index(
         manager: &RepoManager,
         record: Record,
         push: Push,
         watches: &[Watch],
-    ) -> Result<Self, ManagerError> {
+    ) -> Result<Option<Self>, ManagerError> {
         let reader = manager.open_push(&record, &push)?;
+        if is_of_pull_requests(&record.repository.tenant) && reader.pull_request().is_none() {
+            return Ok(None);
+        }
         let (mut files, mut commits, mut old_files) = (None, None, Vec::new());
         if watches.iter().any(|watch| watch.query.history().is_none()) {
             let mut pushed = reader.files()?;
@@ -207,7 +222,7 @@ impl Changes {
             commits = Some(Added { index, cut });
         }
         let started = Instant::now();
-        Ok(Self { record, push, reader, files, commits, old_files, old_index: None, started })
+        Ok(Some(Self { record, push, reader, files, commits, old_files, old_index: None, started }))
     }
 
     fn added(&self, watch: &Watch) -> Option<&Added> {
@@ -226,7 +241,10 @@ impl Changes {
             let Some(added) = self.added(&watch) else { continue };
             let may_match =
                 match added.cut.is_some() || lacks_owners && watch.query.asks_for_owners() {
-                    true => covers_revision(watch.query.query(), revision, default_branch),
+                    true => match self.reader.pull_request() {
+                        Some(one) => covers_pull_request(watch.query.query(), one),
+                        None => covers_revision(watch.query.query(), revision, default_branch),
+                    },
                     false => added.index.has_candidates(&watch.query)?,
                 };
             if may_match {
@@ -243,22 +261,51 @@ impl Changes {
         Ok(answer.skipped.iter().any(|gap| gap.reason == GapReason::OwnersUnknown))
     }
 
-    fn events(&mut self, watches: &[Watch]) -> Result<Vec<NewAlertEvent>, EvaluationError> {
-        watches.iter().filter_map(|watch| self.event(watch).transpose()).collect()
+    fn events(
+        &mut self,
+        manager: &RepoManager,
+        watches: &[Watch],
+    ) -> Result<Vec<NewAlertEvent>, EvaluationError> {
+        let mut earlier = None;
+        if self.reader.pull_request().is_some()
+            && !self.push.is_new
+            && let Some(base) = self.push.base.as_ref().filter(|base| base.as_str() != NO_COMMIT)
+            && self.push.commit != NO_COMMIT
+        {
+            let mut push = self.push.clone();
+            push.commit.clone_from(base);
+            earlier = Self::index(manager, self.record.clone(), push, watches)?;
+        }
+        watches.iter().filter_map(|watch| self.event(watch, earlier.as_mut()).transpose()).collect()
     }
 
-    fn event(&mut self, watch: &Watch) -> Result<Option<NewAlertEvent>, EvaluationError> {
-        let Some(added) = self.added(watch) else { return Ok(None) };
-        let mut cut = added.cut.clone();
-        let new = self.search(&added.index, watch, &mut cut)?;
+    /// Returns the forge's commit of a pull request that was searched.
+    fn head(&self) -> Option<String> {
+        let searched = self.reader.pull_request().filter(|one| one.left_out.is_none());
+        searched.map(|one| one.head.clone())
+    }
+
+    /// Returns the matches that the push adds, and sets `cut` if some may be missing.
+    fn added_matches(
+        &mut self,
+        watch: &Watch,
+        cut: &mut Option<String>,
+    ) -> Result<Vec<AlertMatch>, EvaluationError> {
+        let Some(added) = self.added(watch) else { return Ok(Vec::new()) };
+        cut.clone_from(&added.cut);
+        let new = self.search(&added.index, watch, cut)?;
         let is_compared = watch.query.history().is_none() && !new.is_empty();
         if is_compared && self.old_index.is_none() && !self.old_files.is_empty() {
             self.old_index = Some(self.reader.index_files(&self.old_files)?);
         }
         let old = self.old_index.as_ref().filter(|_| is_compared);
-        let old =
-            old.map(|index| self.search(index, watch, &mut cut)).transpose()?.unwrap_or_default();
-        let mut found = match watch.kind {
+        let mut old =
+            old.map(|index| self.search(index, watch, cut)).transpose()?.unwrap_or_default();
+        if self.reader.pull_request().is_some() {
+            // `pr:` selects changed files, so a path matches as soon as the pull request changes its file.
+            old.retain(|found| !found.chunks.is_empty());
+        }
+        Ok(match watch.kind {
             MatchKind::Code => matches::in_code(&old, &new),
             MatchKind::Commit | MatchKind::Diff => matches::in_history(&new),
             MatchKind::Issue | MatchKind::Pr => {
@@ -267,8 +314,23 @@ impl Changes {
                 let since = self.record.repository.created_at.unix_timestamp() - CLOCK_TOLERANCE;
                 matches::in_tickets(&old, &new, since)
             }
-        };
-        if found.is_empty() && cut.is_none() {
+        })
+    }
+
+    /// `earlier` is the version of a pull request before the push.
+    fn event(
+        &mut self,
+        watch: &Watch,
+        earlier: Option<&mut Self>,
+    ) -> Result<Option<NewAlertEvent>, EvaluationError> {
+        let mut cut = None;
+        let mut found = self.added_matches(watch, &mut cut)?;
+        let previous_head = earlier.as_ref().and_then(|earlier| earlier.head());
+        if let Some(earlier) = earlier.filter(|_| !found.is_empty()) {
+            matches::subtract(&mut found, &earlier.added_matches(watch, &mut None)?);
+        }
+        let has_same_head = previous_head.is_some() && previous_head == self.head();
+        if found.is_empty() && (cut.is_none() || has_same_head) {
             return Ok(None);
         }
         let total = found.len() as u64;
@@ -277,7 +339,7 @@ impl Changes {
         // Events about issues name no branch or commit, as those of the issue collection are
         // internal to this server.
         let push = Some(&self.push).filter(|_| watch.query.about().branch().is_none());
-        let content = EventContent {
+        let mut content = EventContent {
             repository: self.record.repository.name.clone(),
             revision: push.map(|push| push.revision.clone()),
             commit: push.map(|push| push.commit.clone()),
@@ -287,6 +349,14 @@ impl Changes {
             cut,
             matches: found,
         };
+        if let Some(pull_request) = self.reader.pull_request() {
+            // The commits of the branch exist only on this server.
+            (content.commit, content.previous_commit) = (self.head(), previous_head);
+            for one in &mut content.matches {
+                (one.commit, one.title, one.author) = (None, None, None);
+                one.url = Some(pull_request.url.clone());
+            }
+        }
         let (alert, repository) = (watch.alert.id, Some(self.push.repository));
         Ok(Some(NewAlertEvent { alert, repository, key: self.push.key(), content }))
     }

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use aeterna_access::any_actor;
+use aeterna_index::PullRequest;
 use aeterna_index::search::{PreparedQuery, SearchFailure, new_query};
 use aeterna_node_request::blocking;
 use aeterna_node_request::problem::Problem;
@@ -11,7 +12,7 @@ use aeterna_node_search::execute as search;
 use aeterna_node_search::gather::refusal_by_earlier_release;
 use aeterna_node_search::saved::resolve_sets;
 use aeterna_node_search::state::ServerState;
-use aeterna_query::tree::{Count, Node, ResultType};
+use aeterna_query::tree::{Count, Filter, Node, ResultType};
 use aeterna_query::{About, HistoryKind, Query, TicketKind};
 use aeterna_repo::catalog::alerts::MatchKind;
 use axum::http::StatusCode;
@@ -54,13 +55,28 @@ pub(super) fn kind_of(query: &PreparedQuery) -> Option<MatchKind> {
 
 /// Returns false if the query's `rev:` filters exclude a branch or tag.
 pub(super) fn covers_revision(query: &Query, revision: &str, default_branch: Option<&str>) -> bool {
-    let Ok(tree) = query.tree() else { return true };
-    matches_revision(&tree.root, revision, default_branch == Some(revision)) != Some(false)
+    covers(query, &|filter| {
+        let name = filter.revision()?.for_revisions().ok()?;
+        Some(name.is_match(revision) || default_branch == Some(revision) && name.is_match("HEAD"))
+    })
 }
 
-/// Evaluates only the `rev:` filters of a condition; `None` if the result depends on other terms.
-fn matches_revision(node: &Node, revision: &str, is_default: bool) -> Option<bool> {
-    let evaluate = |child: &Node| matches_revision(child, revision, is_default);
+/// Returns false if the query's `pr:` and `author:` filters exclude a pull request.
+pub(super) fn covers_pull_request(query: &Query, one: &PullRequest) -> bool {
+    covers(query, &|filter| match filter {
+        Filter::PullRequest(number) => Some(number.is_none_or(|number| number == one.number)),
+        Filter::Author(login) => Some(login.eq_ignore_ascii_case(&one.author)),
+        _ => None,
+    })
+}
+
+fn covers(query: &Query, passes: &dyn Fn(&Filter) -> Option<bool>) -> bool {
+    query.tree().ok().and_then(|tree| decide(&tree.root, passes)) != Some(false)
+}
+
+/// Evaluates only the filters that `passes` knows; `None` if the result depends on other terms.
+fn decide(node: &Node, passes: &dyn Fn(&Filter) -> Option<bool>) -> Option<bool> {
+    let evaluate = |child: &Node| decide(child, passes);
     match node {
         Node::And(children) | Node::Or(children) => {
             let decisive = matches!(node, Node::Or(_));
@@ -71,10 +87,7 @@ fn matches_revision(node: &Node, revision: &str, is_default: bool) -> Option<boo
             }
         }
         Node::Not(child) => evaluate(child.as_ref()).map(|matches| !matches),
-        Node::Filter(filter) => {
-            let name = filter.revision()?.for_revisions().ok()?;
-            Some(name.is_match(revision) || is_default && name.is_match("HEAD"))
-        }
+        Node::Filter(filter) => passes(filter),
         _ => None,
     }
 }
@@ -104,7 +117,9 @@ fn refusal(query: &PreparedQuery, has_history: bool) -> Option<&'static str> {
         "a question has no exact matches; search for words or a regular expression"
     } else if kind_of(query).is_none() {
         "an alert watches code, `type:commit`, `type:diff`, `type:issue` or `type:pr`; choose one"
-    } else if query.history().is_some() && !has_history {
+    } else if query.query().submodules().is_some() {
+        "an alert does not watch submodules; leave out `submodules:`, and name their repositories in `repo:`"
+    } else if query.history().is_some() && !has_history && !query.query().searches_pull_requests() {
         "the history is not indexed on this server; `history.max_commits` turns it on"
     } else if query.query().names_past_revision() {
         "a past commit never changes; name a branch in `rev:`"

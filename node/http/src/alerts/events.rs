@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use aeterna_access::Actor;
 use aeterna_index::RepositoryId;
 use aeterna_node_alerts::delivery::{Alerts, SEND_TIMEOUT, TESTS_PER_HOUR};
-use aeterna_node_api::alerts::{AlertDeliveryList, AlertEventList};
+use aeterna_node_api::alerts::{AlertDeliveryList, AlertEventReports};
 use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
@@ -65,7 +65,7 @@ pub(super) async fn visible<T>(
 /// Lists the newest events of an alert, without those in repositories that the caller may not see.
 #[utoipa::path(get, path = "/api/v1/alerts/{id}/events", tag = "alerts", operation_id = "list_alert_events",
     params(("id" = String, Path, description = "Id or name of the alert"), NewestParameters), responses(
-    (status = 200, body = AlertEventList),
+    (status = 200, body = AlertEventReports),
     (status = 404, description = "The caller has no such alert"),
 ))]
 pub async fn events(
@@ -74,12 +74,12 @@ pub async fn events(
     Authorized { caller, .. }: Authorized,
     Path(id): Path<String>,
     Parameters(parameters): Parameters<NewestParameters>,
-) -> Result<Json<AlertEventList>, Problem> {
+) -> Result<Json<AlertEventReports>, Problem> {
     let alert = own(&state, &caller, &id).await?;
     let found = state.manager.catalog().alert_events(alert.id, limit_of(parameters.limit)?).await;
     let found = found.map_err(ManagerError::from)?;
     let found = visible(&state, &caller, found, |event| event.repository).await?;
-    Ok(Json(AlertEventList { events: alerts.disclose(found).await? }))
+    Ok(Json(alerts.reports(found).await?.into()))
 }
 
 /// Lists the newest deliveries of an alert, without those about repositories that the caller may
