@@ -13,6 +13,7 @@ use crate::access::{ADMINISTRATOR, Guarded, signed};
 use crate::credentials::{FIRST, PLAIN, SECRETS};
 use crate::forges::{Forge, soon, succeeded};
 use crate::harness::{Git, GitHost, Reply, Request, back_off, escape, wait_until_whole};
+use crate::pull_requests::fake_pull_request;
 
 /// The token of a caller who has not signed in.
 const VISITOR: &str = "";
@@ -24,7 +25,7 @@ const POLICY: &str = "forbid (principal, action, resource is CodeSearch::Reposit
     when { resource.owner == \"secret\" } unless { principal.name == \"ina\" };";
 
 /// Only the hidden repository contains `qzxvv`, and `/qzx.*wvk/` needs some of its trigrams.
-const QUERIES: [&str; 16] = [
+const QUERIES: [&str; 20] = [
     "needle",
     "bulk",
     "needle count:all",
@@ -41,6 +42,10 @@ const QUERIES: [&str; 16] = [
     "lang:go needle",
     "/srv/plans/b.go:1",
     "qzxvvPlan",
+    "pr:open needle",
+    "pr:open added:needle",
+    "pr:2 repo:secret/pulled qzxvv",
+    "pr:3 repo:e needle",
 ];
 const PARAMETERS: [&str; 5] =
     ["", "&explain=true", "&facets=true", "&requireComplete=true", "&pageSize=1"];
@@ -96,20 +101,46 @@ impl World {
         Self { visible: visible.collect(), guarded, secret, filler, ann, lea, connected }
     }
 
-    /// Connects a forge with a public repository.
+    /// Connects a forge with a public repository, which has a pull request.
     fn connect(&mut self, forge: &Forge) {
         forge.add_credential(&self.guarded.server, ADMINISTRATOR);
         forge.has(&[shown(forge)]);
-        let arguments = ["connect", &forge.url(), "--wait", "--json"];
+        forge.add_branch("shown", "needle");
+        let pulls = json!([fake_pull_request(forge, 1, "shown", "Shown")]);
+        forge.host.set_answer("/api/v1/repos/open/forged/pulls", Some(pulls));
+        let arguments = ["connect", &forge.url(), "--pull-requests", "--wait", "--json"];
         let connected = self.guarded.cli(ADMINISTRATOR, &arguments);
         let connected: Value = serde_json::from_str(succeeded(&connected)).unwrap();
         self.connected = (forge.url(), connected["id"].as_str().unwrap().to_owned());
         wait_until_whole("open%2Fforged", |target| self.send("GET", target, "", ADMINISTRATOR));
+        self.wait_for_pull_requests("open/forged");
     }
 
-    /// Adds hidden repositories to the forge: one that cannot be added, and one that cannot be fetched.
+    fn wait_for_pull_requests(&self, name: &str) {
+        soon("the pull requests are indexed", || {
+            let target = format!("/api/v1/search?q=pr:open+repo:{name}+sym:needle");
+            self.guarded.found(ADMINISTRATOR, &format!("pr:open+repo:{name}+added:needle"))
+                == [name]
+                && !self.send("GET", &target, "", ADMINISTRATOR).json()["skipped"]
+                    .to_string()
+                    .contains("symbols")
+        });
+    }
+
+    /// Adds hidden repositories to the forge: one that cannot be added, one that cannot be fetched, and one with an indexed
+    /// and a missing pull request.
     fn hide_on(&self, forge: &Forge) {
-        let hidden = [(2, "secret/unknown", "ftp://git.example/a"), (3, "secret/missing", "")];
+        forge.add_branch("hidden", "needle qzxvv");
+        let pulls = [2, 3].map(|number| fake_pull_request(forge, number, "hidden", "Hidden"));
+        forge.git.git(&["update-ref", "-d", "refs/pull/3/head"]);
+        forge.git.git(&["clone", "-q", "--mirror", ".", "../pulled.git"]);
+        forge.host.set_answer("/api/v1/repos/secret/pulled/pulls", Some(json!(pulls)));
+        let pulled = forge.host.url("pulled.git");
+        let hidden = [
+            (2, "secret/unknown", "ftp://git.example/a"),
+            (3, "secret/missing", ""),
+            (4, "secret/pulled", pulled.as_str()),
+        ];
         let hidden = hidden.map(|(id, name, url)| {
             let mut hidden = forge.repository(id, name);
             let missing = forge.host.url("missing.git");
@@ -123,9 +154,10 @@ impl World {
         soon("both have failed", || {
             let connection = self.send("GET", &target, "", ADMINISTRATOR).json();
             let counts = ["repositories", "failed", "broken"].map(|name| connection[name].as_u64());
-            counts == [Some(3), Some(1), Some(1)]
+            counts == [Some(4), Some(1), Some(1)]
                 && connection["errors"][0]["name"] == "secret/unknown"
         });
+        self.wait_for_pull_requests("secret/pulled");
     }
 
     /// Adds a repository and waits until all of it can be searched.
@@ -316,8 +348,8 @@ fn answers_do_not_depend_on_a_hidden_repository() {
     let settings = ["indexing.shards=1", PLAIN, "git.allow_private_addresses=true"];
     let (mut world, forge) = (World::start(&settings), Forge::start());
     world.connect(&forge);
-    // Together with the forge's repository and the hidden one, there are enough segments for a merge.
-    for (git, number) in world.visible.iter().skip(1).zip(0..) {
+    // Together with the forge's repository, its pull request and the hidden ones, there are enough segments for a merge.
+    for (git, number) in world.visible.iter().skip(1).take(MERGED - 5).zip(0..) {
         world.add(git, &format!("open/v{number}"));
     }
     let without = world.answers();
@@ -325,6 +357,7 @@ fn answers_do_not_depend_on_a_hidden_repository() {
         let mut own = without.iter().filter(|(request, _)| request.starts_with(caller));
         assert!(own.any(|(_, answer)| answer.contains("\"estimated\":true")), "{caller}");
     }
+    assert!(without.iter().any(|(_, answer)| answer.contains("\"pullRequest\":{")));
     world.hide_on(&forge);
     world.add(&world.secret, "secret/plans");
     // After the merge, the hidden repository shares a segment with all other repositories.

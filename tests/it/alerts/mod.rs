@@ -5,6 +5,7 @@ mod failures;
 mod gone_commits;
 mod holds;
 mod management;
+mod pull_requests;
 mod receivers;
 
 use std::time::{Duration, Instant};
