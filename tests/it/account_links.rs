@@ -28,7 +28,7 @@ fn application(url: &str, client_id: &str, secret: &NamedTempFile) -> String {
 
 pub struct Gitea {
     pub address: SocketAddr,
-    token: String,
+    pub token: String,
 }
 
 impl Gitea {

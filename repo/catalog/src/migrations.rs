@@ -81,6 +81,7 @@ migrations! {
     "20270102000021_import",
     "20270103000001_pull_requests",
     "20270103000002_pull_request_readers",
+    "20270103000030_pull_request_alerts",
     "20270103000050_origins",
     "20270103000051_url_paths",
 }

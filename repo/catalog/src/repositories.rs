@@ -11,7 +11,7 @@ use sqlx::AssertSqlSafe;
 use uuid::Uuid;
 
 use super::parts::{PartLayout, set_parts};
-use super::pushes::queue_pushes;
+use super::pushes::{UnindexedPullRequests, queue_pushes};
 use super::revisions::{by_repository, listed, set_revisions};
 use super::rows::{Record, RepositoryRow, known_state, repository_columns};
 use super::stages::{archive_condition, record_transition, staged};
@@ -459,6 +459,18 @@ impl Catalog {
         parts: Option<&PartLayout>,
         request: i64,
     ) -> Result<bool, CatalogError> {
+        self.set_indexed_except(id, (facts, &Default::default()), parts, request).await
+    }
+
+    /// Like [`Self::set_indexed`], and tells alerts which pull requests the revisions lack.
+    #[doc(hidden)]
+    pub async fn set_indexed_except(
+        &self,
+        id: RepositoryId,
+        (facts, unindexed): (&IndexedFacts, &UnindexedPullRequests),
+        parts: Option<&PartLayout>,
+        request: i64,
+    ) -> Result<bool, CatalogError> {
         let failed = || CatalogError::database("recording an indexing");
         let done = in_transaction!(self, "recording an indexing", tx => {
             set_revisions!(self, tx, id.0, facts.revisions);
@@ -487,7 +499,7 @@ impl Catalog {
             .await
             .map_err(failed())?;
             // A negative `request` means that the mirror was indexed without a fetch.
-            queue_pushes!(self, tx, id.0, request >= 0);
+            queue_pushes!(self, tx, id.0, request >= 0, unindexed);
             if let Some(parts) = parts {
                 set_parts!(tx, id.0, parts);
             }

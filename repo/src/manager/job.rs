@@ -298,7 +298,14 @@ async fn index_fetched(
     }
     pull_requests::follow_code(inner, &record.repository).await?;
     let facts = IndexedFacts { revisions, document_count };
-    inner.catalog_of(id)?.set_indexed(id, &facts, parts.as_ref(), job.request).await?;
+    let mut unindexed = Default::default();
+    if is_of_pull_requests(&record.repository.tenant) {
+        let fetched = Arc::clone(fetched);
+        let read = move || pull_requests::Stored::read(&fetched.mirror).map_err(ManagerError::from);
+        unindexed = crate::blocking::run("pull requests", read).await?.unindexed();
+    }
+    let catalog = inner.catalog_of(id)?;
+    catalog.set_indexed_except(id, (&facts, &unindexed), parts.as_ref(), job.request).await?;
     inner.pushed.notify_one();
     inner.schedule_history_gaps(id);
     Ok(())

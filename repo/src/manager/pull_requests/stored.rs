@@ -6,6 +6,7 @@ use aeterna_index::{ExclusionRules, OwnersFile, PullRequest, PullRequests};
 use serde::{Deserialize, Serialize};
 
 use crate::ManagerError;
+use crate::catalog::pushes::UnindexedPullRequests;
 use crate::git::{self, GitError, Mirror, RefSnapshot};
 use crate::manager::document_source::{
     MAX_LISTED_PULL_REQUESTS, OpenPullRequest, OpenPullRequests,
@@ -14,6 +15,8 @@ use crate::manager::document_source::{
 const MAX_TITLE_CHARS: usize = 256;
 const MAX_AUTHOR_CHARS: usize = 100;
 const MAX_URL_CHARS: usize = 1000;
+/// Alerts report a pull request as not searched after this many failed attempts.
+const REPORTED_FAILURES: u32 = 5;
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -107,6 +110,20 @@ impl Stored {
             }
         }
         branches
+    }
+
+    pub(crate) fn unindexed(&self) -> UnindexedPullRequests {
+        let mut found = UnindexedPullRequests::default();
+        for one in self.entries.iter().filter(|one| one.shown.left_out.is_some()) {
+            // Entries beyond the limit on their number have no ref. Reporting them would add an event for each new one.
+            let is_refused = one.due_at.is_none() && !one.head_ref.is_empty();
+            if is_refused || one.failures >= REPORTED_FAILURES {
+                found.left_out.push(one.shown.branch());
+            } else if one.shown.tip.is_empty() {
+                found.waiting.push(one.shown.branch());
+            }
+        }
+        found
     }
 
     pub(crate) fn shown(&self) -> PullRequests {
