@@ -9,6 +9,8 @@ use aeterna_index::search::{Alert, CONTENT_ELSEWHERE, Cancel};
 use aeterna_node_api::visitors::{NOT_SIGNED_IN, SIGN_IN_HINT};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::Request;
+// rustdoc 1.95 panics if it inlines the nested `impl Trait` of `number_of`.
+#[doc(no_inline)]
 pub use aeterna_node_request::search::{check_query, number_of, within};
 use aeterna_node_service::telemetry::request::{current, for_request};
 use aeterna_node_service::telemetry::{Metrics, traces};
