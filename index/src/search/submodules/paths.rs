@@ -11,13 +11,8 @@ use crate::trigram::fold;
 
 /// The end of a glob that ends in `**`, as a regular expression.
 const ANY_END: &str = r"(?s-u:.)*\z";
-/// The start of a glob that is not rooted.
-const ANY_START: &str = "(?:^|/)";
-/// The expressions for `**/`, `**` and `*/`, and their usual form in a regular expression.
-const ANY_FOLDER: [&str; 4] = ["(?:(?s-u:.)*/)?", "(?s-u:.)*", "(?-u:[^/])*/", ".*"];
 
-/// Returns whether a pattern continues below a folder, after its last names, or after its first names and a wildcard.
-/// The folder has no final `/`.
+/// Returns whether a pattern spells out a folder and continues below it. The folder has no final `/`.
 pub(crate) fn leads_into(atom: &Atom, folder: &[u8]) -> bool {
     let mut text = match &atom.pattern.matcher {
         Matcher::Literal(text) => text.clone(),
@@ -28,16 +23,7 @@ pub(crate) fn leads_into(atom: &Atom, folder: &[u8]) -> bool {
         (text, folder) = (fold(&text), fold(&folder));
     }
     let continues_name = |c: char| c.is_alphanumeric() || matches!(c, '/' | '.' | '_' | '-');
-    let has = |start: &str, wildcards: &[&str]| {
-        let mut found =
-            text.match_indices(start).filter(|(at, _)| !text[..*at].ends_with(continues_name));
-        found.any(|(at, _)| wildcards.iter().any(|one| text[at + start.len()..].starts_with(one)))
-    };
-    let unrooted = text.strip_prefix(ANY_START).unwrap_or(&text);
-    folder.match_indices('/').any(|(at, _)| match folder.split_at(at + 1) {
-        (whole, "") => has(whole, &[""]),
-        (outer, inner) => has(outer, &ANY_FOLDER) || unrooted.starts_with(inner),
-    })
+    text.match_indices(&folder).any(|(at, _)| !text[..at].ends_with(continues_name))
 }
 
 /// A pattern for paths, prepared for tests of folders.
@@ -103,35 +89,6 @@ mod tests {
     use crate::search::compile::query::compile_query;
     use crate::search::running::budget::Budget;
     use crate::search::{Cancel, Limits};
-
-    #[test]
-    fn a_path_leads_into_a_folder_only_if_it_names_a_part_of_it() {
-        let leads = |path: &str| {
-            leads_into(&compile_query(&format!("path:{path}")).unwrap().atoms[0], b"third/Lib")
-        };
-        for path in [
-            "third/lib/a.c",
-            "lib/src",
-            "lib/*.c",
-            "third/**",
-            "third/**/*.c",
-            "third/*/a.c",
-            "^third/.*c",
-        ] {
-            assert!(leads(path), "{path}");
-        }
-        for path in [
-            "*.c",
-            "**/a.c",
-            "third/*.c",
-            "/lib/a.c",
-            "zlib/a.c",
-            "my/third/lib/a.c",
-            "third/other/**",
-        ] {
-            assert!(!leads(path), "{path}");
-        }
-    }
 
     #[test]
     fn a_folder_is_decided_only_if_its_files_cannot_matter() {
