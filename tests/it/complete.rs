@@ -74,12 +74,20 @@ fn places_and_revisions_that_cannot_be_searched_are_reported() {
         let ran = server.cli(&["search", &query, "--require-complete"]);
         assert!(ran.code == 2 && ran.stderr.contains(reason), "{ran:?}");
     }
+    for rest in ["path:*.c", "-path:third", "path:third/**/*.c", "path:third/lib submodules:no"] {
+        assert_eq!(gaps(&server, &format!("repo:owner/app state {rest}")), "", "{rest}");
+    }
+    assert!(!server.cli(&["search", "orders"]).stderr.contains("submodules"));
     // Elsewhere they are only counted, and only if nothing is found.
     for (query, note) in [("orders", true), ("state", false), ("path:main.c orders", false)] {
         let query = format!("repo:owner/app {query}");
         assert_eq!(gaps(&server, &query), "");
         let notes = server.cli(&["search", &query]).stderr;
-        assert_eq!(notes.contains("not searched; there are 2"), note, "{query}: {notes}");
+        assert_eq!(
+            notes.contains("not searched; there are 2 in owner/app"),
+            note,
+            "{query}: {notes}"
+        );
     }
 
     let tagged = server.search("repo:owner/app rev:2024-01-29 state", "").json();

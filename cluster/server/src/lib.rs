@@ -9,7 +9,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use aeterna_proto::{SearchPart, SearchRequest};
+use aeterna_proto::{SearchPart, SearchRequest, SubmoduleSearchRequest};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
@@ -72,12 +72,36 @@ impl ServerStreamingService<SearchRequest> for Search {
     }
 }
 
+/// Serves `Submodules.Search` by [`Search`], which finds the scope among the extensions of its request.
+struct SubmoduleSearch(Search);
+
+impl ServerStreamingService<SubmoduleSearchRequest> for SubmoduleSearch {
+    type Response = SearchPart;
+    type ResponseStream = BoxStream<SearchPart>;
+    type Future = SearchParts;
+
+    fn call(&mut self, request: tonic::Request<SubmoduleSearchRequest>) -> SearchParts {
+        let (metadata, mut extensions, message) = request.into_parts();
+        extensions.insert(message.scope.unwrap_or_default());
+        let Search(search) = &self.0;
+        search(tonic::Request::from_parts(metadata, extensions, message.search.unwrap_or_default()))
+    }
+}
+
 /// Answers searches, and passes all other calls to `others`. The generated service is generic, so it would decode and
 /// encode their messages in a cold crate.
 #[inline(never)]
 pub fn with_searches(Handler(others): Handler, search: Search, max_bytes: usize) -> Handler {
     let path = format!("/{}/Search", aeterna_proto::node_server::SERVICE_NAME);
-    Handler(Arc::new(move |request| {
+    let of_submodules = format!("/{}/Search", aeterna_proto::submodules_server::SERVICE_NAME);
+    Handler(Arc::new(move |request| -> Answer {
+        if request.uri().path() == of_submodules {
+            let grpc = Grpc::new(ProstCodec::<SearchPart, SubmoduleSearchRequest>::default());
+            let mut grpc =
+                grpc.max_decoding_message_size(max_bytes).max_encoding_message_size(max_bytes);
+            let search = SubmoduleSearch(search.clone());
+            return Box::pin(async move { Ok(grpc.server_streaming(search, request).await) });
+        }
         if request.uri().path() != path {
             return others(request);
         }

@@ -52,6 +52,8 @@ const MAX_CHANNELS: usize = 2_048;
 pub type WallClock = Arc<dyn Fn() -> u64 + Send + Sync>;
 
 pub type NodeClient = GeneratedClient<PeerChannel>;
+#[doc(hidden)]
+pub type SubmodulesClient = aeterna_proto::submodules_client::SubmodulesClient<PeerChannel>;
 
 /// `Debug` does not show the keys.
 #[derive(Clone)]
@@ -154,6 +156,17 @@ impl Peers {
         Ok(client
             .max_decoding_message_size(MAX_DATA_BYTES)
             .max_encoding_message_size(MAX_DATA_BYTES))
+    }
+
+    /// Like [`Self::node`], for searches with submodules.
+    #[doc(hidden)]
+    pub fn submodules(
+        &self,
+        name: &NodeName,
+        address: &str,
+    ) -> Result<SubmodulesClient, PeersError> {
+        let channel = self.signed_channel(name, address, ChannelKind::Data)?;
+        Ok(SubmodulesClient::new(channel).max_decoding_message_size(MAX_DATA_BYTES))
     }
 
     /// Returns a client for the Raft group, the shard map and proposals. It connects on first use.

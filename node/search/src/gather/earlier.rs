@@ -7,7 +7,6 @@ use aeterna_query::{ErrorCode, Query};
 use super::long_lists;
 use super::plan::Assignment;
 use super::releases::{has_replicas_without_mirrors, has_test_filter};
-use super::wire::scope_in_cursor;
 use super::{GatherFailure, Gathering, NodeFailure, NodeMessage};
 
 impl Gathering<'_> {
@@ -21,13 +20,6 @@ impl Gathering<'_> {
                 || parsed.has_structure()
         };
         match part {
-            NodeMessage::Failed(NodeFailure::Refused(GatherFailure::Refused(refusal)))
-                if scope_in_cursor(self.request).is_some()
-                    && ["invalid-cursor", ErrorCode::UnknownQualifier.as_str()]
-                        .contains(&refusal.body.code.as_str()) =>
-            {
-                true
-            }
             NodeMessage::Begin(begin) => {
                 let shards = self.cluster.manager().index().count();
                 is_recent() && {

@@ -39,10 +39,10 @@ pub fn start(
     let (sender, parts) = inbox::channel();
     let (more, wanted_more) = mpsc::channel(1);
     let guard = CancelOnDrop::new(request.cancel.clone());
-    let client = cluster.client(&assignment.node, &assignment.address);
     let left = until.saturating_duration_since(Instant::now());
     let message = encode_request(caller, &request, &assignment.shards, left);
     let has_signed_in = caller.sign_in != SignInMethod::Local;
+    let address = assignment.address.clone();
     let responded = Arc::new(AtomicBool::new(false));
     let timer = LatencyTimer {
         cluster: Arc::clone(cluster),
@@ -59,7 +59,7 @@ pub fn start(
     );
     let call = async move {
         let call = async {
-            match ask_node(client, message, left, &timer, &sender, wanted_more).await {
+            match ask_node(&address, message, left, &timer, &sender, wanted_more).await {
                 Ok(()) => {}
                 Err(failed) => {
                     traces::failed(|| match &failed {
@@ -114,14 +114,14 @@ impl Drop for LatencyTimer {
 }
 
 async fn ask_node(
-    client: Result<NodeClient, Status>,
+    address: &str,
     mut request: tonic::Request<proto::SearchRequest>,
     left: Duration,
     timer: &LatencyTimer,
     sender: &inbox::Sender,
     mut wanted_more: mpsc::Receiver<()>,
 ) -> Result<(), NodeFailure> {
-    let mut client = client.map_err(failed)?;
+    let mut client = timer.cluster.client(&timer.node, address).map_err(failed)?;
     let search = request.get_ref().search;
     for (name, value) in traces::outgoing_headers() {
         if let (Ok(name), Ok(value)) = (AsciiMetadataKey::from_str(&name), value.parse()) {
@@ -130,8 +130,17 @@ async fn ask_node(
     }
     request.set_timeout(left);
     let peer_timeout = timer.cluster.peer_timeout().min(left);
-    let answered =
-        timeout(peer_timeout, client.search(request)).await.map_err(|_| NodeFailure::Silent)?;
+    let answered = match request.extensions_mut().remove::<proto::SubmoduleScope>() {
+        None => timeout(peer_timeout, client.search(request)).await,
+        scope => {
+            let mut client =
+                timer.cluster.submodules_client(&timer.node, address).map_err(failed)?;
+            let request =
+                request.map(|search| proto::SubmoduleSearchRequest { search: Some(search), scope });
+            timeout(peer_timeout, client.search(request)).await
+        }
+    };
+    let answered = answered.map_err(|_| NodeFailure::Silent)?;
     let mut stream = answered.map_err(failed)?.into_inner().ready_chunks(MAX_BATCH);
     loop {
         let parts = tokio::select! {

@@ -85,7 +85,7 @@ impl PartService {
     async fn start(&self, request: Request<proto::SearchRequest>) -> Result<Parts, Status> {
         let state = &self.state;
         let node = calling_node(&request)?;
-        let (metadata, _, message) = request.into_parts();
+        let (metadata, extensions, message) = request.into_parts();
         if message.shards.len() > MAX_SHARDS as usize {
             return Err(Status::invalid_argument("the request names too many shards"));
         }
@@ -105,7 +105,8 @@ impl PartService {
         );
         let by = state.access.decode_actor(&message.caller, &message.request_id)?;
         let key = (node, message.search);
-        let request = wire::decode_request(&state.config, &by, &metadata, message)?;
+        let request =
+            wire::decode_request(&state.config, &by, &metadata, extensions.get(), message)?;
         // Such a node would add its own matches of the text `pr:open`, and call the answer complete.
         if request.query().searches_pull_requests()
             && let Some(detail) = unknown_term(&self.cluster, &key.0, "pr:")

@@ -44,15 +44,9 @@ pub const AFTER_METADATA: &str = "aeterna-after-bin";
 const DECLINE_METADATA: &str = "aeterna-may-decline";
 /// Metadata of a search call with [`SubmoduleStep::Detect`]. Earlier releases search as usual.
 const DETECT_METADATA: &str = "aeterna-detect-submodules";
-/// Metadata of a search call whose cursor is JSON, and pins submodules as well as snapshots. Earlier releases refuse such a
-/// cursor, so they never answer without the submodules.
-const SCOPE_METADATA: &str = "aeterna-submodules";
 
-pub(super) fn scope_in_cursor(request: &Request) -> Option<&SubmoduleScope> {
-    request.submodules().map(Arc::as_ref).filter(|scope| scope.step != SubmoduleStep::Detect)
-}
-
-/// Options for which the message has no fields are sent as metadata.
+/// Options for which the message has no fields are sent as metadata. A call that has a [`proto::SubmoduleScope`] among its
+/// extensions is one of the service `Submodules`.
 pub(super) fn encode_request(
     caller: &Actor,
     request: &Request,
@@ -83,10 +77,8 @@ pub(super) fn encode_request(
         first: request.first.unwrap_or_default() as u64,
         search: Uuid::new_v4().as_u64_pair().1,
     });
-    if let Some(scope) = scope_in_cursor(request) {
-        let cursor = &mut call.get_mut().cursor;
-        *cursor = String::from_utf8_lossy(&json(&(scope, cursor.as_str()))).into_owned();
-        call.metadata_mut().insert(SCOPE_METADATA, 1_u64.into());
+    if let Some(scope) = request.submodules().filter(|scope| scope.step != SubmoduleStep::Detect) {
+        call.extensions_mut().insert(proto::SubmoduleScope { json: json(&**scope).into() });
     } else if request.submodules().is_some() {
         call.metadata_mut().insert(DETECT_METADATA, 1_u64.into());
     }
@@ -112,14 +104,14 @@ pub(super) fn decode_request(
     config: &Config,
     caller: &Actor,
     metadata: &MetadataMap,
-    mut message: proto::SearchRequest,
+    submodules: Option<&proto::SubmoduleScope>,
+    message: proto::SearchRequest,
 ) -> Result<Request, Status> {
     let detect = SubmoduleScope { step: SubmoduleStep::Detect, mounts: Vec::new() };
     let mut scope = metadata.contains_key(DETECT_METADATA).then_some(detect);
-    if metadata.contains_key(SCOPE_METADATA) {
-        let read = serde_json::from_slice::<(_, String)>(message.cursor.as_bytes());
-        (scope, message.cursor) =
-            read.map_err(|_| Status::invalid_argument("the submodules are malformed"))?;
+    if let Some(sent) = submodules {
+        let read = serde_json::from_slice(&sent.json);
+        scope = Some(read.map_err(|_| Status::invalid_argument("the submodules are malformed"))?);
     }
     let text = |name: &'static str| metadata.get(name)?.to_str().ok();
     let number = |name: &'static str| text(name)?.parse::<u32>().ok();
@@ -190,6 +182,7 @@ pub(super) fn failed(status: Status) -> NodeFailure {
     }
     match status.code() {
         Code::DeadlineExceeded | Code::Cancelled => NodeFailure::Silent,
+        Code::Unimplemented => NodeFailure::Outdated,
         _ => NodeFailure::Broken(reason_of(&status).to_owned()),
     }
 }

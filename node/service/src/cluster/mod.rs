@@ -40,7 +40,7 @@ use aeterna_cluster::gossip::seal::ClusterKeys;
 use aeterna_cluster::gossip::{Facts, Liveness, Membership, Peer};
 use aeterna_cluster::health::Checks;
 use aeterna_cluster::name::{NodeName, ShardId};
-use aeterna_cluster::peers::{ControlService, Guard, NodeClient, PeerTls, Peers};
+use aeterna_cluster::peers::{ControlService, Guard, NodeClient, PeerTls, Peers, SubmodulesClient};
 use aeterna_cluster::router::{Router, Target, Unavailable};
 use aeterna_cluster::shard_map::ShardMap;
 use aeterna_cluster::supervisor::Supervisor;
@@ -277,6 +277,15 @@ impl Cluster {
 
     pub fn client(&self, node: &NodeName, address: &str) -> Result<NodeClient, Status> {
         self.peers.node(node, address).map_err(|error| Status::unavailable(error.to_string()))
+    }
+
+    #[doc(hidden)]
+    pub fn submodules_client(
+        &self,
+        node: &NodeName,
+        address: &str,
+    ) -> Result<SubmodulesClient, Status> {
+        self.peers.submodules(node, address).map_err(|error| Status::unavailable(error.to_string()))
     }
 
     /// Fetches the newest shard map if it was not checked for a while, or if this one leaves shards

@@ -34,7 +34,14 @@ fn request(options: Options) -> Request {
 fn received(request: &Request) -> Request {
     let call = encode_request(&Actor::local(), request, &ShardEpochs::new(), Duration::MAX);
     let message = proto::SearchRequest::decode(&call.get_ref().encode_to_vec()[..]).unwrap();
-    decode_request(&Config::default(), &Actor::local(), call.metadata(), message).unwrap()
+    decode_request(
+        &Config::default(),
+        &Actor::local(),
+        call.metadata(),
+        call.extensions().get(),
+        message,
+    )
+    .unwrap()
 }
 
 proptest! {
