@@ -17,7 +17,9 @@ pub(super) fn qualifier(name: &str, value: &str) -> Option<Qualifier> {
     let value = value.trim_end_matches(')');
     let is = |word: &str| value.eq_ignore_ascii_case(word);
     if name.eq_ignore_ascii_case("pr") {
-        return (is("open") || number(value).is_some()).then_some(Qualifier::PullRequest);
+        // Comments and commit messages often have `PR:123`.
+        let is_numbered = name == "pr" && number(value).is_some();
+        return (is("open") || is_numbered).then_some(Qualifier::PullRequest);
     }
     (name.eq_ignore_ascii_case("submodules") && (is("yes") || is("no")))
         .then_some(Qualifier::Submodules)
@@ -173,6 +175,11 @@ mod tests {
             "\"a pr:open b\"",
             "pr:x added:y",
             "submodules:true",
+            "submodules: recursive",
+            "submodules: yes",
+            "pr: none",
+            "pr: 12",
+            "fixed in PR:123",
         ] {
             let query = query(text);
             assert_eq!(query.mode(), crate::Mode::default(), "{text}");

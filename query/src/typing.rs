@@ -33,7 +33,7 @@ impl Default for TypingPatterns {
         let [pr, open, submodules, yes, no] =
             ["pr", "open", "submodules", "yes", "no"].map(|word| in_any_case([word]));
         let by_value =
-            format!(r"{pr}(?=:(?:{open}|#?[1-9]\d*)\b)|{submodules}(?=:(?:{yes}|{no})\b)");
+            format!(r"{pr}(?=:{open}\b)|pr(?=:#?[1-9]\d*\b)|{submodules}(?=:(?:{yes}|{no})\b)");
         Self {
             qualifier: format!(r"(?<=^|[\s(])-?(?:{names}|{within}(?=:(?:{regions}))|{by_value}):"),
             quoted: format!(r#"{OPEN_QUOTE}"?"#),
