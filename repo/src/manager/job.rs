@@ -552,6 +552,7 @@ async fn record_error(
         _ => {
             catalog.move_to(id, State::Error, message).await?;
             inner.visibility.note_failed(id);
+            pull_requests::note_failure(inner, id).await?;
         }
     }
     Ok(())

@@ -8,7 +8,7 @@ mod update;
 
 use std::path::Path;
 
-use aeterna_index::RepositoryId;
+use aeterna_index::{PullRequests, RepositoryId};
 use gix::hash::{Kind as HashKind, ObjectId};
 use tokio::runtime::Handle;
 
@@ -22,7 +22,7 @@ use crate::catalog::{Job, JobKind, host_in, now};
 use crate::collection::{code_of_pull_requests, is_of_documents};
 use crate::git::{self, Fetched, Git, GitError, Mirror, MirrorPaths, ScratchMirror, Trees};
 use crate::repository::{Repository, State};
-use crate::{ManagerError, StoredUrl};
+use crate::{ManagerError, StoredUrl, blocking};
 
 /// Only the pull requests with the highest numbers are indexed.
 const MAX_INDEXED: usize = 500;
@@ -89,6 +89,14 @@ pub(super) async fn follow_code(inner: &Inner, code: &Repository) -> Result<(), 
         inner.request(companion.repository.id, JobKind::Sync).await?;
     }
     Ok(())
+}
+
+/// Makes searches report a companion's failed job, until the next one succeeds.
+pub(super) async fn note_failure(inner: &Inner, id: RepositoryId) -> Result<(), ManagerError> {
+    let Ok(shard) = inner.index.shard_of(id) else { return Ok(()) };
+    let Some(known) = shard.pull_requests(id) else { return Ok(()) };
+    let outdated = PullRequests { is_outdated: true, ..PullRequests::clone(&known) };
+    blocking::run("pull-requests", move || Ok(shard.set_pull_requests(id, outdated)?)).await
 }
 
 /// The step of a companion's job that brings its mirror up to date.

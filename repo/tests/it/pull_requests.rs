@@ -1,7 +1,7 @@
 //! Tests of the companion repository with the open pull requests, against real git and a scripted list.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use aeterna_index::search::SearchRequest;
@@ -10,14 +10,14 @@ use aeterna_repo::collection::{PULL_REQUESTS, collection};
 use aeterna_repo::git::Mirror;
 use aeterna_repo::{
     AddRepository, DEFAULT_TENANT, DocumentSource, Documents, ManagerConfig, ManagerError,
-    OpenPullRequest, OpenPullRequests, PULL_REQUEST_BRANCHES, RemoteAccess, RepoManager,
+    OpenPullRequest, OpenPullRequests, PULL_REQUEST_BRANCHES, RemoteAccess, RepoManager, State,
 };
 use parking_lot::Mutex;
 use uuid::Uuid;
 
 use crate::remote::{RUN_LAST, fake_ssh, served};
 use crate::shared::{SharedStorage, quiet};
-use crate::support::{Node, Origin, TIMEOUT, adding, git, ready};
+use crate::support::{Node, Origin, TIMEOUT, adding, git, ready, wait};
 use crate::upkeep::{has_text, until};
 
 const OFTEN: Duration = Duration::from_millis(200);
@@ -26,6 +26,7 @@ const OFTEN: Duration = Duration::from_millis(200);
 struct List {
     open: Mutex<Vec<OpenPullRequest>>,
     calls: AtomicUsize,
+    is_down: AtomicBool,
 }
 
 impl DocumentSource for List {
@@ -35,6 +36,9 @@ impl DocumentSource for List {
 
     fn pull_requests(&self, _: &str) -> Result<OpenPullRequests, ManagerError> {
         self.calls.fetch_add(1, Ordering::SeqCst);
+        if self.is_down.load(Ordering::SeqCst) {
+            return Err(ManagerError::Internal("the forge is down".to_owned()));
+        }
         Ok(OpenPullRequests { open: self.open.lock().clone(), is_complete: true })
     }
 }
@@ -286,7 +290,7 @@ async fn the_rules_of_the_code_apply_instead_of_its_own() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_late_ref_and_an_outage_of_ssh_keep_the_former_version() {
+async fn a_late_ref_and_outages_keep_the_former_version() {
     let (forge, node) = (Forge::new("sha1", &[("a", "text\n")]), Node::new());
     let [one, two, three] =
         ["one", "two", "three"].map(|path| forge.commit("main", &[(path, "needle\n")]));
@@ -313,11 +317,25 @@ async fn a_late_ref_and_an_outage_of_ssh_keep_the_former_version() {
     at.finds("needle", &["1 three"]).await;
     assert_eq!(at.all()[0].left_out, None);
 
+    for is_down in [true, false] {
+        forge.list.is_down.store(is_down, Ordering::SeqCst);
+        until("reported", async || {
+            let visible = at.manager.visible(&collection(DEFAULT_TENANT, PULL_REQUESTS));
+            let answer =
+                at.manager.index().find(&SearchRequest::new("pr:open needle", visible)).unwrap();
+            answer.results.len() == 1
+                && format!("{answer:?}").contains("the last update") == is_down
+        })
+        .await;
+    }
+
+    let indexed_at =
+        async || wait(&at.manager, at.id, |now| now.state == State::Ready).await.indexed_at;
     let listings = || forge.list.calls.load(Ordering::SeqCst);
     until("polls without a job", async || {
-        let (before, enough) = (ready(&at.manager, at.id).await.indexed_at, listings() + 3);
+        let (before, enough) = (indexed_at().await, listings() + 3);
         until("polled", async || listings() >= enough).await;
-        ready(&at.manager, at.id).await.indexed_at == before
+        indexed_at().await == before
     })
     .await;
     at.manager.shutdown().await;

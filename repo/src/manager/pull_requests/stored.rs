@@ -128,7 +128,7 @@ impl Stored {
 
     pub(crate) fn shown(&self) -> PullRequests {
         let open = self.entries.iter().rev().map(|one| one.shown.clone()).collect();
-        PullRequests { open, has_unlisted: self.has_unlisted }
+        PullRequests { open, has_unlisted: self.has_unlisted, is_outdated: false }
     }
 }
 
