@@ -44,6 +44,9 @@ pub struct PullRequests {
     pub open: Vec<PullRequest>,
     /// Whether the forge has more than these.
     pub has_unlisted: bool,
+    /// Whether a later attempt to update this list has failed.
+    #[serde(default)]
+    pub is_outdated: bool,
 }
 
 impl PullRequests {

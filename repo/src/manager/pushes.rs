@@ -274,7 +274,7 @@ impl PushReader {
         scratch.shard().apply_described(&update, Some(&self.texts), &source, &NoProgress)?;
         if let Some(pull_request) = &self.pull_request {
             let (id, open) = (self.push.repository, vec![pull_request.clone()]);
-            scratch.shard().set_pull_requests(id, PullRequests { open, has_unlisted: false })?;
+            scratch.shard().set_pull_requests(id, PullRequests { open, ..Default::default() })?;
             if let Some(owners) = self.inner.index.shard_of(id)?.owners_file(id) {
                 scratch.shard().set_owners_file(id, Some(owners))?;
             }

@@ -10,6 +10,8 @@ use crate::search::snapshots::selection::{Selected, selected};
 const LEFT_OUT: &str = "the latest files of these pull requests are not indexed";
 const UNLISTED: &str = "these repositories have too many open pull requests to index all of them";
 const PENDING: &str = "these pull requests are still being indexed; ask again in a moment";
+const OUTDATED: &str = "the last update of these repositories' pull requests failed; \
+    the server's log has the cause";
 const NOT_OPEN: &str =
     "no open pull request with this number is known in the selected repositories";
 const TURNED_OFF: &str = "no selected repository has its pull requests indexed; \
@@ -21,6 +23,7 @@ pub(crate) fn reasons(
     let mut left_out = Gap::new(GapReason::RepositoryNotIndexed, LEFT_OUT);
     let mut unlisted = Gap::new(GapReason::RepositoryNotIndexed, UNLISTED);
     let mut pending = Gap::new(GapReason::IndexStale, PENDING);
+    let mut outdated = Gap::new(GapReason::RepositoryNotIndexed, OUTDATED);
     // A cluster reports these two only if all of its nodes do.
     let mut not_open = Gap::new(GapReason::RevisionNotIndexed, NOT_OPEN);
     let mut turned_off = Gap::new(GapReason::RevisionNotIndexed, TURNED_OFF);
@@ -36,6 +39,9 @@ pub(crate) fn reasons(
         }
         let Some(list) = state.pull_requests() else { continue };
         lists.push(list);
+        if list.is_outdated && may_match(query, &query.expr, repository) != Some(false) {
+            add(&mut outdated, name.clone());
+        }
         for one in list
             .open
             .iter()
@@ -73,7 +79,7 @@ pub(crate) fn reasons(
             }
         }
     }
-    let all = [left_out, unlisted, pending, turned_off, not_open];
+    let all = [left_out, unlisted, outdated, pending, turned_off, not_open];
     all.into_iter().filter(|gap| !gap.items.is_empty()).collect()
 }
 
