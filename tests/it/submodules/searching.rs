@@ -51,12 +51,11 @@ fn assert_like_git(
     search: &dyn Fn(&str, &str) -> Reply,
 ) {
     family.git("clone", &["checkout", "-q", "--recurse-submodules", branch]);
-    let revision = if branch == "main" { String::new() } else { format!(" rev:{branch}") };
     for (query, arguments) in QUERIES {
-        let query = format!("repo:{name}{revision} {query}");
+        let query = format!("repo:{name} rev:{branch} {query}");
         let ran = cli(&["search", &query, "--require-complete"]);
         assert_says(&ran, 0, &[]);
-        let lines = ran.stdout.replace(&format!("@{branch}"), "").replace(&format!("{name}:"), "");
+        let lines = ran.stdout.replace(&format!("{name}:"), "");
         assert_eq!(sorted(&lines), grep(family, "-n", arguments), "{query}");
         assert_eq!(paged(&query, search), grep(family, "-l", arguments), "{query}");
     }

@@ -166,7 +166,7 @@ mod tests {
     #[test]
     fn secrets_are_removed_and_other_forms_refused() {
         assert_eq!(at("https://ann:secret@example.com/a").url(), "https://example.com/a");
-        for url in ["", "/", "lib", "../lib", "ext::true", "--help", "file:///a%00", "ftp://a/b"] {
+        for url in ["", "/", "lib", "../lib", "ext::true", "--help", "file:///a%0A", "ftp://a/b"] {
             assert_eq!(Location::parse(url), None, "{url}");
         }
     }
