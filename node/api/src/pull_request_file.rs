@@ -16,11 +16,16 @@ pub fn filters(repository: &str, number: u64) -> String {
     ])
 }
 
-/// Returns the search for the file that the term `path_filter` selects.
+/// Returns the query for the file that the term `path_filter` selects. It also finds a file without text.
+pub fn query(repository: &str, number: u64, path_filter: String) -> String {
+    all_of([filters(repository, number), path_filter, Qualifier::Case.with("yes")])
+}
+
+/// Returns the search for the text of that file.
 pub fn search(repository: &str, number: u64, path_filter: String) -> SearchParameters {
     let whole = Qualifier::Content.matching("(?s-u).*");
     SearchParameters {
-        q: all_of([filters(repository, number), path_filter, Qualifier::Case.with("yes"), whole]),
+        q: all_of([query(repository, number, path_filter), whole]),
         page_size: Some(1),
         mode: Some(SearchMode::Exact),
         line_bytes: Some(MAX_LINE_BYTES.into()),

@@ -1,5 +1,8 @@
 //! The names under which pages, commands and tools show results from pull requests and submodules.
 
+use aeterna_query::Query;
+use aeterna_query::past::is_commit_id;
+
 use super::bytes_of;
 use super::origin::{FoundResult, PullRequest};
 
@@ -13,9 +16,19 @@ impl FoundResult {
     pub fn outer_path(&self) -> Vec<u8> {
         let path = bytes_of(&self.path, self.path_base64.as_deref());
         match &self.origin.submodule {
-            Some(submodule) => [submodule.path.as_bytes(), path.as_slice()].join(&b'/'),
-            None => path,
+            Some(submodule) if !path.is_empty() => {
+                [submodule.path.as_bytes(), path.as_slice()].join(&b'/')
+            }
+            _ => path,
         }
+    }
+
+    /// Returns whether the file is in a submodule. Related and corrected results have no field for that, but are at a
+    /// commit that the query does not name.
+    pub fn is_pinned(&self, query: &Query) -> bool {
+        let revision = self.revision();
+        let is_at_commit = is_commit_id(revision) && self.commit.starts_with(revision);
+        self.origin.submodule.is_some() || is_at_commit && !query.names_past_revision()
     }
 
     /// Returns the revision at which the file can be read in its own repository.

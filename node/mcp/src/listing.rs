@@ -188,7 +188,8 @@ pub async fn write(
         let commit = result.change.as_ref().map(|_| &*result.commit);
         let object = commit.or(result.object.as_deref()).unwrap_or_default();
         digest = digest.with(&[&result.repository, &result.path, object]);
-        let origin = origins::revision(&result);
+        let pinned = result.is_pinned(&results.query).then(|| result.revision().to_owned());
+        let origin = origins::revision(&result).or(pinned);
         digest = origin.as_deref().map_or(digest, |origin| digest.with(&[origin]));
         let revision = origin
             .as_deref()

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use aeterna_node_api::visitors::SIGN_IN_HINT;
+use aeterna_query::{Qualifier, all_of};
 use rmcp::model::{
     CallToolRequestParams, CallToolResponse, CallToolResult, ContentBlock, ErrorData,
     Implementation, JsonObject, ListToolsResult, PaginatedRequestParams, ServerCapabilities,
@@ -82,7 +83,10 @@ impl<A: Api> Tools<A> {
                 let listing = search(api, &query, context, &view, answer, from).await?;
                 match view {
                     View::Matches { with_owners: true, .. } => {
-                        let filter = listing.query.required_file_filters();
+                        let mut filter = listing.query.required_file_filters();
+                        if listing.query.submodules() == Some(true) {
+                            filter = all_of([filter, Qualifier::Submodules.with("yes")]);
+                        }
                         with_owners_uses(api, listing, &filter).await
                     }
                     _ => Ok(listing.text()),

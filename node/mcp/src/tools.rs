@@ -73,7 +73,7 @@ const AFTER_DEFINITIONS: Argument = Argument {
 };
 const TOKENS: Argument = Argument {
     name: "tokens",
-    description: "Size limit, default 4000",
+    description: "Limit, default 4000",
     kind: Kind::Number(MIN_TOKENS, MAX_TOKENS),
 };
 const CURSOR: Argument = text("cursor", "From a cut answer");
@@ -87,15 +87,15 @@ pub const TOOLS: [ToolSpec; 8] = [
     ToolSpec {
         task: Task::Search,
         name: "search",
-        description: "Search the code of all indexed git repositories. Prints `LINE:text` below `owner/name:path`, best \
+        description: "Search all indexed git repositories. Prints `LINE:text` below `owner/name:path`, best \
                 files first; `in NAME FIRST-LAST` is the enclosing function. \
                 Words are case-insensitive substrings, all in one file; if lines have them as a phrase, only those are \
                 shown (`a AND b` avoids that). Also: `\"exact phrase\"`, `/regex/` (`/` inside needs no escape), \
                 `-excluded`, `a OR b`, `(…)`. Filters: `repo:` (`owner/name` or any part of a name), `set:NAME`, \
                 `path:src/**/*.rs`, `lang:go`, `-is:test`, `case:yes`, `type:path` (file names), `type:issue`, `rev:` (any commit or date; default: indexed branches and tags), \
-                `in:code`, `in:comment`, `patterntype:ast f($A, $$$)`, `file:has.owner(@team)`. \
+                `submodules:yes`, `in:code`, `in:comment`, `patterntype:ast f($A, $$$)`, `file:has.owner(@team)`. \
                 History: `type:diff` (`added:`, `removed:`), `type:commit`, with `author:`, `after:`. \
-                `pr:open` or `pr:7`: files of open pull requests (also `added:`). `submodules:yes`. \
+                Open pull requests: `pr:open`, `pr:7` (`added:`). \
                 Paste a log message or stack trace to get its lines, or ask in English for passages (`patterntype:question`: more). \
                 These are marked `(related…)`; other results are exact. An answer of any tool is complete unless it has a cursor or a note \
                 `incomplete`",
@@ -128,7 +128,7 @@ pub const TOOLS: [ToolSpec; 8] = [
     ToolSpec {
         task: Task::Definitions,
         name: "definitions",
-        description: "Print whole definitions of functions, types and constants, or implementations of an interface or method",
+        description: "Print whole definitions of functions, types and constants, or their implementations",
         arguments: &[
             required("name", "Such as `Parser::next, MAX_DEPTH`"),
             AT,

@@ -45,10 +45,9 @@ pub async fn lines(
     })?;
     let file: File = if part == "pull" {
         let (_, file) = pull_requests::read(&visitor, &name, &path).await?;
-        if file.commit != wanted.rev {
-            return Err(Problem::parameter("rev", "the pull request has changed; search again"));
-        }
-        file
+        file.filter(|file| file.commit == wanted.rev).ok_or_else(|| {
+            Problem::parameter("rev", "the pull request has changed; search again")
+        })?
     } else {
         let asked = links::api(&name, &format!("/file{}", links::api_path(&path, &wanted.rev)));
         visitor.get(&asked).await?

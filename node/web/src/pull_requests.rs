@@ -33,27 +33,30 @@ struct FilePage<'a> {
     code: Option<Html>,
 }
 
-/// Reads the file that `NUMBER/PATH` names.
+/// Reads the file that `NUMBER/PATH` names. A binary or oversized file gives `None`.
 pub async fn read(
     visitor: &Visitor,
     name: &str,
     target: &[u8],
-) -> Result<(PullRequest, File), Problem> {
+) -> Result<(PullRequest, Option<File>), Problem> {
     let (number, path) = split(target).ok_or_else(nothing)?;
     let parameters = pull_request_file::search(name, number, scope::file(path));
     let query = new_query(parameters.q.as_str());
     let request = request(visitor, Purpose::Export, &query, parameters)?;
-    let (found, skipped) = within_limits(visitor, request, |search| {
+    let by_path = new_query(pull_request_file::query(name, number, scope::file(path)));
+    let (found, skipped) = within_limits(visitor, request, move |search| {
         let mut ranked = Vec::<Ranked>::new();
         let report = search.answer(&mut ranked)?;
+        if ranked.is_empty() {
+            search.with(&search.request.with_query(by_path)).answer(&mut ranked)?;
+        }
         Ok((read_found(&ranked).pop(), report.answer.skipped))
     })
     .await?;
     if let Some(found) = found.filter(|found| found.repository.eq_ignore_ascii_case(name))
-        && let Some(file) = pull_request_file::file(&found)
         && let Some(pull_request) = found.origin.pull_request
     {
-        return Ok((pull_request, file));
+        return Ok((pull_request, pull_request_file::file(&found.result)));
     }
     let detail = pull_request_file::missing(name, number, &String::from_utf8_lossy(path), &skipped);
     Err(Problem::new(StatusCode::NOT_FOUND, "not-found", detail))
@@ -71,23 +74,24 @@ pub async fn get(
     query: &str,
 ) -> Result<Response, Problem> {
     let (pull_request, file) = read(visitor, name, target).await?;
-    let path = links::bytes(&file.path, file.path_base64.as_deref());
-    let selected = pull_request_file::filters(name, pull_request.number);
-    let matches = matches::find(visitor, (&selected, false), &path, &file, query).await;
-    let marks = matches.as_ref().map(|matches| matches.marks.clone()).unwrap_or_default();
-    let language = detect(&path, file.content.as_bytes());
-    let code = match file.content.len() <= MAX_SHOWN {
-        true => render_file(language, file.content.into_bytes(), marks, Vec::new()).await?.0,
-        false => None,
-    };
+    let (number, path) = split(target).ok_or_else(nothing)?;
+    let selected = pull_request_file::filters(name, number);
+    let (mut matches, mut code) = (None, None);
+    if let Some(file) = file.filter(|file| file.content.len() <= MAX_SHOWN) {
+        matches = matches::find(visitor, (&selected, false), path, &file, query).await;
+        let marks = matches.as_ref().map(|matches| matches.marks.clone()).unwrap_or_default();
+        let language = detect(path, file.content.as_bytes());
+        code = render_file(language, file.content.into_bytes(), marks, Vec::new()).await?.0;
+    }
     let all = new_query(selected.as_str()).with_filter(&Qualifier::Type.with("diff"));
-    let own = all.with_filter(&scope::file(&path));
-    let title = format!("{} · {name}#{}", file.path, pull_request.number);
+    let own = all.with_filter(&scope::file(path));
+    let path = String::from_utf8_lossy(path).into_owned();
+    let title = format!("{path} · {name}#{number}");
     let query = if matches.is_some() { query.to_owned() } else { format!("{selected} ") };
     let shown = FilePage {
         repository: name,
         link: links::repository(name),
-        path: file.path,
+        path,
         pull_request,
         matches,
         changes: (links::search(own.text()), links::search(all.text())),

@@ -32,7 +32,7 @@ pub fn switches(query: &Query) -> Vec<Switch> {
     let tests = Switch::new("No tests", query.without_negated(Qualifier::Is, "test"), || {
         Some(query.excluding(&Qualifier::Is.with("test")))
     });
-    let name = if query.searches_pull_requests() { "Changed lines" } else { "History" };
+    let name = if query.searches_pull_requests() { "Diff" } else { "History" };
     let history = Switch::new(name, query.without(Qualifier::Type, "diff"), || in_history(query));
     [tests, history].into_iter().flatten().collect()
 }

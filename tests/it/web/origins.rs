@@ -14,12 +14,13 @@ use crate::pull_requests::fake_pull_request;
 
 const CODE: &[u8] = b"fn outer() {\n    first();\n    second();\n    needle();\n}\n";
 
-/// Pull requests 7 and 8 have the same head, which adds two files and deletes `plan.txt`.
+/// Pull requests 7 and 8 have the same head, which adds three files and deletes `plan.txt`.
 fn with_pull_requests() -> (Forge, Server) {
     let (forge, server) = (Forge::start(), Server::start_with(&ServerOptions::set(&[PLAIN])));
     forge.git.git(&["checkout", "-qb", "topic"]);
     forge.git.write("src/a b.rs", CODE);
     forge.git.write("many.txt", "often\n".repeat(9).as_bytes());
+    forge.git.write("logo.bin", b"\0\x01");
     forge.git.git(&["rm", "-q", "plan.txt"]);
     forge.git.commit("topic");
     forge.git.git(&["checkout", "-q", "main"]);
@@ -100,6 +101,7 @@ fn pages_and_pipes_name_the_pull_request() {
         );
         follow_links(&server, query);
     }
+    assert_has(&get("/r/acme/app/-/pull/7/logo.bin"), &["This file is binary", &url]);
     for missing in ["9/many.txt", "7/plan.txt", "7/MANY.txt", "0/many.txt", "x/many.txt", "7"] {
         assert_eq!(get(&format!("/r/acme/app/-/pull/{missing}")).status, 404, "{missing}");
     }
@@ -156,6 +158,7 @@ fn a_result_in_a_submodule_leads_to_the_pinned_commit() {
     let query = "repo:owner/app path:deps/lib/ needle";
     follow_links(&server, query);
     follow_links(&server, "submodules:yes often");
+    follow_links(&server, "repo:owner/app submodules:yes absent || needle");
     let exported = page(server.address, &format!("/search.csv?q={}", escape(query)));
     assert_has(&exported, &["\"owner/app\",\"deps/lib/src/a b.rs\"", &format!("?rev={pinned}#L4")]);
     assert_eq!(printed(&server, &[query]), ["owner/app:deps/lib/src/a b.rs:4:    needle();"]);
@@ -166,6 +169,13 @@ fn a_result_in_a_submodule_leads_to_the_pinned_commit() {
         format!("owner/lib:src/a b.rs (revision {}) (submodule owner/app:deps/lib)", &pinned[..10]);
     let found = agent.call("search", &json!({"query": query})).unwrap();
     assert_eq!(found.trim_end(), format!("{title}\nin outer 1-5\n4:needle();"));
+    for (query, then, expected) in [
+        ("submodules:yes patterntype:question needle second", None, "(revision "),
+        ("submodules:yes needle", Some("references"), "Uses:"),
+    ] {
+        let found = agent.call("search", &json!({"query": query, "then": then})).unwrap();
+        assert!(found.contains(expected), "{query}: {found}");
+    }
     for tool in ["read", "blame"] {
         assert!(agent.call(tool, &json!({"file": title})).unwrap().contains("first();"), "{tool}");
     }

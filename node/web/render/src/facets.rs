@@ -56,7 +56,17 @@ impl<'q> List<'q> {
             let choice = selections(narrowed).into_iter().find(chooses);
             Self { qualifier, about, narrowed, values, choice }
         };
-        QUALIFIERS.into_iter().map(list).filter(|list| !list.values.is_empty()).collect()
+        // Files in submodules cannot be filtered by their last change.
+        let applies = |qualifier: &Qualifier| {
+            !matches!(qualifier, Qualifier::Author | Qualifier::Updated)
+                || narrowed.submodules() != Some(true)
+        };
+        QUALIFIERS
+            .into_iter()
+            .filter(applies)
+            .map(list)
+            .filter(|list| !list.values.is_empty())
+            .collect()
     }
 
     /// Returns the query that also counts the unselected values; `None` if no value is selected.

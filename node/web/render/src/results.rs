@@ -169,7 +169,7 @@ fn matching(query: &Query, result: &FoundResult) -> Option<(String, String)> {
     let files = removable(query).into_iter().find(is_reduction)?.without;
     let (one, several) = nouns_of(&files);
     let count = Count { value: result.match_count, relation: Relation::Eq };
-    let query = files.with_filter(&Qualifier::Repository.with(&result.repository));
+    let query = files.with_filter(&Qualifier::Repository.with(result.outer_repository()));
     Some((text::counted(count, one, several), links::search(query.text())))
 }
 
@@ -178,6 +178,7 @@ fn hit(result: &FoundResult, listing: &Listing, narrowed: Option<&Query>, room: 
     let (query, is_passage) = (&listing.query, listing.kind != Kind::Matches);
     let path = bytes_of(&result.path, result.path_base64.as_deref());
     let revision = result.revision();
+    let is_pinned = listing.kind != Kind::Places && result.is_pinned(query);
     let outer_path = result.outer_path();
     let in_outer_path = |offset: u64| outer_path.len() - path.len() + offset as usize;
     let marks: Vec<Mark> = result
@@ -191,7 +192,7 @@ fn hit(result: &FoundResult, listing: &Listing, narrowed: Option<&Query>, room: 
     let (page, name) = match &result.page {
         Some(page) => (links::forge(&page.url), marked(page.title.as_bytes(), &[])),
         None => {
-            let in_parent = result.origin.submodule.as_ref().map(|_| from_parent(query, result));
+            let in_parent = is_pinned.then(|| from_parent(query, result));
             let carried = in_parent.as_ref().map_or(listing.carried(), Query::text);
             (links::with_query(&links::file_of(result), carried), marked(&outer_path, &marks))
         }
@@ -204,9 +205,10 @@ fn hit(result: &FoundResult, listing: &Listing, narrowed: Option<&Query>, room: 
     }
     let first = best(&chunks);
     let is_cut = is_cut || result.ranges_cut;
-    let is_file = result.page.is_none() && result.path_base64.is_none();
+    let lacks_parent = is_pinned && result.origin.submodule.is_none();
+    let is_selectable = result.page.is_none() && result.path_base64.is_none() && !lacks_parent;
     let all = narrowed
-        .filter(|_| is_cut && is_file && listing.kind != Kind::Places)
+        .filter(|_| is_cut && is_selectable && listing.kind != Kind::Places)
         .map(|narrowed| links::search(in_file(narrowed, result).text()));
     let has_last_change = result.page.is_none()
         && result.origin.pull_request.is_none()
@@ -245,7 +247,7 @@ fn in_file(query: &Query, result: &FoundResult) -> Query {
 /// Returns the query with which the page of a submodule's file finds its matches through the parent.
 fn from_parent(query: &Query, result: &FoundResult) -> Query {
     let query = query.with_option(Qualifier::Submodules, "yes");
-    match query.names_repositories() {
+    match query.names_repositories() || result.origin.submodule.is_none() {
         true => query,
         false => query.with_filter(&Qualifier::Repository.with(result.outer_repository())),
     }
