@@ -76,7 +76,7 @@ fn pull_requests_of_github_are_found_and_an_error_is_shown() {
     api.set_answer(PULLS, 200, "", opened(&forge));
     after(&server, &["connect", "sync", &url], &["acme/app"]);
 
-    api.set_answer("/rest/api/1.0/projects/ACME/repos", 200, "", json!({"values": []}));
+    api.set_answer("/rest/api/1.0/projects/acme/repos", 200, "", json!({"values": []}));
     let other = api.url("projects/ACME");
     let refused = server.cli(&["connect", &other, "--kind", "bitbucket-dc", "--pull-requests"]);
     assert!(refused.stderr.contains("only indexed on GitHub, GitLab and Gitea"), "{refused:?}");
@@ -117,6 +117,7 @@ fn only_readers_of_both_the_code_and_the_pull_requests_find_them() {
         PLAIN,
         "git.allow_private_addresses=true",
         "access.visitors=true",
+        "indexing.sync_interval_seconds=3",
         "access.visitor_requests_per_second=0",
     ]);
     // Several runs may share the forge.
@@ -182,5 +183,5 @@ fn only_readers_of_both_the_code_and_the_pull_requests_find_them() {
 
     call("PATCH", "", json!({"has_pull_requests": false}));
     sync();
-    soon("pull requests are turned off", || found(ADMINISTRATOR)[..3] == [1, 0, 0]);
+    soon("pull requests are turned off", || found(ADMINISTRATOR) == [1, 0, 0, 0]);
 }
