@@ -5,7 +5,7 @@ use aeterna_node_api::repos::{AddRequest, RepositoryReport};
 use aeterna_node_api::visitors::OPEN_TO_VISITORS;
 use reqwest::Method;
 
-use super::RepoCommands;
+use super::{RepoCommands, print_json};
 use crate::client::ClientError;
 use crate::terminal::printable;
 use crate::{CommandError, Exit, clones};
@@ -52,6 +52,9 @@ impl RepoCommands {
                 || !request.branches.is_empty()
                 || !request.exclude_paths.is_empty();
             if !has_options && known.indexed_at.is_some() {
+                if self.json {
+                    print_json(&known)?;
+                }
                 return self.add_submodules(&known.id).await;
             }
             request.url = known.repository.url;

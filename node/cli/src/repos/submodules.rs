@@ -139,7 +139,7 @@ impl RepoCommands {
         }
         let name = &parent.name;
         note(&match walk.seen.is_empty() {
-            true => format!("{name} has no submodules"),
+            true => format!("{name} has no submodule with a valid entry in .gitmodules"),
             false => format!("`repo:{name} submodules:yes` searches it with its submodules"),
         });
         Ok(Exit::Success)
