@@ -1,0 +1,38 @@
+//! Tests that `pr:` works with the stages of a search, and that no other search finds the files of pull requests.
+
+use serde_json::json;
+
+use crate::credentials::PLAIN;
+use crate::forges::{Forge, soon, succeeded};
+use crate::harness::{Server, ServerOptions};
+use crate::pull_requests::fake_pull_request;
+
+#[test]
+fn pull_requests_and_code_are_searched_apart() {
+    let (forge, server) = (Forge::start(), Server::start_with(&ServerOptions::set(&[PLAIN])));
+    forge.add_branch("fix", "proposal(1)");
+    let list = [1, 2].map(|number| fake_pull_request(&forge, number, "fix", "Fix"));
+    forge.git.git(&["branch", "-D", "fix"]);
+    forge.host.set_answer("/api/v1/repos/acme/app/pulls", Some(json!(list)));
+    forge.has(&[forge.repository(1, "acme/app")]);
+    forge.add_credential(&server, "");
+    succeeded(&server.cli(&["connect", &forge.url(), "--pull-requests", "--wait"]));
+    let answer = |query: &str| server.search(query, "").json();
+    let count = |query: &str| answer(query)["results"].as_array().unwrap().len();
+    soon("both are indexed", || count("pr:open added:proposal") == 2);
+
+    for other in ["", "rev:*", "rev:pull/1", "type:any", "type:diff"] {
+        assert_eq!(count(&format!("proposal {other}")), 0, "{other}");
+    }
+    assert_eq!(count("type:repo"), 1);
+    assert_eq!(count("pr:open -repo:has.path(fix.txt) proposal"), 2);
+    let counted = server.cli(&["search", "--count-by", "repo", "pr:open proposal"]);
+    assert_eq!(counted.stdout, "2\tacme/app\n");
+    assert!(server.cli(&["trend", "pr:open proposal"]).stderr.contains("leave out `pr:`"));
+
+    let broken = answer("pr:open proposal(");
+    let mut alerts = broken["alerts"].as_array().unwrap().iter();
+    let offer = alerts.find(|alert| alert["code"] == "other-query").unwrap();
+    assert_eq!(count(offer["rewrite"].as_str().unwrap()), 2);
+    assert!(broken["corrected"].is_null());
+}
