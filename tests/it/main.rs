@@ -64,6 +64,7 @@ mod pipes;
 mod plain_folders;
 mod policies;
 mod public_forge;
+mod pull_request_queries;
 mod pull_requests;
 mod qualified_names;
 mod questions;
