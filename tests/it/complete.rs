@@ -74,7 +74,13 @@ fn places_and_revisions_that_cannot_be_searched_are_reported() {
         let ran = server.cli(&["search", &query, "--require-complete"]);
         assert!(ran.code == 2 && ran.stderr.contains(reason), "{ran:?}");
     }
-    for rest in ["path:*.c", "-path:third", "path:third/**/*.c", "path:third/lib submodules:no"] {
+    for rest in [
+        "path:*.c",
+        "-path:third",
+        "path:third/ lang:c",
+        "path:third/**/*.c",
+        "path:third/lib submodules:no",
+    ] {
         assert_eq!(gaps(&server, &format!("repo:owner/app state {rest}")), "", "{rest}");
     }
     assert!(!server.cli(&["search", "orders"]).stderr.contains("submodules"));

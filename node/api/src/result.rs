@@ -164,7 +164,9 @@ pub fn unite_results(results: &mut Vec<Vec<u8>>) {
     match parsed.collect::<Result<Vec<_>, _>>() {
         Ok(mut parsed) => {
             let match_count = parsed.iter().map(|result| result.match_count).sum();
-            let united = SearchResult { match_count, ..parsed.swap_remove(0) };
+            // A node that has only a submodule knows only one branch of the parent.
+            let best = parsed.iter().position(|result| result.branches.len() > 1).unwrap_or(0);
+            let united = SearchResult { match_count, ..parsed.swap_remove(best) };
             results[0] = json(&united);
         }
         // A node of another release wrote JSON that cannot be parsed. The first result is kept, with the count of its

@@ -12,6 +12,7 @@ const QUERIES: &[(&str, &[&str])] = &[
     ("needle submodules:yes path:^src/", &["needle", "--", "src"]),
     ("needle submodules:yes -path:^third/", &["needle", "--", ":!third"]),
     ("needle path:third/lib/", &["needle", "--", "third/lib"]),
+    ("needle path:third/lib/ path:*.c lang:c", &["needle", "--", "third/lib/*.c"]),
     ("needle path:third/lib/src/lib.c", &["needle", "--", "third/lib/src/lib.c"]),
     ("needle path:third/lib/ext/deep/", &["needle", "--", "third/lib/ext/deep"]),
     ("needle", &["--no-recurse-submodules", "needle"]),
@@ -51,6 +52,10 @@ fn assert_like_git(
     search: &dyn Fn(&str, &str) -> Reply,
 ) {
     family.git("clone", &["checkout", "-q", "--recurse-submodules", branch]);
+    let query = format!("repo:{name}{revision} needle submodules:yes select:repo");
+    let listed = &search(&query, "").json()["results"];
+    assert!(listed[0]["repository"] == name && listed[1].is_null(), "{listed}");
+    assert_eq!(listed[0]["matchCount"], grep(family, "-l", &["needle"]).len());
     for (query, arguments) in QUERIES {
         let query = format!("repo:{name} rev:{branch} {query}");
         let ran = cli(&["search", &query, "--require-complete"]);

@@ -35,7 +35,7 @@ use crate::search::running::workers::Workers;
 use crate::search::snapshots::past::add_commits;
 use crate::search::snapshots::pin::{Pinned, ShardPlaces, not_open, pin};
 use crate::search::snapshots::rewind::rewind;
-use crate::search::submodules::listing::Lister;
+use crate::search::submodules::listing::{Lister, selects_submodules};
 use crate::search::submodules::mounted::{self, Mounted};
 use crate::search::submodules::{Gitlinks, SELECTS_SUBMODULES, SubmoduleScope, SubmoduleStep};
 use crate::shard::past::PastRevisions;
@@ -159,7 +159,10 @@ impl Planned {
                 Lister::new(&query, parsed.submodules() == Some(true), Pace::alone(&budget));
             match wanted {
                 Some(_) => mounts.iter().try_for_each(|one| lister.list_mount(one))?,
-                None => lister.list_parents(&pinned.snapshots, &request.visible)?,
+                None => pinned
+                    .snapshots
+                    .iter()
+                    .try_for_each(|one| lister.list_parents(one, &request.visible))?,
             }
             lister.finish()
         } else {
@@ -216,7 +219,9 @@ impl Planned {
             all_candidates(&query, &mode, &shards, sources, task, &budget, &mut report.skipped)
         })?;
         let found = segments.borrow_dependent();
-        if task.is_at(SubmoduleStep::Detect) && files_left_out::selects_submodules(found) {
+        if task.is_at(SubmoduleStep::Detect)
+            && selects_submodules(&query, found, &request.visible, &budget)?
+        {
             return Err(SearchFailure::Query {
                 code: SELECTS_SUBMODULES.to_owned(),
                 message: "`path:` leads into a submodule that was just added; search again"
@@ -273,6 +278,7 @@ impl Context {
             snapshots: &self.segments.borrow_owner().0,
             segments: self.segments.borrow_dependent(),
             places: &self.places,
+            mounts: task.submodules.as_ref().map_or(&[][..], |scope| &scope.mounts),
             budget: &self.budget,
             serializer: task.serializer.as_ref(),
             parts_elsewhere: task.parts_elsewhere,

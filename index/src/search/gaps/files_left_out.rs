@@ -158,10 +158,6 @@ impl Finder<'_, '_> {
     }
 }
 
-pub(crate) fn selects_submodules(segments: &[SegmentCandidates]) -> bool {
-    segments.iter().any(|segment| segment.left_out.submodules > 0)
-}
-
 /// Names the first repositories that [`content_elsewhere`] counts, each with whether it has submodules.
 pub(crate) fn unsearched(segments: &[SegmentCandidates]) -> Vec<(String, bool)> {
     let mut all = BTreeSet::new();

@@ -162,8 +162,11 @@ impl Pager {
     /// the page follows it.
     fn list_repositories(&mut self, running: Running, parts_first: bool) {
         let all = self.collector.repository_results(running).into_iter();
-        let (parts, mut found): (Vec<_>, Vec<_>) =
-            all.partition(|(_, result)| result.repository.part.is_some());
+        // Like the parts of a repository, the submodules of a parent may be on several nodes.
+        let is_parent = |id| running.mounts.iter().any(|mount| mount.parent.info.id == id);
+        let (parts, mut found): (Vec<_>, Vec<_>) = all.partition(|(_, result)| {
+            result.repository.part.is_some() || is_parent(result.repository.id)
+        });
         if let Some(serializer) = running.serializer
             && parts_first
             && !parts.is_empty()
@@ -174,7 +177,7 @@ impl Pager {
             return;
         }
         if running.query.options.result_type == ResultType::Repository {
-            self.repositories = Some(count_repositories(&found, &parts, running.parts_elsewhere));
+            self.repositories = Some(count_repositories(&found, &parts, running));
         }
         if !running.parts_elsewhere {
             found.extend(parts);

@@ -29,7 +29,7 @@ pub(crate) struct Collector {
     days: HashMap<i64, u64>,
     pub(crate) repositories: BTreeMap<RepositoryId, u64>,
     /// Documents of submodules, by segment. They count for the parent, to which `repo:` applies.
-    mounted: BTreeMap<u32, u64>,
+    pub(crate) mounted: BTreeMap<u32, u64>,
     pub(crate) folders: Vec<FacetValue>,
     /// Whether the numbers of documents come from a sample.
     pub(crate) is_estimate: bool,
@@ -147,9 +147,7 @@ impl Collector {
         let weight = weight * verified.occurrences();
         self.documents += weight;
         let repository = running.repository_of(verified);
-        match running.segments[verified.segment as usize].mount.is_some()
-            && !running.mode.repositories
-        {
+        match running.segments[verified.segment as usize].mount.is_some() {
             true => *self.mounted.entry(verified.segment).or_default() += weight,
             false => *self.repositories.entry(repository).or_default() += weight,
         }

@@ -41,6 +41,14 @@ impl Collector {
         for (id, documents) in &self.repositories {
             found.entry(running.whole(*id)).or_default().add(*id, *documents);
         }
+        let mut parents = BTreeMap::new();
+        for (segment, documents) in &self.mounted {
+            if let Some(one) = running.segments[*segment as usize].mount {
+                let parent = &one.mount.parent;
+                found.entry(parent.info.whole()).or_default().add(parent.info.id, *documents);
+                parents.insert(parent.info.whole(), parent);
+            }
+        }
         if running.query.options.result_type == ResultType::Repository {
             let states =
                 running.snapshots.iter().flat_map(|snapshot| &snapshot.manifest.repositories);
@@ -61,7 +69,8 @@ impl Collector {
         }
         let ranked = found.into_iter().filter_map(|(repository, evidence)| {
             let Evidence { part, named, documents } = evidence;
-            let found = running.repository_result(part?, documents)?;
+            let found = running.repository_result(part?, documents);
+            let found = found.or_else(|| Some(parents.get(&repository)?.result(documents)))?;
             let name = found.repository.name.clone();
             let key = RepositoryKey { named, documents, name, repository };
             Some((RankKey::from(key), found))
@@ -102,10 +111,13 @@ impl Running<'_> {
 pub(crate) fn count_repositories(
     whole: &[(RankKey, Finding)],
     parts: &[(RankKey, Finding)],
-    parts_elsewhere: bool,
+    running: Running,
 ) -> Count {
-    let is_first =
-        |found: &Finding| !parts_elsewhere || found.repository.part.is_some_and(|p| p.number == 0);
+    let is_first = |found: &Finding| {
+        let RepositoryInfo { id, part, .. } = *found.repository;
+        !running.parts_elsewhere
+            || running.info(id).is_some() && part.is_none_or(|part| part.number == 0)
+    };
     let counted = parts.iter().filter(|(_, found)| is_first(found)).count();
     let exact = parts.iter().all(|(key, found)| is_first(found) || key.is_named());
     let relation = if exact { Relation::Equal } else { Relation::GreaterOrEqual };

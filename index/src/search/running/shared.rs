@@ -24,6 +24,7 @@ use crate::search::results::response::{Chunk, MatchKind, SearchRequest, SymbolHi
 use crate::search::results::serializer::Serializer;
 use crate::search::results::unit_cache::UnitCache;
 use crate::search::snapshots::pin::ShardPlaces;
+use crate::search::submodules::Mount;
 use crate::search::verify::read_ahead::fetch_results;
 use crate::search::verify::verifier::{Interrupted, Verified, Verifier};
 use crate::search::verify::windows::RANKED_HITS;
@@ -41,6 +42,8 @@ pub(crate) struct Running<'a> {
     pub(crate) request: &'a SearchRequest,
     pub(crate) snapshots: &'a [Arc<Snapshot>],
     pub(crate) places: &'a ShardPlaces,
+    /// The submodules of the search, also those on other nodes.
+    pub(crate) mounts: &'a [Mount],
     pub(crate) segments: &'a [SegmentCandidates<'a>],
     pub(crate) budget: &'a Budget,
     /// `None` if the response holds the results.

@@ -1,7 +1,6 @@
 //! Lists the gitlinks whose submodules may have matches, from the index alone.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use aeterna_query::tree::Scope;
 
@@ -11,10 +10,12 @@ use super::{Gitlinks, Parent};
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::{OmitReason, RepositoryId, RevisionName};
+use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::compile::query::{Atom, Compiled, CompiledFilter, Expr};
 use crate::search::gaps::gap::{Gap, GapReason};
 use crate::search::gaps::unindexed::decide;
 use crate::search::results::response::Visible;
+use crate::search::running::budget::Budget;
 use crate::search::running::pace::Pace;
 use crate::search::snapshots::selection::selects;
 use crate::segment::View;
@@ -56,21 +57,20 @@ impl<'a> Lister<'a> {
 
     pub(crate) fn list_parents(
         &mut self,
-        snapshots: &[Arc<Snapshot>],
+        snapshot: &Snapshot,
         visible: &Visible,
     ) -> Result<(), IndexError> {
-        for snapshot in snapshots {
-            for id in self.parents(snapshot, visible)? {
-                let Some(state) = snapshot.manifest.repositories.get(&id) else { continue };
-                let mut parent = Parent { info: state.info.clone(), texts: state.texts.clone() };
-                parent.texts.description.clear();
-                let is_folder = snapshot.folders.contains(&id);
-                let names =
-                    state.revisions.keys().filter(|name| self.needs(&parent, name, is_folder));
-                let revisions =
-                    Vec::from_iter(names.map(|name| (name.clone(), vec![name.clone()])));
-                self.list((snapshot, id), &parent, "", &revisions)?;
-            }
+        for id in self.parents(snapshot, visible)? {
+            let Some(state) = snapshot.manifest.repositories.get(&id) else { continue };
+            let main =
+                snapshot.main_revision(id).and_then(|name| state.revisions.get_key_value(name));
+            let Some((name, main)) = main else { continue };
+            let head = (name.clone(), main.commit.clone(), main.indexed_at);
+            let parent = Parent { info: state.info.clone(), texts: state.texts.clone(), head };
+            let is_folder = snapshot.folders.contains(&id);
+            let names = state.revisions.keys().filter(|name| self.needs(&parent, name, is_folder));
+            let revisions = Vec::from_iter(names.map(|name| (name.clone(), vec![name.clone()])));
+            self.list((snapshot, id), &parent, "", &revisions)?;
         }
         Ok(())
     }
@@ -117,11 +117,6 @@ impl<'a> Lister<'a> {
 
     /// Returns whether the submodule at `path` in the folder `outer` is to be searched.
     fn includes(&self, parent: &Parent, outer: &str, path: &str) -> bool {
-        let reads_text = self.query.searches_text() || self.query.asks_for_definitions();
-        let names = |atom: &Atom| {
-            leads_into(atom, path.as_bytes())
-                || reads_text && atom.finds.is_match(path.as_bytes(), &self.pace).unwrap_or(true)
-        };
         let folder = format!("{outer}{path}/");
         let leaf = |expr: &Expr| match expr {
             Expr::Filter(number) => parent.passes(&self.query.filters[*number], None),
@@ -130,8 +125,27 @@ impl<'a> Lister<'a> {
         };
         let is_asked = self.lists_all
             || !outer.is_empty()
-            || self.tests.iter().flatten().any(|test| test.atom.positive && names(test.atom));
+            || is_named(self.query, path.as_bytes(), &self.pace);
         is_asked && decide(&self.query.expr, &leaf) != Some(false)
+    }
+
+    /// Returns whether a submodule of a parent only lies within a `path:`, and the query asks for particular files there,
+    /// as `path:src/ lang:go` does.
+    fn is_optional(&self, parent: &Parent, path: &str) -> bool {
+        let leaf = |expr: &Expr| match expr {
+            Expr::Filter(number) => match &self.query.filters[*number] {
+                CompiledFilter::Revision(..) => None,
+                filter => parent.passes(filter, None).or(Some(false)),
+            },
+            Expr::Atom(number) => {
+                self.tests[*number].as_ref()?.atom.finds.is_match(path.as_bytes(), &self.pace).ok()
+            }
+            _ => None,
+        };
+        let spells = |atom: &Atom| atom.positive && leads_into(atom, path.as_bytes());
+        !self.lists_all
+            && !self.tests.iter().flatten().any(|test| spells(test.atom))
+            && decide(&self.query.expr, &leaf) == Some(false)
     }
 
     /// `revisions` are those of the repository `id`, each with the parent's revisions that it stands for.
@@ -184,8 +198,20 @@ impl<'a> Lister<'a> {
             }
             view.check()?;
         }
+        let paths = links.iter().map(|(path, ..)| path);
+        let optional = paths
+            .filter(|path| folder.is_empty() && self.is_optional(parent, path))
+            .cloned()
+            .collect();
         let (parent, folder) = (parent.clone(), folder.to_owned());
-        self.listed.push(Gitlinks { parent, holder: info.whole(), folder, gitmodules, links });
+        self.listed.push(Gitlinks {
+            parent,
+            holder: info.whole(),
+            folder,
+            gitmodules,
+            links,
+            optional,
+        });
         Ok(())
     }
 
@@ -195,6 +221,40 @@ impl<'a> Lister<'a> {
         self.bytes = self.bytes.saturating_add(bytes + names);
         self.bytes <= MAX_BYTES
     }
+}
+
+/// Returns whether a `path:` matches the folder of a submodule, or leads into it.
+fn is_named(query: &Compiled, path: &[u8], pace: &Pace) -> bool {
+    let reads_text = query.searches_text() || query.asks_for_definitions();
+    let mut places =
+        query.atoms.iter().filter(|atom| atom.positive && atom.pattern.scope == Scope::Path);
+    places.any(|atom| {
+        leads_into(atom, path) || reads_text && atom.finds.is_match(path, pace).unwrap_or(false)
+    })
+}
+
+/// Returns whether a query without `submodules:yes` has gitlinks to list.
+pub(crate) fn selects_submodules(
+    query: &Compiled,
+    segments: &[SegmentCandidates],
+    visible: &Visible,
+    budget: &Budget,
+) -> Result<bool, IndexError> {
+    let pace = Pace::alone(budget);
+    let has_named = |one: &SegmentCandidates| {
+        let mut links = gitlinks(one.loaded, &one.view).into_iter().flat_map(Bits::iter);
+        links.any(|document| is_named(query, one.view.path(document), &pace))
+    };
+    for shard in segments.chunk_by(|a, b| std::ptr::eq(a.snapshot, b.snapshot)) {
+        if shard.iter().any(has_named) {
+            let mut lister = Lister::new(query, false, Pace::alone(budget));
+            lister.list_parents(shard[0].snapshot, visible)?;
+            if lister.listed.iter().any(|one| !one.links.is_empty()) {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
 }
 
 fn gitlinks<'a>(loaded: &Loaded, view: &View<'a>) -> Option<&'a Bits> {

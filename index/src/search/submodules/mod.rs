@@ -8,11 +8,14 @@ pub(crate) mod mounted;
 pub(crate) mod paths;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
 
 use serde::{Deserialize, Serialize};
 
 use super::compile::query::CompiledFilter;
 use super::results::repositories::info_passes;
+use super::{Finding, MatchKind};
 use crate::document::{ForgeTexts, RepositoryId, RepositoryInfo, RevisionName};
 
 /// Code of the error with which [`SubmoduleStep::Detect`] ends a search.
@@ -43,8 +46,10 @@ pub enum SubmoduleStep {
 pub struct Parent {
     /// Its name and attributes.
     pub info: RepositoryInfo,
-    /// Its topics.
+    /// Its topics and description.
     pub texts: ForgeTexts,
+    /// The name, commit and time of indexing of its main revision.
+    head: (RevisionName, String, u64),
 }
 
 /// A repository in a folder of a parent.
@@ -73,6 +78,8 @@ pub struct Gitlinks {
     pub gitmodules: Vec<(String, Vec<RevisionName>)>,
     /// The path and commit of each gitlink, with the parent's revisions that have it.
     pub links: Vec<(String, String, Vec<RevisionName>)>,
+    /// Paths of the gitlinks that leave the answer complete if they have no repository.
+    pub optional: Vec<String>,
 }
 
 /// What a search has learned about submodules.
@@ -109,6 +116,19 @@ impl Mount {
 }
 
 impl Parent {
+    /// Returns the parent as a result, on a node that lacks its shard.
+    pub(crate) fn result(&self, documents: u64) -> Finding {
+        let (branch, commit, indexed_at) = self.head.clone();
+        Finding {
+            commit,
+            branches: vec![branch],
+            indexed_at: SystemTime::UNIX_EPOCH + Duration::from_millis(indexed_at),
+            description: self.texts.description.clone(),
+            match_count: documents,
+            ..Finding::new(MatchKind::Repository, Arc::new(self.info.clone()))
+        }
+    }
+
     /// Returns `None` for a filter on files, and for `rev:` without a revision.
     fn passes(&self, filter: &CompiledFilter, revision: Option<&str>) -> Option<bool> {
         match filter {

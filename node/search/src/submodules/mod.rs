@@ -39,7 +39,10 @@ pub(crate) fn include_submodules(
             let code = ErrorCode::NotSupportedHere.as_str();
             return Err(Problem::new(StatusCode::BAD_REQUEST, code, detail));
         }
-        None if request.purpose() == Purpose::Probe || !may_lead_into_submodule(&query) => {
+        // Other probes look for the files of particular repositories.
+        None if request.purpose() == Purpose::Probe && !query.is_question()
+            || !may_lead_into_submodule(&query) =>
+        {
             return next.run(request, sink);
         }
         None => {}

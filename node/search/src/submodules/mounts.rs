@@ -67,6 +67,7 @@ fn joined(mut all: Vec<Gitlinks>) -> Vec<Gitlinks> {
         let is_same = key(later) == key(first);
         if is_same {
             first.links.append(&mut later.links);
+            first.optional.append(&mut later.optional);
             first.gitmodules.append(&mut later.gitmodules);
         }
         is_same
@@ -85,7 +86,7 @@ struct Finder<'a> {
 
 impl Finder<'_> {
     fn mounts(&mut self, listing: Gitlinks) -> Vec<Mount> {
-        let Gitlinks { parent, holder, folder, gitmodules, mut links } = listing;
+        let Gitlinks { parent, holder, folder, gitmodules, mut links, optional } = listing;
         let name = |path: &str| format!("{}:{folder}{path}", parent.info.name);
         links.sort_unstable();
         for (path, ..) in links.split_off(links.len().min(self.room)) {
@@ -110,7 +111,9 @@ impl Finder<'_> {
                 let Some(entry) =
                     file.iter().find(|one| String::from_utf8_lossy(&one.path) == *path)
                 else {
-                    self.skip(GapReason::RepositoryNotIndexed, NO_URL, name(path));
+                    if !optional.contains(path) {
+                        self.skip(GapReason::RepositoryNotIndexed, NO_URL, name(path));
+                    }
                     continue;
                 };
                 let known = declared.iter().rposition(|one| one == entry);
@@ -122,6 +125,7 @@ impl Finder<'_> {
         for (number, path, commit, revision) in pins {
             match repositories.get(number) {
                 None => self.skip(GapReason::IndexStale, NO_CATALOG, name(path)),
+                Some(parts) if parts.is_empty() && optional.contains(path) => {}
                 Some(parts) if parts.is_empty() => {
                     self.skip(GapReason::RepositoryNotIndexed, NOT_INDEXED, name(path));
                 }
