@@ -317,7 +317,7 @@ impl Changes {
         })
     }
 
-    /// `earlier` is the version of a pull request before the push.
+    /// `earlier` is the version of a pull request before the push. Its gaps are not reported again for the same files.
     fn event(
         &mut self,
         watch: &Watch,
@@ -326,11 +326,18 @@ impl Changes {
         let mut cut = None;
         let mut found = self.added_matches(watch, &mut cut)?;
         let previous_head = earlier.as_ref().and_then(|earlier| earlier.head());
-        if let Some(earlier) = earlier.filter(|_| !found.is_empty()) {
-            matches::subtract(&mut found, &earlier.added_matches(watch, &mut None)?);
+        if let Some(earlier) = earlier {
+            if !found.is_empty() {
+                matches::subtract(&mut found, &earlier.added_matches(watch, &mut None)?);
+            }
+            if found.is_empty()
+                && cut.is_some()
+                && earlier.reader.files()?.new == self.reader.files()?.new
+            {
+                return Ok(None);
+            }
         }
-        let has_same_head = previous_head.is_some() && previous_head == self.head();
-        if found.is_empty() && (cut.is_none() || has_same_head) {
+        if found.is_empty() && cut.is_none() {
             return Ok(None);
         }
         let total = found.len() as u64;
