@@ -106,6 +106,7 @@ impl World {
         forge.add_credential(&self.guarded.server, ADMINISTRATOR);
         forge.has(&[shown(forge)]);
         forge.add_branch("shown", "needle");
+        forge.add_branch("hidden", "needle qzxvv");
         let pulls = json!([fake_pull_request(forge, 1, "shown", "Shown")]);
         forge.host.set_answer("/api/v1/repos/open/forged/pulls", Some(pulls));
         let arguments = ["connect", &forge.url(), "--pull-requests", "--wait", "--json"];
@@ -130,7 +131,6 @@ impl World {
     /// Adds hidden repositories to the forge: one that cannot be added, one that cannot be fetched, and one with an indexed
     /// and a missing pull request.
     fn hide_on(&self, forge: &Forge) {
-        forge.add_branch("hidden", "needle qzxvv");
         let pulls = [2, 3].map(|number| fake_pull_request(forge, number, "hidden", "Hidden"));
         forge.git.git(&["update-ref", "-d", "refs/pull/3/head"]);
         forge.git.git(&["clone", "-q", "--mirror", ".", "../pulled.git"]);

@@ -8,7 +8,9 @@ use serde_json::{Value, json};
 use crate::account_links::Gitea;
 use crate::credentials::{PLAIN, add_password};
 use crate::forges::{Forge, soon, succeeded};
-use crate::harness::{Cluster, Git, Request, Server, ServerOptions, aeterna, escape, run};
+use crate::harness::{
+    Cluster, Database, Git, Request, Server, ServerOptions, aeterna, escape, run,
+};
 
 const TITLE: &str = "Add a key";
 
@@ -203,8 +205,9 @@ fn a_pull_request_from_a_fork_is_found_reported_changed_and_closed() {
 
 #[test]
 fn a_pull_request_is_followed_after_its_owner_is_killed() {
-    let gitea = Gitea::require();
-    let mut cluster = Cluster::start(3, &["cluster.heartbeat_timeout_seconds=3", PLAIN]);
+    let (gitea, database) = (Gitea::require(), Database::new());
+    let catalog = format!("database_url={}", database.url());
+    let mut cluster = Cluster::start(3, &["cluster.heartbeat_timeout_seconds=3", PLAIN, &catalog]);
     cluster.settled(0, 3);
     let mut project = Project::connect(gitea, cluster.nodes[0].http);
     let owner = cluster.owner_of(0, &format!("{}/app", project.owner));

@@ -21,22 +21,19 @@ fn forge() -> Forge {
     forge.git.commit("old");
     forge.has(&[forge.repository(1, "acme/app")]);
     forge.host.set_answer(LIST, Some(json!([])));
-    forge.git.git(&["branch", "topic"]);
+    forge.git.git(&["worktree", "add", "-q", "../topic"]);
     forge
 }
 
-/// Runs `change` on the branch `topic`.
-fn on_topic(forge: &Forge, change: impl FnOnce()) {
-    forge.git.git(&["checkout", "-q", "topic"]);
-    change();
-    forge.git.git(&["checkout", "-q", "main"]);
+/// `topic` has its own working tree, because a checkout would change the forge's default branch.
+fn on_topic(forge: &Forge, arguments: &[&str]) {
+    forge.git.git(&[&["-C", "../topic"][..], arguments].concat());
 }
 
 fn commit(forge: &Forge, path: &str, text: &str) {
-    on_topic(forge, || {
-        forge.git.write(path, text.as_bytes());
-        forge.git.commit(path);
-    });
+    forge.git.write(&format!("../topic/{path}"), text.as_bytes());
+    on_topic(forge, &["add", "-A"]);
+    on_topic(forge, &["commit", "-qm", path]);
 }
 
 fn offer(forge: &Forge, title: &str) {
@@ -89,7 +86,7 @@ fn only_what_a_pull_request_had_not_added_before_is_new() {
         forge.git.write("old.txt", format!("needle of {}\n{old}", update[0]).as_bytes());
         forge.git.commit("The base moves on");
         succeeded(&server.cli(&["repo", "sync", "acme/app", "--wait"]));
-        on_topic(&forge, || drop(forge.git.git(&[update[0], update[1], "main"])));
+        on_topic(&forge, &[update[0], update[1], "main"]);
         publish(&server, &forge, update[0]);
     }
     commit(&forge, "last.txt", "needle two\n");
@@ -153,10 +150,8 @@ fn a_pull_request_that_is_left_out_is_reported_once() {
     connect(&server, &forge);
     create(&server, &json!({"name": "all", "query": "pr:open needle"}));
     create(&server, &json!({"name": "other", "query": "pr:8 repo:acme/app needle"}));
-    on_topic(&forge, || {
-        (0..1_001).for_each(|number| forge.git.write(&format!("many/{number}"), b"hay\n"));
-        forge.git.commit("many");
-    });
+    (0..1_000).for_each(|number| forge.git.write(&format!("../topic/many/{number}"), b"hay\n"));
+    commit(&forge, "one more", "hay\n");
     for title in ["Large", "Still large"] {
         offer(&forge, title);
         succeeded(&server.cli(&["connect", "sync", &forge.url(), "--wait"]));
@@ -164,11 +159,25 @@ fn a_pull_request_that_is_left_out_is_reported_once() {
         assert!(event["cut"].as_str().unwrap().contains("was not searched"), "{event}");
         assert_eq!((&event["total"], &event["pullRequest"]["number"]), (&json!(0), &json!(7)));
     }
-    forge.git.git(&["branch", "-f", "topic", "main"]);
+    on_topic(&forge, &["reset", "-q", "--hard", "main"]);
     commit(&forge, "new.txt", "a needle\n");
     publish(&server, &forge, "Small");
     assert_eq!(lines(&events(server.address, "all", 2)), ["new.txt:1:a needle"]);
     events(server.address, "other", 0);
+}
+
+#[test]
+fn files_that_cannot_be_parsed_are_not_reported_again_after_a_forced_push() {
+    let (forge, server) = (forge(), Server::start_with(&ServerOptions::set(&[PLAIN])));
+    connect(&server, &forge);
+    create(&server, &json!({"name": "comments", "query": "pr:open needle in:comment"}));
+    commit(&forge, "new.txt", "a needle\n");
+    publish(&server, &forge, "Opened");
+    on_topic(&forge, &["commit", "--amend", "-qm", "amended"]);
+    publish(&server, &forge, "Amended");
+    commit(&forge, "new.rs", "// a needle\n");
+    publish(&server, &forge, "Changed");
+    assert_eq!(lines(&events(server.address, "comments", 2)), ["new.rs:1:// a needle"]);
 }
 
 #[test]
