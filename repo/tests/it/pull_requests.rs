@@ -274,11 +274,11 @@ async fn the_rules_of_the_code_apply_instead_of_its_own() {
     forge.push(1, &forge.commit("HEAD", &files), "main");
     let ((_server, url), node) = (served(&forge.origin), Node::new());
     let at = forge.follow(node.config(), &url, 1).await;
-    for query in ["needle", "added:needle", "needle owner:@team"] {
+    for query in ["needle", "added:needle", "needle file:has.owner(@team)"] {
         at.finds(query, &["1 later/c", "1 src/a.x"]).await;
     }
     at.finds("needle lang:go", &["1 src/a.x"]).await;
-    at.finds("needle owner:@stranger", &[]).await;
+    at.finds("needle file:has.owner(@stranger)", &[]).await;
     at.manager
         .for_tenant(DEFAULT_TENANT)
         .set_exclusions(at.code, &["later/".to_owned()])
@@ -375,4 +375,25 @@ async fn the_next_owner_continues_and_erases_a_closed_one() {
     })
     .await;
     b.manager.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_push_restores_an_archived_history_and_a_close_does_not() {
+    let (forge, shared) = (Forge::new("sha1", &[("a", "text\n")]), SharedStorage::new());
+    forge.push(1, &forge.commit("main", &[("one", "needle\n")]), "main");
+    let (_server, url) = served(&forge.origin);
+    let at = forge.follow(shared.config("a"), &url, 1).await;
+    at.finds("needle", &["1 one"]).await;
+    let home = at.config.base_path.join(at.code.to_string());
+    until("archived", async || {
+        at.manager.catalog().request_history_archive(at.code).await.unwrap();
+        !home.exists()
+    })
+    .await;
+    forge.close(1);
+    at.finds("needle", &[]).await;
+    assert!(!home.exists());
+    forge.push(2, &forge.commit("main", &[("two", "needle\n")]), "main");
+    at.finds("added:needle", &["2 two"]).await;
+    at.manager.shutdown().await;
 }

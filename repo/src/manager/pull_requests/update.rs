@@ -32,6 +32,8 @@ const LAG_WAITS: u32 = 4;
 const LAG_DELAY: Duration = Duration::from_millis(500);
 /// Every job retries a pull request with fewer failures than this. Others wait until they are due.
 const EAGER_ATTEMPTS: u32 = 5;
+/// Part of the error of gix for an object that inflates beyond the limit.
+const LARGE_OBJECT: &str = "too large to fit in memory";
 const REF_LAGS: &str = "the forge does not serve its newest commit yet";
 
 type Refs = BTreeMap<BString, ObjectId>;
@@ -239,8 +241,15 @@ impl<'a> Update<'a> {
 
     fn fail(&mut self, at: usize, error: &GitError) {
         let (repository, entry) = (&self.code.name, &mut self.entries[at]);
-        if let GitError::TooLarge { limit, .. } = error {
-            entry.leave_out(format!("its commits have more than {} MiB", limit >> 20));
+        let exceeded = match error {
+            GitError::TooLarge { limit, .. } => Some(limit >> 20),
+            GitError::Fetch { detail, .. } if detail.contains(LARGE_OBJECT) => {
+                Some(MAX_DOWNLOAD_MEBIBYTES)
+            }
+            _ => None,
+        };
+        if let Some(limit) = exceeded {
+            entry.leave_out(format!("its commits have more than {limit} MiB"));
             self.work.remove(&at);
         } else {
             tracing::warn!(%repository, number = entry.shown.number, %error, "cannot fetch a pull request; will retry");
@@ -274,7 +283,7 @@ impl<'a> Update<'a> {
 
 /// Every reader sees this reason, so it omits the error's text, which may name paths and credentials.
 fn unfetched(code: &str) -> String {
-    format!("its newest commit cannot be fetched ({code}; see the server's log)")
+    format!("its newest commit cannot be fetched: {code}; see the server's log")
 }
 
 fn find(refs: &Refs, name: &str) -> Option<ObjectId> {
