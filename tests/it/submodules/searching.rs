@@ -52,7 +52,7 @@ fn assert_like_git(
     search: &dyn Fn(&str, &str) -> Reply,
 ) {
     family.git("clone", &["checkout", "-q", "--recurse-submodules", branch]);
-    let query = format!("repo:{name}{revision} needle submodules:yes select:repo");
+    let query = format!("repo:{name} rev:{branch} needle submodules:yes select:repo");
     let listed = &search(&query, "").json()["results"];
     assert!(listed[0]["repository"] == name && listed[1].is_null(), "{listed}");
     assert_eq!(listed[0]["matchCount"], grep(family, "-l", &["needle"]).len());
