@@ -15,7 +15,6 @@ use aeterna_proto as proto;
 use futures_util::StreamExt;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
-use tonic::Status;
 use tonic::metadata::AsciiMetadataKey;
 use tracing::Instrument;
 
