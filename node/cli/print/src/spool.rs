@@ -270,8 +270,9 @@ mod tests {
         let stats = json!({
             "matchCount": count, "lineCount": count, "documentCount": count, "durationMs": 1.5, "shards": shards,
         });
+        let results = [1, 2, 3].map(|score| json!({"score": score}));
         let answer = json!({
-            "results": [1, 2, 3], "stats": stats, "complete": true, "skipped": [], "alerts": [], "nextCursor": "x",
+            "results": results, "stats": stats, "complete": true, "skipped": [], "alerts": [], "nextCursor": "x",
         });
         let mut body = tempfile::spooled_tempfile(10);
         body.write_all(answer.to_string().as_bytes()).unwrap();
@@ -279,13 +280,13 @@ mod tests {
         assert_eq!((found.results, found.rest.next_cursor.as_deref()), (3, Some("x")));
         let mut all = Vec::new();
         found
-            .each(|one: u64| {
+            .each(|one: Value| {
                 all.push(one);
                 Ok(())
             })
             .unwrap();
-        assert_eq!(all, [1, 2, 3]);
-        let stopped = found.each(|_: u64| Err(PrintError::Answer("enough".to_owned())));
+        assert_eq!(all, results);
+        let stopped = found.each(|_: Value| Err(PrintError::Answer("enough".to_owned())));
         assert_eq!(stopped.unwrap_err().to_string(), "enough");
         let mut copy = Vec::new();
         found.write_to(&mut copy).unwrap();
