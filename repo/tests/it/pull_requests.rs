@@ -103,6 +103,8 @@ impl Forge {
         let mut remotes = RemoteAccess::default();
         remotes.documents = Some(self.list.clone());
         (config.shards, config.sync_interval) = (1, Some(OFTEN));
+        // On a busy machine, the git servers that answer the frequent polls would starve the jobs.
+        config.background_nice = 0;
         config.cluster.iter_mut().for_each(|cluster| cluster.shards = 1);
         let manager = RepoManager::open_with(config.clone(), remotes).await.unwrap();
         manager.index_history(0);
