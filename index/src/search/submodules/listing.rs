@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use aeterna_query::tree::Scope;
 
 use super::mounted::Mounted;
-use super::paths::{FolderTest, leads_into};
+use super::paths::{FolderTest, leads_into, may_lead_into};
 use super::{Gitlinks, Parent};
 use crate::IndexError;
 use crate::bits::Bits;
@@ -229,7 +229,7 @@ fn is_named(query: &Compiled, path: &[u8], pace: &Pace) -> bool {
     let mut places =
         query.atoms.iter().filter(|atom| atom.positive && atom.pattern.scope == Scope::Path);
     places.any(|atom| {
-        leads_into(atom, path) || reads_text && atom.finds.is_match(path, pace).unwrap_or(false)
+        may_lead_into(atom, path) || reads_text && atom.finds.is_match(path, pace).unwrap_or(false)
     })
 }
 

@@ -11,9 +11,29 @@ use crate::trigram::fold;
 
 /// The end of a glob that ends in `**`, as a regular expression.
 const ANY_END: &str = r"(?s-u:.)*\z";
+/// The start of a glob that is not rooted.
+const ANY_START: &str = "(?:^|/)";
+/// The expressions for `**/`, `**` and `*/`, and their usual form in a regular expression.
+const ANY_FOLDER: [&str; 4] = ["(?:(?s-u:.)*/)?", "(?s-u:.)*", "(?-u:[^/])*/", ".*"];
 
 /// Returns whether a pattern spells out a folder and continues below it. The folder has no final `/`.
 pub(crate) fn leads_into(atom: &Atom, folder: &[u8]) -> bool {
+    let (text, folder) = comparable(atom, folder);
+    has_names(&text, &folder, &[""])
+}
+
+/// Like [`leads_into`], but the folder's last names are enough, and so are its first names before a wildcard.
+pub(super) fn may_lead_into(atom: &Atom, folder: &[u8]) -> bool {
+    let (text, folder) = comparable(atom, folder);
+    let unrooted = text.strip_prefix(ANY_START).unwrap_or(&text);
+    folder.match_indices('/').any(|(at, _)| match folder.split_at(at + 1) {
+        (whole, "") => has_names(&text, whole, &[""]),
+        (outer, inner) => has_names(&text, outer, &ANY_FOLDER) || unrooted.starts_with(inner),
+    })
+}
+
+/// Returns the pattern without escapes and the folder with a final `/`, both in the pattern's case.
+fn comparable(atom: &Atom, folder: &[u8]) -> (String, String) {
     let mut text = match &atom.pattern.matcher {
         Matcher::Literal(text) => text.clone(),
         Matcher::Regex(source) => source.replace(r"\A", "^").replace('\\', ""),
@@ -22,8 +42,16 @@ pub(crate) fn leads_into(atom: &Atom, folder: &[u8]) -> bool {
     if atom.pattern.case == Case::Insensitive {
         (text, folder) = (fold(&text), fold(&folder));
     }
+    (text, folder)
+}
+
+/// Returns whether a path in the text begins with `names`, followed by one of `next`.
+fn has_names(text: &str, names: &str, next: &[&str]) -> bool {
     let continues_name = |c: char| c.is_alphanumeric() || matches!(c, '/' | '.' | '_' | '-');
-    text.match_indices(&folder).any(|(at, _)| !text[..at].ends_with(continues_name))
+    text.match_indices(names).any(|(at, _)| {
+        !text[..at].ends_with(continues_name)
+            && next.iter().any(|one| text[at + names.len()..].starts_with(one))
+    })
 }
 
 /// A pattern for paths, prepared for tests of folders.
@@ -89,6 +117,35 @@ mod tests {
     use crate::search::compile::query::compile_query;
     use crate::search::running::budget::Budget;
     use crate::search::{Cancel, Limits};
+
+    #[test]
+    fn a_path_may_lead_into_a_folder_only_if_it_names_a_part_of_it() {
+        let leads = |path: &str| {
+            may_lead_into(&compile_query(&format!("path:{path}")).unwrap().atoms[0], b"third/Lib")
+        };
+        for path in [
+            "third/lib/a.c",
+            "lib/src",
+            "lib/*.c",
+            "third/**",
+            "third/**/*.c",
+            "third/*/a.c",
+            "^third/.*c",
+        ] {
+            assert!(leads(path), "{path}");
+        }
+        for path in [
+            "*.c",
+            "**/a.c",
+            "third/*.c",
+            "/lib/a.c",
+            "zlib/a.c",
+            "my/third/lib/a.c",
+            "third/other/**",
+        ] {
+            assert!(!leads(path), "{path}");
+        }
+    }
 
     #[test]
     fn a_folder_is_decided_only_if_its_files_cannot_matter() {
