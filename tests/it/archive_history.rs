@@ -120,7 +120,7 @@ fn pushes_alerts_and_searches_by_name_are_use() {
     let data = tempfile::tempdir().unwrap();
     let options = ServerOptions::set(&[IDLE, "archive.keep_searchable=false"]);
     let mut server = Server::start_in(data.path(), &options);
-    let names = ["pushed", "watched", "named", "short", "shop"];
+    let names = ["pushed", "watched", "reviewed", "named", "short", "shop"];
     let all = names.map(|name| Git::with_files(name, &[("a.txt", b"needle\n")]));
     all.iter().for_each(|git| drop(server.add(&git.url())));
     all[0].write("a.txt", b"changed\n");
@@ -129,6 +129,7 @@ fn pushes_alerts_and_searches_by_name_are_use() {
         assert_eq!(server.cli(&["repo", "sync", name, "--wait"]).code, 0);
     }
     assert_eq!(server.cli(&["alert", "add", "watch", "repo:watched absent", "--feed"]).code, 0);
+    assert_eq!(server.cli(&["alert", "add", "pulls", "repo:reviewed pr:open absent"]).code, 0);
     server.search("(repo:owner/named OR repo:short) -repo:owner/shop absent", "");
     assert_eq!(server.stop(), 0);
     age(data.path());

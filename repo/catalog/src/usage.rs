@@ -158,14 +158,11 @@ impl Catalog {
 
     #[doc(hidden)]
     pub async fn active_alert_queries(&self, tenant: &str) -> Result<Vec<String>, CatalogError> {
-        let rows: Result<Vec<(String,)>, _> = on!(self, pool => sqlx::query_as(
-            "SELECT DISTINCT query FROM codesearch_alerts WHERE tenant = $1 AND NOT paused",
-        )
-        .bind(tenant)
-        .fetch_all(pool)
-        .await);
-        let rows = rows.map_err(CatalogError::database("reading the queries of alerts"))?;
-        Ok(rows.into_iter().map(|(query,)| query).collect())
+        let alerts = self.active_alerts(tenant).await?;
+        let mut queries = Vec::from_iter(alerts.into_iter().map(|alert| alert.query));
+        queries.sort_unstable();
+        queries.dedup();
+        Ok(queries)
     }
 
     /// Returns the repositories that a tenant has used in the last `days`, most searched first.
