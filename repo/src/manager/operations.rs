@@ -301,7 +301,7 @@ impl<'a> Operations<'a> {
 
     /// Prepares reading `path` at a revision. The revisions come from the catalog, so a copy that is behind allows the
     /// same commits as the owner. A running job's commit can be read by its id as soon as searches return it.
-    async fn read_request(
+    pub(super) async fn read_request(
         &self,
         id: RepositoryId,
         revision: Option<&str>,

@@ -41,7 +41,9 @@ impl Operations<'_> {
         revision: Option<&str>,
         limit: usize,
     ) -> Result<Vec<(DeclaredSubmodule, String)>, ManagerError> {
-        let reading = self.prepare_read(id, revision, b"").await?;
+        // This does not count as use of the repository, because every `repo add` asks for it.
+        let reading = self.read_request(id, revision, b"").await?;
+        self.manager.inner.wait_for_mirror(reading.repository()).await?;
         blocking::run("submodules", move || pinned(&reading, limit)).await
     }
 
