@@ -54,7 +54,7 @@ impl Inner {
         repository
     }
 
-    fn complete_parts(&self, repository: &mut Repository, others: &[Repository]) {
+    pub(super) fn complete_parts(&self, repository: &mut Repository, others: &[Repository]) {
         let Some(part) = repository.part.filter(|part| part.number == 0) else { return };
         let of = |one: &Repository, shard| PartOfRepository { id: one.id, shard, state: one.state };
         let rest = others.iter().map(|other| of(other, self.index.number_of(other.id)));

@@ -70,7 +70,13 @@ impl Operations<'_> {
                 Ok(declared.iter().map(|one| parent.locate(one)).unzip())
             })
             .await?;
-        let found = inner.catalog.find_locations(self.tenant, &wanted.concat()).await?;
+        let mut found = inner.catalog.find_locations(self.tenant, &wanted.concat()).await?;
+        for (record, _) in &mut found {
+            // Without the revisions, the state of the whole cannot be derived from its parts.
+            let state = record.repository.state;
+            inner.complete_parts(&mut record.repository, &record.others);
+            record.repository.state = state;
+        }
         let mut by_path: HashMap<String, Vec<Known<'_>>> = HashMap::new();
         for (record, origin) in &found {
             let repository = &record.repository;
