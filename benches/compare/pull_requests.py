@@ -26,25 +26,28 @@ WORDS = 40
 MARK = "proposed_change"
 
 
-def changed_files(git_dir: Path) -> Iterator[list[str]]:
-    """Yields the files of each pull request. Each commit, newest first, contributes to one of them."""
-    existing = {line.removeprefix("HEAD:") for line in git(git_dir, "grep", "-Il", "", "HEAD").decode().splitlines()}
+def changed_files(git_dir: Path, is_uniform: bool) -> Iterator[list[str]]:
+    """Yields the files of each pull request: random ones, or those of the latest commits."""
+    listed = git(git_dir, "grep", "-Il", "", "HEAD").decode().splitlines()
+    existing = {line.removeprefix("HEAD:") for line in listed if '"' not in line}
     log = git(git_dir, "log", "--no-merges", "--no-renames", "-5000", "--format=%x00", "--name-only").decode()
     chance = random.Random(SEED)
+    while is_uniform and len(existing) >= FILES:
+        yield chance.sample(sorted(existing), FILES)
     files: list[str] = []
     for commit in log.split("\0"):
-        paths = [path for path in commit.splitlines() if path in existing and path not in files and path[0] != '"']
+        paths = [path for path in commit.splitlines() if path in existing and path not in files]
         files += chance.sample(paths, min(len(paths), FILES - len(files)))
         if len(files) == FILES:
             yield files
             files = []
 
 
-def open_pull_requests(git_dir: Path, count: int) -> tuple[list[object], int]:
+def open_pull_requests(git_dir: Path, count: int, is_uniform: bool) -> tuple[list[object], int]:
     """Returns the forge's entries, and the bytes of the changed files."""
     base = git(git_dir, "symbolic-ref", "--short", "HEAD").decode().strip()
     stream, size = bytearray(), 0
-    for number, paths in enumerate(islice(changed_files(git_dir), count), 1):
+    for number, paths in enumerate(islice(changed_files(git_dir, is_uniform), count), 1):
         stream += f"commit refs/pull/{number}/head\ncommitter Ann <ann@example.com> {int(time.time())} +0000\n".encode()
         stream += f"data 6\nChange\nfrom refs/heads/{base}^0\n".encode()
         for path in paths:
@@ -141,10 +144,10 @@ def searching(plain: Deployment, extended: Deployment, git_dir: Path, rounds: in
         yield "its median ratio, and the 95 % interval", f"{median(ratios):.2f} ({low:.2f} to {high:.2f})"
 
 
-def measure(program: Path, source: Path, folder: Path, count: int, rounds: int) -> Figures:
-    origin = folder / "project.git"
+def measure(program: Path, source: Path, folder: Path, options: argparse.Namespace) -> Figures:
+    origin, count = folder / "project.git", options.count
     subprocess.run(["git", "clone", "-q", "--bare", "--shared", "--single-branch", source, origin], check=True)
-    entries, size = open_pull_requests(origin, count)
+    entries, size = open_pull_requests(origin, count, options.uniform)
     yield f"{count * FILES:,} changed files, MB", f"{size / 1e6:.1f}"
     with (
         forge(origin, entries) as url,
@@ -152,7 +155,7 @@ def measure(program: Path, source: Path, folder: Path, count: int, rounds: int) 
         Deployment(program, folder / "extended") as extended,
     ):
         yield from indexing(plain, extended, url, count)
-        yield from searching(plain, extended, origin, rounds)
+        yield from searching(plain, extended, origin, options.rounds)
 
 
 def main() -> None:
@@ -160,6 +163,7 @@ def main() -> None:
     parser.add_argument("program", type=Path, metavar="PROGRAM")
     parser.add_argument("--repository", type=Path, required=True, metavar="DIR", help="git folder, which is only read")
     parser.add_argument("--count", type=int, default=200, help="number of pull requests; default: 200")
+    parser.add_argument("--uniform", action="store_true", help="change random files, not those of the latest commits")
     parser.add_argument("--rounds", type=int, default=15, help="turns of each server; default: 15")
     parser.add_argument("--copies", default="/dev/shm", metavar="DIR", help="temporary data; default: /dev/shm")
     options = parser.parse_args()
@@ -169,7 +173,7 @@ def main() -> None:
     try:
         with TemporaryDirectory(prefix="aeterna-pull-requests-", dir=options.copies) as folder:
             program, source = Path(shutil.copy(options.program, folder)).resolve(), options.repository.resolve()
-            for name, value in measure(program, source, program.parent, options.count, options.rounds):
+            for name, value in measure(program, source, program.parent, options):
                 print(f"| {name} | {value} |", flush=True)
     except (RuntimeError, OSError, subprocess.CalledProcessError) as error:
         sys.exit(f"pull_requests: {error}")
