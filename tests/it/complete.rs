@@ -71,6 +71,7 @@ fn places_and_revisions_that_cannot_be_searched_are_reported() {
     ] {
         let query = format!("repo:owner/app {query}");
         assert!(gaps(&server, &query).contains(reason), "{query}: {}", gaps(&server, &query));
+        assert_eq!(server.search(&query, "").json()["skipped"][0]["reason"], "fileNotIndexed");
         let ran = server.cli(&["search", &query, "--require-complete"]);
         assert!(ran.code == 2 && ran.stderr.contains(reason), "{ran:?}");
     }

@@ -88,6 +88,11 @@ impl Finder<'_> {
     fn mounts(&mut self, listing: Gitlinks) -> Vec<Mount> {
         let Gitlinks { parent, holder, folder, gitmodules, mut links, optional } = listing;
         let name = |path: &str| format!("{}:{folder}{path}", parent.info.name);
+        // Releases up to 0.3.0 report `fileNotIndexed` for a path into a submodule.
+        let missing = match self.search.request.query().submodules() {
+            Some(true) => GapReason::RepositoryNotIndexed,
+            _ => GapReason::FileNotIndexed,
+        };
         links.sort_unstable();
         for (path, ..) in links.split_off(links.len().min(self.room)) {
             let message = format!(
@@ -112,7 +117,7 @@ impl Finder<'_> {
                     file.iter().find(|one| String::from_utf8_lossy(&one.path) == *path)
                 else {
                     if !optional.contains(path) {
-                        self.skip(GapReason::RepositoryNotIndexed, NO_URL, name(path));
+                        self.skip(missing, NO_URL, name(path));
                     }
                     continue;
                 };
@@ -127,7 +132,7 @@ impl Finder<'_> {
                 None => self.skip(GapReason::IndexStale, NO_CATALOG, name(path)),
                 Some(parts) if parts.is_empty() && optional.contains(path) => {}
                 Some(parts) if parts.is_empty() => {
-                    self.skip(GapReason::RepositoryNotIndexed, NOT_INDEXED, name(path));
+                    self.skip(missing, NOT_INDEXED, name(path));
                 }
                 Some(parts) => {
                     let folder = format!("{folder}{path}/");
