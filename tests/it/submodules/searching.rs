@@ -112,3 +112,28 @@ fn searches_of_a_cluster_equal_git_grep() {
         assert_like_git(&family, ("acme/app", branch), &|words| cluster.cli(node, words), &search);
     }
 }
+
+#[test]
+fn all_parts_of_a_large_submodule_are_searched() {
+    let settings = [
+        "cluster.heartbeat_timeout_seconds=600",
+        "cluster.peer_timeout_ms=600000",
+        "cluster.part_bytes=1024",
+    ];
+    let (family, cluster) = (Family::new(), Cluster::start(2, &settings));
+    let files = Vec::from_iter((10..30).map(|n| (format!("{n}.c"), format!("needle {n:120}\n"))));
+    let files = Vec::from_iter(files.iter().map(|(path, text)| (path.as_str(), text.as_str())));
+    let pinned = family.commit("lib", &files);
+    family.commit("app", &[("main.c", "int main;\n")]);
+    family.pin("app", "lib", "../lib", &pinned);
+    cluster.all_settled();
+    assert_says(&cluster.cli(0, &["repo", "add", &family.path("app"), "--submodules"]), 0, &[]);
+    let lib = cluster.get(0, "/api/v1/repos/acme%2Flib").json();
+    assert!(lib["parts"].as_array().unwrap().len() > 1, "{lib}");
+
+    let query = "repo:acme/app submodules:yes needle";
+    cluster.wait_until("all parts are searched", || {
+        let answer = cluster.search(1, query, "").json();
+        answer["complete"] == true && answer["results"].as_array().unwrap().len() == files.len()
+    });
+}
