@@ -348,8 +348,8 @@ fn answers_do_not_depend_on_a_hidden_repository() {
     let settings = ["indexing.shards=1", PLAIN, "git.allow_private_addresses=true"];
     let (mut world, forge) = (World::start(&settings), Forge::start());
     world.connect(&forge);
-    // Together with the forge's repository, its pull request and the hidden ones, there are enough segments for a merge.
-    for (git, number) in world.visible.iter().skip(1).take(MERGED - 5).zip(0..) {
+    // Together with the forge's repository and the hidden ones, there are enough segments for a merge.
+    for (git, number) in world.visible.iter().skip(1).take(MERGED - 3).zip(0..) {
         world.add(git, &format!("open/v{number}"));
     }
     let without = world.answers();

@@ -395,12 +395,15 @@ impl Shard {
             return None;
         }
         let size = |loaded: &&Loaded| loaded.entry.content_bytes;
-        let mut small: Vec<&Loaded> =
-            snapshot.segments.iter().filter(|loaded| size(loaded) < limit).collect();
-        small.order_by_key(size);
-        let sizes = Vec::from_iter(small.iter().map(size));
-        small.truncate(policy::balanced_count(&sizes));
-        (small.len() >= factor).then_some(small)
+        let small = snapshot.segments.iter().filter(|loaded| size(loaded) < limit);
+        let (proposed, code): (Vec<&Loaded>, _) =
+            small.partition(|loaded| snapshot.is_of_pull_requests(loaded));
+        [code, proposed].into_iter().find_map(|mut small| {
+            small.order_by_key(size);
+            let sizes = Vec::from_iter(small.iter().map(size));
+            small.truncate(policy::balanced_count(&sizes));
+            (small.len() >= factor).then_some(small)
+        })
     }
 
     /// Segments with less content than this are small.
@@ -421,7 +424,7 @@ impl Shard {
     /// documents. Otherwise returns a segment of an earlier version whose units mix repositories, which must be
     /// rewritten.
     fn due_merge(&self, snapshot: &Snapshot) -> Option<Vec<Loaded>> {
-        let mut classes: BTreeMap<u32, Vec<&Loaded>> = BTreeMap::new();
+        let mut classes: BTreeMap<(bool, u32), Vec<&Loaded>> = BTreeMap::new();
         let factor = self.options.merge_factor.max(2);
         let merged_sizes = self.small_limit()..self.merge_limit();
         for loaded in &snapshot.segments {
@@ -433,7 +436,10 @@ impl Shard {
             }
             if merged_sizes.contains(&size) {
                 let class = (size / SMALLEST_CLASS).ilog(factor as u64);
-                classes.entry(class).or_default().push(loaded);
+                classes
+                    .entry((snapshot.is_of_pull_requests(loaded), class))
+                    .or_default()
+                    .push(loaded);
             }
         }
         if let Some(due) = classes.into_values().find(|class| class.len() >= factor) {

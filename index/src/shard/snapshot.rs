@@ -231,6 +231,14 @@ impl Snapshot {
         default.or_else(|| state.revisions.keys().find(|name| !self.is_past(id, name)))
     }
 
+    /// Returns whether a segment has only files of pull requests. Such segments are merged only with each other, so that
+    /// other searches skip them, and erasing a closed pull request rewrites no code.
+    pub(crate) fn is_of_pull_requests(&self, loaded: &Loaded) -> bool {
+        let ids = loaded.segment.meta.repositories.iter();
+        let mut states = ids.filter_map(|id| self.manifest.repositories.get(id)).peekable();
+        states.peek().is_some() && states.all(|state| state.pull_requests.is_some())
+    }
+
     pub(crate) fn is_past(&self, id: RepositoryId, revision: &str) -> bool {
         self.past.get(&id).is_some_and(|names| names.iter().any(|name| name == revision))
     }

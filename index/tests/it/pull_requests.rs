@@ -200,3 +200,23 @@ fn an_answer_names_the_pull_requests_that_it_lacks() {
     let hidden = SearchRequest { visible: Visible::Only(Arc::default()), ..request("pr:9") };
     assert_eq!(set.find(&hidden).unwrap().skipped, all(&set, "pr:9 repo:o/other").skipped);
 }
+
+#[test]
+fn segments_of_pull_requests_are_merged_only_with_each_other() {
+    let folder = tempfile::tempdir().unwrap();
+    let (set, source) = (open(folder.path()), Memory::default());
+    let shard = set.shard_of(repository_id(1)).unwrap();
+    let neighbours = (1..).filter(|id| set.number_of(repository_id(*id)) == shard.number());
+    for (place, id) in neighbours.take(20).enumerate() {
+        index(&set, &source, &info(id, &format!("o/r{id}")), &[("a.rs", SHARED.as_bytes())]);
+        if place % 2 == 0 {
+            shard.set_pull_requests(repository_id(id), PullRequests::default()).unwrap();
+        }
+        settle(&set);
+    }
+    while let Some(due) = shard.next_quiet_merge() {
+        shard.request_quiet_merge(due);
+        settle(&set);
+    }
+    assert_eq!(shard.stats().segments, 2);
+}

@@ -1,4 +1,5 @@
-//! Merges that wait until a shard has had no update for a while, and finally leave it with one segment.
+//! Merges that wait until a shard has had no update for a while, and finally leave it with one segment of code and one of
+//! pull requests.
 
 use std::time::{Duration, SystemTime};
 
@@ -18,18 +19,19 @@ impl Shard {
     #[doc(hidden)]
     pub fn next_quiet_merge(&self) -> Option<SystemTime> {
         let snapshot = self.snapshot();
-        let merges = due_times(&snapshot, &self.mergeable(&snapshot));
-        merges.into_iter().map(|(_, time)| time).min()
+        let merges = self.mergeable(&snapshot).map(|segments| due_times(&snapshot, &segments));
+        merges.into_iter().flatten().map(|(_, time)| time).min()
     }
 
     /// Makes [`Shard::maintain`] try the largest merge for which the shard has been without updates long enough at `now`.
     #[doc(hidden)]
     pub fn request_quiet_merge(&self, now: SystemTime) {
         let snapshot = self.snapshot();
-        let segments = self.mergeable(&snapshot);
-        let due = due_times(&snapshot, &segments).into_iter().rfind(|(_, time)| *time <= now);
-        let inputs = &segments[..due.map_or(0, |(count, _)| count)];
-        *self.quiet_merge.lock() = inputs.iter().map(|loaded| loaded.entry.id).collect();
+        let ids = self.mergeable(&snapshot).into_iter().find_map(|segments| {
+            let due = due_times(&snapshot, &segments).into_iter().rfind(|(_, time)| *time <= now);
+            due.map(|(count, _)| segments[..count].iter().map(|loaded| loaded.entry.id).collect())
+        });
+        *self.quiet_merge.lock() = ids.unwrap_or_default();
     }
 
     /// Returns the inputs of the requested merge, if the snapshot has all of them.
@@ -40,18 +42,21 @@ impl Shard {
         inputs.filter(|inputs| !inputs.is_empty())
     }
 
-    /// Returns the smallest segments that fit into one, in ascending order of size.
-    fn mergeable<'a>(&self, snapshot: &'a Snapshot) -> Vec<&'a Loaded> {
-        let mut segments: Vec<&Loaded> =
-            snapshot.segments.iter().filter(|loaded| !self.has_text_only(loaded)).collect();
-        segments.order_by_key(|loaded| loaded.entry.content_bytes);
-        let (mut units, mut documents) = (0, 0);
-        segments.retain(|loaded| {
-            units += u64::from(loaded.segment.meta.units);
-            documents += u64::from(loaded.entry.documents);
-            units <= u64::from(self.options.max_segment_units) && documents <= MAX_DOCUMENTS
-        });
-        segments
+    /// Returns the smallest segments that fit into one, in ascending order of size: those of code, and those of pull requests.
+    fn mergeable<'a>(&self, snapshot: &'a Snapshot) -> [Vec<&'a Loaded>; 2] {
+        let all = snapshot.segments.iter().filter(|loaded| !self.has_text_only(loaded));
+        let (proposed, code): (Vec<&Loaded>, _) =
+            all.partition(|loaded| snapshot.is_of_pull_requests(loaded));
+        [code, proposed].map(|mut segments| {
+            segments.order_by_key(|loaded| loaded.entry.content_bytes);
+            let (mut units, mut documents) = (0, 0);
+            segments.retain(|loaded| {
+                units += u64::from(loaded.segment.meta.units);
+                documents += u64::from(loaded.entry.documents);
+                units <= u64::from(self.options.max_segment_units) && documents <= MAX_DOCUMENTS
+            });
+            segments
+        })
     }
 }
 
