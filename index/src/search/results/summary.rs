@@ -157,7 +157,11 @@ impl Together {
         let SourceSummary { archived, facets, explain, steps, parts, .. } = summary;
         self.folders.extend(summary.folders);
         self.submodules.listed.extend(summary.submodules.listed);
-        self.submodules.unsearched.extend(summary.submodules.unsearched);
+        let unsearched = &mut self.submodules.unsearched;
+        unsearched.extend(summary.submodules.unsearched);
+        unsearched.sort_unstable();
+        unsearched.dedup();
+        unsearched.truncate(SKIPPED_ITEMS);
         self.unlisted_languages.extend(summary.unlisted_languages);
         self.is_estimate |= summary.is_estimate;
         self.parts.extend(parts);
