@@ -51,7 +51,8 @@ pub async fn submodules(
     // The sources of a local parent show which paths exist on the server.
     let tenant = Resource::Tenant(&by.caller.tenant);
     let shows_sources = !parent.url.starts_with('/')
-        || state.access.allows(&by.caller, Action::AddRepository, &tenant);
+        || !by.caller.is_visitor()
+            && state.access.allows(&by.caller, Action::AddRepository, &tenant);
     let mut submodules = Vec::new();
     for ((declared, commit), resolved) in declared.into_iter().zip(commits).zip(resolved) {
         let (path, path_base64) = text_of(declared.path);
