@@ -22,6 +22,7 @@ mod document_source;
 mod documents;
 mod exclusions;
 mod fetching;
+mod file_requests;
 mod folder_requests;
 mod folders;
 mod history;
