@@ -38,7 +38,7 @@ struct Entry {
     target_branch: Option<String>,
 }
 
-/// Gitea sends both fields.
+/// An alias would fail on Gitea, which sends both fields.
 #[derive(Deserialize)]
 struct User {
     login: Option<String>,
