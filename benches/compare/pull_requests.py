@@ -155,6 +155,7 @@ def measure(program: Path, source: Path, folder: Path, options: argparse.Namespa
         Deployment(program, folder / "extended") as extended,
     ):
         yield from indexing(plain, extended, url, count)
+        time.sleep(options.pause)
         yield from searching(plain, extended, origin, options.rounds)
 
 
@@ -165,10 +166,13 @@ def main() -> None:
     parser.add_argument("--count", type=int, default=200, help="number of pull requests; default: 200")
     parser.add_argument("--uniform", action="store_true", help="change random files, not those of the latest commits")
     parser.add_argument("--rounds", type=int, default=15, help="turns of each server; default: 15")
+    parser.add_argument("--pause", type=int, default=0, metavar="SECONDS", help="time for merges before the searches")
     parser.add_argument("--copies", default="/dev/shm", metavar="DIR", help="temporary data; default: /dev/shm")
     options = parser.parse_args()
     if min(options.count, options.rounds) < 1:
         parser.error("--count and --rounds must be at least 1")
+    if options.pause < 0:
+        parser.error("--pause must not be negative")
     print(f"| | {options.program.name} |\n|---|---|")
     try:
         with TemporaryDirectory(prefix="aeterna-pull-requests-", dir=options.copies) as folder:
