@@ -9,6 +9,8 @@ use crate::children;
 
 /// Lines of a failed background command that are repeated at the end. A reader of a long log may only have its end.
 const REPEATED_LINES: usize = 40;
+/// Longer output of a background command that has passed is left out, as it would push earlier failures off that end.
+const MAX_PASSED_LINES: usize = 200;
 
 #[derive(Default)]
 pub(super) struct Summary {
@@ -51,9 +53,12 @@ impl Summary {
         let Captured { title, command, output, duration } = run;
         let text = [&output.stderr, &output.stdout].map(|bytes| String::from_utf8_lossy(bytes));
         let text = text.concat();
-        println!("\n== {title}\n{text}");
-        self.times.push((format!("{title}, in the background"), *duration));
         let lines = Vec::from_iter(text.lines());
+        match output.status.success() && lines.len() > MAX_PASSED_LINES {
+            true => println!("\n== {title}\npassed"),
+            false => println!("\n== {title}\n{text}"),
+        }
+        self.times.push((format!("{title}, in the background"), *duration));
         let end = lines[lines.len().saturating_sub(REPEATED_LINES)..].join("\n");
         self.note(children::succeeded(command, output.status).map_err(|error| error.context(end)))
     }
