@@ -64,6 +64,7 @@ mod history_archives;
 pub mod import;
 mod issue_notifications;
 mod jobs;
+mod leases;
 mod locations;
 mod memory;
 mod memory_refresh;
@@ -156,6 +157,7 @@ pub use tokens::TokenFilter;
 pub use usage::{IdleRepository, RepositoryUsage, UsageCounts};
 
 use self::activity::RecentActivity;
+use self::leases::Leases;
 use self::memory::Memory;
 use self::postgres::Connections;
 use self::read_replicas::ReadReplicas;
@@ -165,6 +167,7 @@ use self::read_replicas::ReadReplicas;
 pub use self::{
     fair_order::{FairOrder, JobSource},
     jobs::host_in,
+    leases::LeasedEpochs,
     paging::PageFilter,
     polls::PollTarget,
     shards::Changes,
@@ -214,7 +217,8 @@ macro_rules! read {
 /// is still owned under the same epoch. SQLite takes the write lock at the start, because a
 /// transaction that reads first could be refused the lock later.
 macro_rules! in_transaction {
-    ($catalog:expr, $action:literal, $tx:ident => $body:expr) => {
+    ($catalog:expr, $action:literal, $tx:ident => $body:expr) => {{
+        $catalog.wait_for_former_owners().await;
         match &$catalog.pool {
             $crate::Pool::Sqlite(pool) => {
                 let _turn =
@@ -238,7 +242,7 @@ macro_rules! in_transaction {
                 value
             }
         }
-    };
+    }};
 }
 
 /// Fails unless the shard is still owned under the epoch. The row stays locked until the
@@ -354,6 +358,9 @@ pub struct Catalog {
     max_events: u32,
     /// Shard and epoch that every change is checked against.
     fence: Option<Fence>,
+    leases: Arc<Leases>,
+    /// Time until which transactions wait.
+    not_before: Option<tokio::time::Instant>,
 }
 
 #[boxed]
@@ -386,9 +393,18 @@ impl Catalog {
                 return Err(CatalogError::UnknownDatabase { scheme });
             }
         };
-        let (writer, recent_activity, memory) = Default::default();
-        let catalog =
-            Self { pool, writer, read_replicas, recent_activity, memory, max_events, fence: None };
+        let (writer, recent_activity, memory, leases) = Default::default();
+        let catalog = Self {
+            pool,
+            writer,
+            read_replicas,
+            recent_activity,
+            memory,
+            max_events,
+            fence: None,
+            leases,
+            not_before: None,
+        };
         catalog.separate_local_urls().await?;
         catalog.adopt_legacy_restrictions().await?;
         Ok(catalog)

@@ -4,12 +4,16 @@ use std::collections::BTreeMap;
 
 use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
+use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::rows::{Record, RepositoryRow, repository_columns};
 use super::{Catalog, CatalogError, Pool, in_transaction, on};
 
 const ASSIGN_BATCH: i64 = 1_000;
+
+/// A shard's number, its epoch, and its counters of changes and deletions.
+type ShardRow = (i64, i64, i64, i64);
 
 macro_rules! total_changes {
     () => {
@@ -62,7 +66,10 @@ impl Catalog {
         .map(|done| done.rows_affected()));
         match raised.map_err(CatalogError::database("raising a shard's epoch"))? {
             0 => Err(CatalogError::Fenced { shard: fence.shard, epoch: fence.epoch }),
-            _ => Ok(()),
+            _ => {
+                self.leases.note_raised(fence);
+                Ok(())
+            }
         }
     }
 
@@ -74,8 +81,7 @@ impl Catalog {
         .fetch_all(pool)
         .await);
         let rows = rows.map_err(CatalogError::database("reading the epochs of shards"))?;
-        let row = |(shard, epoch)| Some((u32::try_from(shard).ok()?, u64::try_from(epoch).ok()?));
-        Ok(rows.into_iter().filter_map(row).collect())
+        Ok(rows.into_iter().filter_map(|(shard, epoch)| epoch_of(shard, epoch)).collect())
     }
 
     pub async fn has_cluster(&self) -> Result<bool, CatalogError> {
@@ -184,15 +190,20 @@ impl Catalog {
         self.all_with_revisions(rows).await
     }
 
-    /// Returns the change counters of each shard; shards that never had an owner are left out.
+    /// Returns the change counters of each shard; shards that never had an owner are left out. The same read renews
+    /// [`Self::leased_epochs`].
     #[doc(hidden)]
     pub async fn changes(&self) -> Result<BTreeMap<u32, Changes>, CatalogError> {
-        let rows: Result<Vec<(i64, i64, i64)>, _> = on!(self, pool => sqlx::query_as(
-            "SELECT shard, changes, deletions FROM codesearch_shard_epochs",
+        let began = Instant::now();
+        let rows: Result<Vec<ShardRow>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT shard, epoch, changes, deletions FROM codesearch_shard_epochs",
         )
         .fetch_all(pool)
         .await);
-        rows.map(by_shard).map_err(CatalogError::database("counting changes"))
+        let rows = rows.map_err(CatalogError::database("counting changes"))?;
+        let epochs = rows.iter().filter_map(|(shard, epoch, ..)| epoch_of(*shard, *epoch));
+        self.leases.note_read(began, epochs.collect());
+        Ok(by_shard(rows))
     }
 
     /// Like [`Self::changes`], for the shards whose two counters do not add up to their entry in `sums`.
@@ -208,8 +219,8 @@ impl Catalog {
             });
             return Ok(all);
         };
-        let rows: Result<Vec<(i64, i64, i64)>, _> = sqlx::query_as(
-            "SELECT shard, changes, deletions FROM codesearch_shard_epochs \
+        let rows: Result<Vec<ShardRow>, _> = sqlx::query_as(
+            "SELECT shard, epoch, changes, deletions FROM codesearch_shard_epochs \
              WHERE changes + deletions IS DISTINCT FROM ($1::BIGINT[])[shard::INTEGER + 1]",
         )
         .bind(sums.to_vec())
@@ -248,8 +259,12 @@ impl Catalog {
     }
 }
 
-fn by_shard(rows: Vec<(i64, i64, i64)>) -> BTreeMap<u32, Changes> {
-    let row = |(shard, changes, deletions): (i64, i64, i64)| {
+fn epoch_of(shard: i64, epoch: i64) -> Option<(u32, u64)> {
+    Some((u32::try_from(shard).ok()?, u64::try_from(epoch).ok()?))
+}
+
+fn by_shard(rows: Vec<ShardRow>) -> BTreeMap<u32, Changes> {
+    let row = |(shard, _, changes, deletions): ShardRow| {
         Some((u32::try_from(shard).ok()?, Changes { changes, deletions }))
     };
     rows.into_iter().filter_map(row).collect()

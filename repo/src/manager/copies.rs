@@ -103,14 +103,21 @@ impl Inner {
     }
 }
 
-/// Fails if this node has the repository in a copy that is behind the catalog, and cannot update it.
+/// Fails if this node is a former owner of the repository, or has it in a copy that is behind the catalog and cannot be
+/// updated.
 pub(super) async fn check_current(
     inner: &Arc<Inner>,
     id: RepositoryId,
 ) -> Result<(), ManagerError> {
     let shard = inner.index.number_of(id);
-    let cluster = inner.cluster.as_ref().filter(|cluster| cluster.searched_copy(shard).is_some());
-    let Some(cluster) = cluster else { return Ok(()) };
+    let Some(cluster) = &inner.cluster else { return Ok(()) };
+    if cluster.searched_copy(shard).is_none() {
+        let recorded = inner.catalog.leased_epochs().await.by_shard.get(&shard).copied();
+        return match cluster.searches(shard) >= recorded {
+            true => Ok(()),
+            false => Err(IndexError::NotHeld { shard }.into()),
+        };
+    }
     compare_with_catalog(inner, cluster).await?;
     let repository = Visible::Only(Arc::new(HashSet::from([id])));
     match update(inner, &[shard], &repository).await.is_empty() {

@@ -169,8 +169,13 @@ impl Inner {
     }
 
     /// Returns the catalog to use for changing a repository. In a cluster, each change checks the epoch under which the
-    /// node holds the repository's shard.
+    /// node holds the repository's shard, and waits until no former owner searches it.
     pub(crate) fn catalog_of(&self, id: RepositoryId) -> Result<Catalog, ManagerError> {
+        self.fenced_catalog_of(id).map(Catalog::after_former_owners)
+    }
+
+    /// Like [`Self::catalog_of`], without the wait. It is for changes that no search depends on.
+    pub(crate) fn fenced_catalog_of(&self, id: RepositoryId) -> Result<Catalog, ManagerError> {
         let Some(cluster) = &self.cluster else { return Ok(self.catalog.clone()) };
         let shard = self.index.number_of(id);
         match cluster.held(shard) {

@@ -192,7 +192,7 @@ impl Inner {
         }
         for messages in messages.chunks(EVENTS_PER_TRANSACTION) {
             let (id, _) = messages[0];
-            let recorded = match self.catalog_of(id) {
+            let recorded = match self.fenced_catalog_of(id) {
                 Ok(catalog) => catalog.add_events(kind, messages).await.map_err(ManagerError::from),
                 Err(error) => Err(error),
             };

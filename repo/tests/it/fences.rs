@@ -19,6 +19,22 @@ fn is_fenced<T: std::fmt::Debug>(result: Result<T, CatalogError>) -> bool {
 }
 
 #[tokio::test]
+async fn a_former_owner_knows_of_the_next_one_before_its_first_change() {
+    let databases = Databases::new().await;
+    for (former, next) in databases.open().await.into_iter().zip(databases.open().await) {
+        former.raise_epoch(fence(1)).await.unwrap();
+        former.changes().await.unwrap();
+        assert_eq!(former.leased_epochs().await.by_shard[&3], 1);
+
+        next.raise_epoch(fence(2)).await.unwrap();
+        inserted(&next.under(fence(2)).after_former_owners(), &new("a/b", "u")).await;
+        let leased = former.leased_epochs().await;
+        // On a busy machine, the renewal may time out.
+        assert!(leased.by_shard[&3] == 2 || !leased.is_valid, "{leased:?}");
+    }
+}
+
+#[tokio::test]
 async fn changes_under_a_stale_epoch_are_refused() {
     for catalog in Databases::new().await.open().await {
         let old = catalog.under(fence(1));

@@ -51,6 +51,41 @@ fn a_node_without_the_database_steps_aside_until_it_has_it_again() {
 }
 
 #[test]
+fn a_former_owner_stops_answering_without_a_newer_shard_map() {
+    let (database, _proxy, setting) = database();
+    let cluster = Cluster::start(1, &["cluster.shards=1", &setting]);
+    cluster.settled(0, 1);
+    let git = repositories(1).remove(0);
+    cluster.add(0, &git.url());
+    let ask = || cluster.search(0, "haystack", "").json();
+    let omitted = || cluster.get(0, "/api/v1/repos/owner%2Frepository0/not-indexed").status;
+    assert_eq!((results(&ask()).len(), omitted()), (1, 200));
+
+    // This is all that a node which is cut off can see of a takeover.
+    database.session().execute("UPDATE codesearch_shard_epochs SET epoch = epoch + 1".to_owned());
+    cluster.wait_until("left to the next owner", || results(&ask()).is_empty());
+    assert_eq!(ask()["complete"], false);
+    assert_eq!(omitted(), 503);
+}
+
+#[test]
+fn an_owner_without_the_database_and_a_leader_doubts_its_shards() {
+    let (_database, proxy, setting) = database();
+    let mut cluster = Cluster::start(2, &[SOON, "cluster.shards=2", &setting]);
+    cluster.settled(0, 2);
+    let status = cluster.wait_for(0, "a leader", |status| status["raft"]["leader"].is_string());
+    let leader = usize::from(status["raft"]["leader"] != cluster.nodes[0].name.as_str());
+    cluster.kill(leader);
+    let reports = |reason: &str| {
+        cluster.search(1 - leader, "haystack", "").json()["skipped"].to_string().contains(reason)
+    };
+    proxy.cut();
+    cluster.wait_until("in doubt", || reports("indexStale"));
+    proxy.reconnect();
+    cluster.wait_until("confirmed", || reports("shardUnavailable") && !reports("indexStale"));
+}
+
+#[test]
 fn a_dead_node_is_a_note_and_one_that_is_cut_off_is_not_ready() {
     let mut cluster = Cluster::start(3, &[SOON, "cluster.shards=3", "cluster.replicas=2"]);
     for node in 0..3 {

@@ -26,7 +26,7 @@ use tokio::time::timeout;
 use tonic::Status;
 
 use super::inbox::{self, Inbox};
-use super::shards::{LocalShards, UnservedShard, searchable_shards};
+use super::shards::{KnownMap, LocalShards, UnservedShard, searchable_shards};
 use super::wire::{encode_message, failure_status};
 use super::{Begin, NodeFailure, NodeMessage};
 use crate::first_pages::{FirstPages, LocalRun, Reader};
@@ -117,7 +117,8 @@ pub(super) fn start(
 ) -> PartStream {
     let (sender, parts) = inbox::channel();
     let (more, wanted_more) = mpsc::channel(1);
-    let (map, wanted, caller) = (cluster.map(), wanted.clone(), caller.clone());
+    let known = KnownMap { map: cluster.map(), may_be_old: cluster.may_be_in_minority() };
+    let (wanted, caller) = (wanted.clone(), caller.clone());
     let responded = Arc::new(AtomicBool::new(false));
     let response_flag = Arc::clone(&responded);
     let guard = CancelOnDrop::new(request.cancel.clone());
@@ -136,13 +137,13 @@ pub(super) fn start(
         let started = Instant::now();
         let (query, may_decline) = (request.query(), request.has(Flag::MayDecline));
         let (LocalShards { serving, away, stale: skipped }, visible) =
-            searchable_shards(&manager, &access, &map, &wanted, &caller, &query, may_decline);
+            searchable_shards(&manager, &access, &known, &wanted, &caller, &query, may_decline);
         let request = request.with_shards(Some(serving)).with_visible(visible, &manager);
         let is_refused = request.require_complete && !skipped.is_empty();
         let mut outbox = Outbox {
             sender,
             slot,
-            begin: Begin { map_version: map.version(), away, pinned: String::new() },
+            begin: Begin { map_version: known.map.version(), away, pinned: String::new() },
             responded: response_flag,
             more: wanted_more,
             skipped,

@@ -1,5 +1,6 @@
 //! Determines which of the requested shards a node can search.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use aeterna_access::Actor;
@@ -15,6 +16,13 @@ use tokio::runtime::Handle;
 use tokio::time::Instant;
 
 use super::ShardEpochs;
+
+/// This node's shard map at the start of a search.
+pub struct KnownMap {
+    pub map: Arc<ShardMap>,
+    /// Whether this node might not learn of a newer one.
+    pub may_be_old: bool,
+}
 
 /// The requested shards, split into those that this node can search and those that it cannot.
 #[derive(Debug, Default)]
@@ -54,6 +62,9 @@ pub fn unserved_warnings(away: &[UnservedShard]) -> Vec<Gap> {
 /// repositories is complete only for shards that are open both times, so a shard that was opened or
 /// closed in between is not searched.
 ///
+/// An owned shard is not searched if the catalog has a later epoch. If neither the catalog nor the shard map can be
+/// trusted to tell, it is reported as possibly outdated.
+///
 /// Copies of shards are first compared with the catalog. With `declines_stale`, a replica that might not answer as its
 /// owner would is left to the owner. All other copies are updated if they are behind, so that they contain or report
 /// everything that was indexed before the search. If the catalog does not answer, they are reported as possibly
@@ -61,7 +72,7 @@ pub fn unserved_warnings(away: &[UnservedShard]) -> Vec<Gap> {
 pub fn searchable_shards(
     manager: &RepoManager,
     access: &Access,
-    map: &ShardMap,
+    KnownMap { map, may_be_old }: &KnownMap,
     wanted: &ShardEpochs,
     caller: &Actor,
     query: &Query,
@@ -71,6 +82,11 @@ pub fn searchable_shards(
         (*shard, map.shard(ShardId(*shard)).map_or(0, |shard| shard.epoch.0).max(*epoch))
     });
     let mut selection = Selection::new(newest, &manager.shard_table(), declines_stale);
+    if selection.has(Role::Owner) {
+        let leased = Handle::current().block_on(manager.catalog().leased_epochs());
+        selection.raise_epochs(&leased.by_shard);
+        selection.doubts_ownership = !leased.is_valid && *may_be_old;
+    }
     let needs_copies = selection.has(Role::Copy);
     let are_compared = !(needs_copies || selection.has(Role::Replica))
         || Handle::current().block_on(manager.compare_for_search(!needs_copies));
@@ -149,7 +165,7 @@ enum Role {
 
 struct SelectedShard {
     shard: u32,
-    /// Epoch in the newer of the caller's shard map and this node's.
+    /// The latest epoch that the caller or this node knows of.
     epoch: u64,
     role: Role,
 }
@@ -157,6 +173,7 @@ struct SelectedShard {
 struct Selection {
     shards: Vec<SelectedShard>,
     away: Vec<UnservedShard>,
+    doubts_ownership: bool,
 }
 
 impl Selection {
@@ -175,9 +192,16 @@ impl Selection {
             };
             SelectedShard { shard, epoch, role }
         });
-        let mut selection = Self { shards: selected.collect(), away: Vec::new() };
+        let mut selection =
+            Self { shards: selected.collect(), away: Vec::new(), doubts_ownership: false };
         selection.retain_open(table);
         selection
+    }
+
+    fn raise_epochs(&mut self, recorded: &BTreeMap<u32, u64>) {
+        for one in &mut self.shards {
+            one.epoch = one.epoch.max(recorded.get(&one.shard).copied().unwrap_or(0));
+        }
     }
 
     /// Copies are searched regardless of the current owner, as they follow the uploads of every owner.
@@ -222,7 +246,9 @@ impl Selection {
         self.retain_open(table);
         let (mut old, now) = (self.without_replicas(), Instant::now());
         old.retain(|shard| {
-            entry_of(table, *shard).copy.is_some_and(|copy| !are_compared || copy.is_stale(now))
+            entry_of(table, *shard)
+                .copy
+                .map_or(self.doubts_ownership, |copy| !are_compared || copy.is_stale(now))
         });
         let mut stale = Vec::new();
         if !old.is_empty() {

@@ -23,8 +23,17 @@ impl Cluster {
     }
 
     fn lacks_contact(&self) -> bool {
-        self.checks.has_failed_calls()
-            || !self.peers().values().any(|peer| peer.alive() && peer.facts.group.leads)
+        self.checks.has_failed_calls() || !self.hears_leader()
+    }
+
+    fn hears_leader(&self) -> bool {
+        self.peers().values().any(|peer| peer.alive() && peer.facts.group.leads)
+    }
+
+    /// Returns whether nodes that this one does not hear may have a leader, and thus a newer shard map.
+    #[doc(hidden)]
+    pub fn may_be_in_minority(&self) -> bool {
+        !self.hears_leader() && !self.dead_members().is_empty()
     }
 
     /// It is less likely that several nodes and the database have failed together than that this node's network has.
