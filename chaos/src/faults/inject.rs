@@ -159,6 +159,14 @@ impl Fault<'_> {
             Kind::NoPeersOut => self.outlast(Loss::Peers { out: true, into: false }),
             Kind::NoFragments => self.outlast(Loss::Fragments),
             Kind::KillThenPause => self.kill_then_pause(),
+            Kind::RemoveWhileCutOff => {
+                let owner = lasting::remove_while_cut_off(self.testbed, || self.strike())?;
+                let name = &self.testbed.nodes[owner].name;
+                Ok(Injected::new(
+                    format!("{name} cut off until its repository was removed"),
+                    &[owner],
+                ))
+            }
         }
     }
 

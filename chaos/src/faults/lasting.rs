@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use aeterna_testkit::Random;
-use aeterna_xtask::workload::Kind;
+use aeterna_xtask::workload::{Kind, Read};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use serde_json::Value;
 
@@ -93,6 +93,32 @@ pub(super) fn outlast(
         let how = overcome.with_context(|| format!("while {who} had the fault"))?;
         Ok((place, format!("{who} {how}")))
     })
+}
+
+/// Cuts off the owner of a new repository, and removes it through the other nodes. The former owner then gets every kind
+/// of read at once, before a refused write can tell it of the takeover; the checks judge its answers. Returns that node.
+pub(super) fn remove_while_cut_off(testbed: &Testbed, strike: impl FnOnce()) -> Result<usize> {
+    let name = format!("chaos/removed-{}", testbed.history.now());
+    let remote = subject::add(testbed, CLIENT, &name, Vec::new())?;
+    let place = subject::placement(testbed, &name)?.owner;
+    let (victim, loss) = (&testbed.nodes[place], Loss::Peers { out: true, into: true });
+    strike();
+    loss.set(testbed, victim, true)?;
+    wait_until_aside(testbed, victim)?;
+    let is_done = |answer: &Answer| matches!(answer, Answer::Accepted | Answer::Unknown);
+    let mut client = Patient::new(testbed, CLIENT, PATIENCE).avoiding(victim);
+    let answer = client.repeat(&Call::Remove(name.clone()), "", is_done);
+    ensure!(is_done(&answer), "the removal of {name} is answered with {answer:?}");
+    let first = (1, remote.repository.commits[0].as_str());
+    let reads = Kind::ALL.map(|kind| Call::Read(Read::new(kind, &name, first)));
+    std::thread::scope(|scope| {
+        for call in [SEARCH].into_iter().chain(reads) {
+            scope.spawn(|| send_request(testbed, CLIENT, victim, call, ""));
+        }
+    });
+    loss.set(testbed, victim, false)?;
+    testbed.survivors.lock().push(remote);
+    Ok(place)
 }
 
 fn overcome(

@@ -76,6 +76,8 @@ pub(crate) enum Kind {
     NoFragments,
     /// SIGKILL of a node and SIGSTOP of its partner 35 s later, with a push each second; counts the spoiled answers
     KillThenPause,
+    /// A repository is removed while its owner is cut off, and is then searched through that node
+    RemoveWhileCutOff,
 }
 
 impl Kind {
