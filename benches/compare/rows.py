@@ -88,7 +88,8 @@ def commands(lines: Sequence[Sequence[str]], per_turn: int) -> Work:
 
 
 def new_callers(deployment: Deployment) -> Iterator[Turn]:
-    path = api_path("case:yes content:alloc")
+    # Without `count:all`, the order depends on how many false candidates an index has.
+    path = api_path("case:yes content:alloc count:all")
     while True:
         callers = [deployment.new_caller()]
         time.sleep(TRAILING_SECONDS)
