@@ -19,6 +19,8 @@ use super::results::{Indexing, Latency, Run, Scale};
 pub(super) const MANUAL: &str = "docs/benchmarks.md";
 /// The page with the measurements of clusters and large indexes.
 pub(super) const CLUSTERS: &str = "docs/cluster-benchmarks.md";
+/// The name of the program of `--baseline`. Its figures are printed, and never written into the manual.
+pub(super) const BASELINE: &str = "baseline";
 const DETAILS: &str = "run.md";
 const PLOT: &str = "run.svg";
 const OURS: &str = "Aeterna";

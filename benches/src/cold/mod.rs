@@ -22,7 +22,7 @@ use crate::machine;
 use crate::measure::to_f64;
 use crate::patterns::{Pattern, Sampler};
 use crate::quick::kept;
-use crate::report::{CLUSTERS, write_tables};
+use crate::report::{BASELINE, CLUSTERS, write_tables};
 use crate::subject::Subject;
 
 const DISK_MARKS: (&str, &str) = (
@@ -40,7 +40,7 @@ const REGEX_EVERY: usize = 4;
 pub(super) struct Options {
     #[command(flatten)]
     subject: Subject,
-    /// Another `aeterna`, which searches a copy of the same index in turns with the first
+    /// Another `aeterna`, which searches a copy of the same index in turns with the first; its figures are only printed
     #[arg(long, value_name = "FILE")]
     baseline: Option<PathBuf>,
     /// Data folder of a stopped server that has indexed only the corpus; it is only read. Default: one is made and kept
@@ -117,7 +117,11 @@ pub(super) fn run(options: &Options) -> Result<()> {
     let report = |tables: String, marks| {
         let text = format!("{heading}\n\n{tables}");
         println!("\n{text}");
-        if options.print_only { Ok(()) } else { write_tables(CLUSTERS, &text, marks) }
+        if options.print_only {
+            Ok(())
+        } else {
+            write_tables(CLUSTERS, &without_baseline(&text), marks)
+        }
     };
     if options.only != Some(Part::Bucket) {
         report(pages::measure(&bench)?, DISK_MARKS)?;
@@ -127,6 +131,11 @@ pub(super) fn run(options: &Options) -> Result<()> {
     }
     whole.done();
     Ok(())
+}
+
+fn without_baseline(tables: &str) -> String {
+    let cell = format!("| {BASELINE} |");
+    tables.split_inclusive('\n').filter(|line| !line.contains(&cell)).collect()
 }
 
 /// Returns literals with regexes spread evenly among them.
@@ -184,6 +193,12 @@ fn megabytes(count: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn rows_of_the_baseline_are_not_published() {
+        let tables = "| paths | Aeterna | 1 |\n| paths | baseline | 2 |\n\n| baseline | 3 |\n| Zoekt | 4 |\n";
+        assert_eq!(without_baseline(tables), "| paths | Aeterna | 1 |\n\n| Zoekt | 4 |\n");
+    }
 
     #[test]
     fn the_page_has_places_for_the_tables() {

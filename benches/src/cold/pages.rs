@@ -20,7 +20,7 @@ use crate::measure::{self, Distribution, to_f64};
 use crate::patterns::{Kind, Pattern};
 use crate::questions::questions_about_linux;
 use crate::quick::kept;
-use crate::report::bytes;
+use crate::report::{BASELINE, bytes};
 
 /// Time limit of Zoekt's searches, as in the quick run.
 const ZOEKT_LIMIT: Duration = Duration::from_secs(3);
@@ -205,7 +205,7 @@ fn subjects(bench: &Bench<'_>) -> Result<Vec<Subject>> {
         )?,
     ];
     if let Some(baseline) = &bench.options.baseline {
-        all.push(Subject::aeterna(bench, "baseline", baseline, "baseline", 1)?);
+        all.push(Subject::aeterna(bench, BASELINE, baseline, "baseline", 1)?);
     }
     if !bench.options.without_zoekt {
         let (index, _) = kept::zoekt_index(&bench.corpus, &bench.cache.join("quick"))?;

@@ -44,13 +44,15 @@ pub(super) fn corpus(bench: &Bench<'_>, binary: &Path, table: &mut Table) -> Res
         table.state(&format!("{what}, elapsed time"), Seconds(stage.wall));
     }
     let what = "indexing with symbols and recompression, processor time";
-    match &bench.options.quick.baseline {
-        Some(baseline) => {
-            let stages = kept::baseline_indexing(bench, baseline)?;
-            let earlier = stages.last().context("indexing has three stages")?;
-            table.compare(what, Seconds(idle.cpu), "earlier program", Seconds(earlier.cpu));
-        }
-        None => table.state(what, Seconds(idle.cpu)),
+    table.state(what, Seconds(idle.cpu));
+    if let Some(baseline) = &bench.options.quick.baseline {
+        let stages = kept::baseline_indexing(bench, baseline)?;
+        let earlier = stages.last().context("indexing has three stages")?;
+        println!(
+            "the baseline takes {}; ratio {:.2}",
+            Seconds(earlier.cpu),
+            idle.cpu / earlier.cpu
+        );
     }
     let (ours, theirs) = (Bytes(idle.peak_memory), Bytes(zoekt.peak_memory));
     table.compare("peak memory of indexing", ours, "Zoekt", theirs);

@@ -37,7 +37,7 @@ pub(crate) struct Options {
     /// Measure all rows except these
     #[arg(long, value_enum, value_delimiter = ',', requires = "quick", conflicts_with = "rows")]
     skip: Vec<Rows>,
-    /// Another `aeterna`, whose processor time of indexing is measured once and compared
+    /// Another `aeterna`, whose processor time of indexing is measured once and printed
     #[arg(long, value_name = "FILE", requires = "quick")]
     baseline: Option<PathBuf>,
     /// Only create the corpus, the repositories, Zoekt's index and the baseline's figures, which later runs reuse

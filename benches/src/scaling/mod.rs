@@ -26,6 +26,7 @@ use crate::corpus::Corpus;
 use crate::engines::ripgrep::Ripgrep;
 use crate::machine::{self, Origin};
 use crate::quick::kept;
+use crate::report::BASELINE;
 use crate::results::Machine;
 use crate::subject::Subject;
 
@@ -44,7 +45,7 @@ const CAPACITY: [Topology; 3] = [Topology::One, Topology::Three, Topology::TwoCo
 pub(super) struct Options {
     #[command(flatten)]
     subject: Subject,
-    /// Another `aeterna` to measure beside it, such as the last release
+    /// Another `aeterna` to measure beside it, such as the last release; its figures are only printed
     #[arg(long, value_name = "FILE")]
     baseline: Option<PathBuf>,
     /// Measure only these rows
@@ -97,7 +98,7 @@ enum Row {
     Pushed,
     /// Three nodes with three copies
     ThreeCopies,
-    /// The large corpus as one repository on one server, beside Zoekt
+    /// The large corpus as one repository on one server, beside Zoekt; only printed
     Server,
     /// The large corpus as 2,000 repositories on one node, beside Zoekt
     Repositories,
@@ -152,10 +153,10 @@ pub(super) fn run(options: &Options) -> Result<()> {
     }
     if let Some(baseline) = options.baseline.as_deref() {
         let binary = build::release(Some(baseline))?;
-        let version = machine::version_of(&binary, Origin::Given)?;
-        machine.versions.push(("aeterna".to_owned(), format!("baseline: {version}")));
+        print!("baseline: ");
+        machine::version_of(&binary, Origin::Given)?;
         let folder = format!("baseline-{:.12}", kept::checksum(&binary)?);
-        programs.push(Program { name: "baseline", binary, settings: Vec::new(), folder });
+        programs.push(Program { name: BASELINE, binary, settings: Vec::new(), folder });
     }
     let bench = Bench {
         options,

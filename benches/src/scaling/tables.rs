@@ -1,4 +1,4 @@
-//! Measures and writes the four tables.
+//! Measures the four tables, and writes those of clusters.
 
 use std::path::Path;
 
@@ -13,7 +13,7 @@ use crate::patterns::Pattern;
 use crate::quick::lines::word;
 use crate::quick::literals;
 use crate::quick::table::Table;
-use crate::report::{CLUSTERS, ratio, write_tables};
+use crate::report::{BASELINE, CLUSTERS, ratio, write_tables};
 use crate::results::{CorpusFacts, Machine};
 use crate::turns::Target;
 
@@ -40,8 +40,7 @@ impl Rows {
         rows.line(format!(
             "{processor}, {cores} cores, {date}; {versions}.\nCorpus: {corpus} Seed {seed}.\n"
         ));
-        let header =
-            format!("| | program | {columns} | PostgreSQL, ms | files verified | segments |");
+        let header = format!("| | {columns} | PostgreSQL, ms | files verified | segments |");
         let rule = "|---".repeat(header.matches('|').count() - 1);
         rows.line(format!("{header}\n{rule}|"));
         rows
@@ -51,14 +50,15 @@ impl Rows {
         let Ready { deployment, verified, segments: before } = ready;
         let (label, program) = (deployment.topology.label(), deployment.program.name);
         let after = deployment.segments()?;
-        let segments = match after == *before {
-            true => format!("{after:.0}"),
-            false => format!("{before:.0}, merged to {after:.0} meanwhile"),
-        };
         let (cells, database) = (cells.join(" | "), cost.database);
-        self.line(format!(
-            "| {label} | {program} | {cells} | {database:.2} | {verified:.0} | {segments} |"
-        ));
+        let figures = format!("{cells} | {database:.2} | {verified:.0} | {before:.0}");
+        match program {
+            BASELINE => println!("| {label}, {BASELINE} | {figures} |"),
+            _ => self.line(format!("| {label} | {figures} |")),
+        }
+        if after != *before {
+            println!("merges ran during this row, and left {after:.0} segments");
+        }
         Ok(())
     }
 
@@ -88,10 +88,10 @@ pub(super) fn nodes(
         profile(bench, dataset, &clusters[0], &topology.name())?;
         stop(bench, dataset, clusters)?;
     }
-    let verified =
-        |server: &Ready<'_>| format!("{:.0} ({})", server.verified, server.deployment.program.name);
-    let verified: Vec<String> = servers.iter().map(verified).collect();
-    rows.line(format!("\nFiles verified by one server: {}.", verified.join(", ")));
+    rows.line(format!("\nFiles verified by one server: {:.0}.", servers[0].verified));
+    if let Some(baseline) = servers.get(1) {
+        println!("By the baseline: {:.0}.", baseline.verified);
+    }
     if topologies.len() == SMALL_ROWS.len() {
         write(bench, "nodes", &rows.text())?;
     }
@@ -155,7 +155,7 @@ pub(super) fn server(bench: &Bench<'_>, dataset: &Dataset<'_>, index: &Path) -> 
     // Single literals need more passes than a mean does.
     let passes = options.passes.get() + 2;
     literals::compare(&named, &Zoekt::serve(index)?, &dataset.literals, passes, &mut table)?;
-    write(bench, "server", &table.to_string())?;
+    println!("\n{table}");
     profile(bench, dataset, &servers[0], "server")?;
     stop(bench, dataset, servers)
 }
@@ -261,7 +261,7 @@ mod tests {
 
     #[test]
     fn the_page_has_a_place_for_each_table() {
-        for mark in ["nodes", "repositories", "capacity", "server"].into_iter().flat_map(marks) {
+        for mark in ["nodes", "repositories", "capacity"].into_iter().flat_map(marks) {
             assert!(include_str!("../../../docs/cluster-benchmarks.md").contains(&mark), "{mark}");
         }
     }
