@@ -12,7 +12,7 @@ from pathlib import Path
 from statistics import fmean
 from tempfile import TemporaryDirectory
 
-from corpus import SEED, write_repository
+from corpus import SEED, git, write_repository
 from servers import Deployment, require, stat_fields
 
 SMALL_PUSHES = 211
@@ -23,10 +23,6 @@ MAX_CHANGED_BYTES = 200_000
 
 # The names and values of rows.
 Figures = Iterator[tuple[str, str]]
-
-
-def git(git_dir: Path, *arguments: str, stdin: bytes = b"") -> bytes:
-    return subprocess.run(["git", "--git-dir", str(git_dir), *arguments], input=stdin, stdout=subprocess.PIPE, check=True).stdout
 
 
 def texts(git_dir: Path) -> Iterator[tuple[str, bytes]]:

@@ -23,12 +23,20 @@ def kept(folder: Path, fill: Callable[[Path], None]) -> Path:
     return folder
 
 
+def git(git_dir: Path, *arguments: str, stdin: bytes = b"") -> bytes:
+    return subprocess.run(["git", "--git-dir", str(git_dir), *arguments], input=stdin, stdout=subprocess.PIPE, check=True).stdout
+
+
+def init_repository(git_dir: Path) -> None:
+    subprocess.run(["git", "init", "-q", "--bare", "--template=", "-b", "main", git_dir], check=True)
+
+
 def write_repository(git_dir: Path, files: Iterable[tuple[str, bytes]]) -> None:
     stream = [b"commit refs/heads/main\ncommitter Ann <ann@example.com> 1767225600 +0000\ndata 6\nImport\n"]
     stream += [b"M 100644 inline %b\ndata %d\n%b\n" % (path.encode(), len(text), text) for path, text in files]
-    subprocess.run(["git", "init", "-q", "--bare", "--template=", "-b", "main", git_dir], check=True)
-    git = ["git", "-c", "pack.compression=1", "-c", "fastimport.unpackLimit=0", "--git-dir", str(git_dir)]
-    subprocess.run([*git, "fast-import", "--quiet", "--depth=0"], input=b"".join(stream), check=True)
+    init_repository(git_dir)
+    settings = ["-c", "pack.compression=1", "-c", "fastimport.unpackLimit=0"]
+    git(git_dir, *settings, "fast-import", "--quiet", "--depth=0", stdin=b"".join(stream))
 
 
 class Corpus:

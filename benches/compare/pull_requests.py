@@ -15,9 +15,9 @@ from statistics import fmean, median
 from tempfile import TemporaryDirectory
 from urllib.parse import quote
 
-from changes import Figures, git, seconds, texts
+from changes import Figures, seconds, texts
 from compare import median_interval, one_processor
-from corpus import SEED
+from corpus import SEED, git
 from gitea import forge
 from servers import Deployment, request, require
 

@@ -186,9 +186,11 @@ class Deployment:
         token = self.api("tokens", {"description": "benchmark", "principal": token_hex(8), "roles": ["developer"]})
         return {"Authorization": f"Bearer {token['secret']}"}
 
-    def index(self, repositories: Sequence[Path]) -> None:
-        for git_dir in repositories:
-            self.api("repos", {"url": str(git_dir), "name": f"corpus/{git_dir.stem}"})
+    def index(self, repositories: Sequence[Path] | dict[str, Path]) -> None:
+        if not isinstance(repositories, dict):
+            repositories = {f"corpus/{git_dir.stem}": git_dir for git_dir in repositories}
+        for name, git_dir in repositories.items():
+            self.api("repos", {"url": str(git_dir), "name": name})
         self.settle("indexing", self.is_indexed)
 
     def is_indexed(self) -> bool:

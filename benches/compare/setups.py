@@ -4,7 +4,7 @@ import shutil
 import sqlite3
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import closing
 from hashlib import sha256
 from pathlib import Path
@@ -19,6 +19,27 @@ RESTORED_REPOSITORIES = 8
 CATALOG_REPOSITORIES = 20_000
 INDEXED_REPOSITORIES = 20
 PREPARATION = threading.Lock()
+
+
+def owners(cluster: Deployment) -> str:
+    return " ".join(shard["owner"] for shard in cluster.api("cluster/shards")["shards"])
+
+
+def index_in_cluster(cluster: Deployment, repositories: Sequence[Path] | dict[str, Path]) -> None:
+    cluster.start_cluster(**CLUSTER)
+    cluster.settle("a green cluster", cluster.is_green)
+    cluster.command("shard", "rebalance")
+    cluster.settle("rebalancing", cluster.is_green)
+    cluster.index(repositories)
+    cluster.settle("uploads", cluster.is_green)
+    (cluster.folder / "owners").write_text(owners(cluster))
+
+
+def restart_cluster(cluster: Deployment) -> None:
+    cluster.start_cluster(**CLUSTER)
+    cluster.wait_for("a green cluster", cluster.is_green)
+    is_same = owners(cluster) == (cluster.folder / "owners").read_text()
+    require(is_same, "shards moved while the nodes started; repeat the run")
 
 
 class Setups:
@@ -48,23 +69,8 @@ class Setups:
         self.single(deployment, access_control=True)
 
     def cluster(self, deployment: Deployment) -> None:
-        def owners(cluster: Deployment) -> str:
-            return " ".join(shard["owner"] for shard in cluster.api("cluster/shards")["shards"])
-
-        def prepare(old: Deployment) -> None:
-            old.start_cluster(**CLUSTER)
-            old.settle("a green cluster", old.is_green)
-            old.command("shard", "rebalance")
-            old.settle("rebalancing", old.is_green)
-            old.index(self.corpus.repositories(200))
-            old.settle("uploads", old.is_green)
-            (old.folder / "owners").write_text(owners(old))
-
-        deployment.reset(self.prepared("cluster", prepare))
-        deployment.start_cluster(**CLUSTER)
-        deployment.wait_for("a green cluster", deployment.is_green)
-        is_same = owners(deployment) == (deployment.folder / "owners").read_text()
-        require(is_same, "shards moved while the nodes started; repeat the run")
+        deployment.reset(self.prepared("cluster", lambda old: index_in_cluster(old, self.corpus.repositories(200))))
+        restart_cluster(deployment)
 
     def catalog(self, deployment: Deployment, hidden: str = "") -> None:
         """`hidden` is a Cedar condition that is added to the default policies."""

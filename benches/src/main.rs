@@ -59,6 +59,7 @@ use self::results::{CorpusFacts, Kept, Run, Serving};
 #[derive(Parser)]
 #[command(name = "cargo xtask bench", bin_name = "cargo xtask bench", max_term_width = 100)]
 #[command(args_conflicts_with_subcommands = true)]
+#[command(after_help = "For 100 real repositories, see `cargo xtask bench organisation --help`.")]
 struct Options {
     #[command(subcommand)]
     instead: Option<Instead>,

@@ -1,0 +1,105 @@
+"""Measures searches of 100 real repositories, and prints a table; see benches/README.md."""
+
+import argparse
+import fcntl
+import os
+import re
+import signal
+import subprocess
+import sys
+import time
+from contextlib import ExitStack
+from http.client import HTTPException
+from pathlib import Path
+
+from corpus import SEED
+from organisation_corpus import Organisation, Samples
+from organisation_rows import ROWS, Measurement
+from organisation_servers import Program
+
+FAILURES = (RuntimeError, OSError, HTTPException, subprocess.CalledProcessError)
+
+
+def print_heading(organisation: Organisation, programs: list[Program], options: argparse.Namespace) -> None:
+    sizes = [file.size for file in organisation.files]
+    assets = [file.size for file in organisation.files if file.is_asset]
+    model = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
+    for program in programs:
+        version = subprocess.check_output([program.file, "--version"], text=True).strip()
+        print(f"{program.name}: {version}, with the data in {program.data}")
+    print(
+        f"{model[1] if model else 'Unknown processor'}, {len(os.sched_getaffinity(0))} cores, {time.strftime('%Y-%m-%d')}.\n"
+        f"{len(organisation.sources)} repositories {'with' if options.history else 'without'} their history:"
+        f" {sum(sizes) / 1e6:.0f} MB of text in {len(sizes):,} files.\n"
+        f"{len(assets)} files with {sum(assets) / sum(sizes):.1%} of the text have long lines or random data.\n"
+        f"{options.names} names, seed {options.seed}. Times are processor time, unless they are called elapsed.\n"
+    )
+    print("| | " + " | ".join(program.name for program in programs) + " |\n" + "|---" * (len(programs) + 1) + "|", flush=True)
+
+
+def measure(options: argparse.Namespace) -> bool:
+    """Returns whether all rows succeeded."""
+    organisation = Organisation(options.list, options.repositories, options.work)
+    programs = [Program("Aeterna", options.aeterna, organisation, options.reuse)]
+    if options.baseline:
+        programs.append(Program("baseline", options.baseline, organisation))
+    samples = Samples(organisation, options.seed, options.names)
+    names = (f"{name}\t{typo}\n" for name, typo in zip(samples.names, samples.mistyped, strict=True))
+    (organisation.work / "names.tsv").write_text("".join(names))
+    print_heading(organisation, programs, options)
+    variant, succeeded = "history" if options.history else "heads", True
+    remarks: list[str] = []
+    for row in options.rows.split(","):
+        try:
+            with ExitStack() as running:
+                measurement = Measurement(organisation, programs, samples, variant, options.passes, options.ripgrep, running, remarks)
+                for label, cells in ROWS[row](measurement):
+                    print(f"| {label} | {' | '.join(cells)} |", flush=True)
+        except FAILURES as error:
+            print(f"{row}: {error}", file=sys.stderr)
+            succeeded = False
+    for remark in remarks:
+        print(f"\n{remark}")
+    return succeeded
+
+
+def main() -> None:
+    def path(text: str) -> Path:
+        return Path(text).resolve()
+
+    work = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "aeterna/bench/organisation").resolve()
+    listing = path(__file__).parent.parent / "organisation/repositories.tsv"
+    parser = argparse.ArgumentParser(prog="cargo xtask bench organisation", description=__doc__, allow_abbrev=False)
+    add = parser.add_argument
+    add("--aeterna", type=path, required=True, metavar="FILE", help="program to measure; without it, xtask builds the release binary")
+    add("--baseline", type=path, metavar="FILE", help="another program, which takes turns with the first")
+    add("--rows", default=",".join(ROWS), help="names of rows; default: %(default)s")
+    add("--seed", type=int, default=SEED, metavar="N", help="the same seed gives the same patterns")
+    add("--names", type=int, default=150, metavar="N", help="number of sampled names; default: %(default)s")
+    add("--passes", type=int, default=3, metavar="N", help="number of passes after the warm-up; default: %(default)s")
+    add("--history", action="store_true", help="also fetch and index the history")
+    add("--repositories", type=path, metavar="DIR", help="existing clones, as OWNER/NAME or OWNER/NAME.git; default: fetch them")
+    add("--list", type=path, default=listing, metavar="FILE", help="other repositories, with a URL and a commit on each line")
+    add("--work", type=path, default=work, metavar="DIR", help="folder for data that later runs reuse; default: %(default)s")
+    add("--reuse", metavar="ID", help="take missing data from another build instead of indexing; ID is the name of its folder")
+    add("--ripgrep", default="rg", metavar="FILE", help=argparse.SUPPRESS)
+    options = parser.parse_args()
+    if not set(options.rows.split(",")) <= set(ROWS):
+        parser.error(f"unknown row; choose from {', '.join(ROWS)}")
+    if options.passes < 1 or options.names < 2:
+        parser.error("--passes must be at least 1, and --names at least 2")
+    for number in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(number, lambda received, _: sys.exit(128 + received))
+    try:
+        options.work.mkdir(parents=True, exist_ok=True)
+        with (options.work / "lock").open("w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            sys.exit(0 if measure(options) else 1)
+    except BlockingIOError:
+        sys.exit(f"organisation: another run uses {options.work}")
+    except FAILURES as error:
+        sys.exit(f"organisation: {error}")
+
+
+if __name__ == "__main__":
+    main()
