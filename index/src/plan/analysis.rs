@@ -54,8 +54,21 @@ fn analyse(syntax: &Hir) -> Info {
 /// Analyses a sequence of parts. Up to `write_out` unbounded repetitions, such as ` *` in `name *\(`, are split into
 /// the cases of [`forms`], so that the trigrams that span the repetition are known for each case.
 fn concat(parts: &[Hir], write_out: u32) -> Info {
-    let mut info = Info::empty();
+    // The letters of a word are joined first, which spares a product with the strings before them for each letter.
+    let (mut info, mut word) = (Info::empty(), Vec::new());
+    // The parts up to the last word that follows several strings. No trigram spans a word, so the strings on its two
+    // sides need not be multiplied.
+    let mut head: Option<Info> = None;
     for (place, part) in parts.iter().enumerate() {
+        if classes::push_letter(part, &mut word) {
+            continue;
+        }
+        let end = word.last_chunk::<BORDER>().copied();
+        info = info.then_text(std::mem::take(&mut word));
+        if let Some(end) = end.filter(|_| info.exact.as_ref().is_some_and(|all| all.len() > 1)) {
+            head = Some(info.continuing(head));
+            info = Info::exact(StringSet::one(end.to_vec()));
+        }
         let forms = if write_out > 0 { forms(part) } else { None };
         let Some(forms) = forms else {
             info = info.then(analyse(part));
@@ -66,9 +79,10 @@ fn concat(parts: &[Hir], write_out: u32) -> Info {
             .into_iter()
             .map(|form| info.clone().then(form).then(rest.clone()))
             .reduce(Info::or)
-            .unwrap_or_else(Info::nothing);
+            .unwrap_or_else(Info::nothing)
+            .continuing(head);
     }
-    info
+    info.then_text(word).continuing(head)
 }
 
 /// Splits an unbounded repetition into cases: zero copies if allowed, one copy, and two or more. Returns `None` if that
@@ -173,6 +187,17 @@ impl Info {
             prefix: prefix.starts(BORDER),
             suffix: suffix.ends(BORDER),
         }
+    }
+
+    /// Returns the properties of `head` followed by `self`, which begins with the last bytes of `head`.
+    fn continuing(self, head: Option<Self>) -> Self {
+        let Some(head) = head.map(Self::opened) else { return self };
+        let Self { suffix, grams, .. } = self.opened();
+        Self { suffix, grams: GramExpr::and([head.grams, grams]).limited(MAX_GRAMS), ..head }
+    }
+
+    fn then_text(self, text: Vec<u8>) -> Self {
+        if text.is_empty() { self } else { self.then(Self::exact(StringSet::one(text))) }
     }
 
     /// Returns a condition on the grams that span the boundary between `self` and `next`.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use regex_syntax::hir::{Class, ClassBytes, ClassUnicode};
+use regex_syntax::hir::{Class, ClassBytes, ClassUnicode, Hir, HirKind};
 
 use super::analysis::Info;
 use super::strings::{MAX_PRODUCT, StringSet};
@@ -18,6 +18,15 @@ const MAX_EXAMINED: usize = 4096;
 fn slots(c: char) -> Vec<u8> {
     let mut buffer = [0; 4];
     fold_char(c).encode_utf8(&mut buffer).bytes().map(fold_byte).collect()
+}
+
+/// Appends the folded bytes of a class whose members are forms of one letter. Returns false for any other part.
+pub(super) fn push_letter(part: &Hir, word: &mut Vec<u8>) -> bool {
+    let HirKind::Class(Class::Unicode(class)) = part.kind() else { return false };
+    let mut forms = class.iter().flat_map(|range| range.start()..=range.end());
+    let letter = forms.next().filter(|first| forms.all(|c| fold_char(c) == fold_char(*first)));
+    word.extend(letter.into_iter().flat_map(slots));
+    letter.is_some()
 }
 
 /// Analyses a literal. Bytes that are not UTF-8 may become anything in folded text, since they can belong to a

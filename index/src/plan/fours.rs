@@ -128,7 +128,13 @@ impl Reader {
     }
 
     fn append(&mut self, texts: &[Vec<Slot>]) {
-        if self.open.len() * texts.len() > MAX_TEXTS {
+        // No sequence of four spans a common ending, so the alternatives on its two sides need not be multiplied.
+        let end_alike = || {
+            let end = self.open[0].last_chunk::<BORDER>();
+            end.is_some() && self.open.iter().all(|text| text.last_chunk() == end)
+        };
+        let (before, after) = (self.open.len(), texts.len());
+        if before * after > MAX_TEXTS || before.min(after) > 1 && end_alike() {
             let ends = self.end();
             if ends.len() * texts.len() <= MAX_TEXTS {
                 self.open = ends;

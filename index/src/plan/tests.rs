@@ -189,8 +189,9 @@ fn common_grams_of_alternatives_are_factored_out() {
     assert_expression(
         "(read|write)_lock_irqsave",
         &format!(
-            r#"{} AND (("rea" AND "ead" AND "ad_" AND "d_l") OR ("wri" AND "rit" AND "ite" AND "te_" AND "e_l"))"#,
-            all_of("_lock_irqsave")
+            r#"{} AND (("rea" AND "ead" AND "ad_" AND "d_l") OR ("wri" AND "rit" AND "ite" AND "te_" AND "e_l")) AND {}"#,
+            all_of("_lock"),
+            all_of("ck_irqsave")
         ),
     );
     assert_expression("(a|b)(c|d)e", r#""ace" OR "ade" OR "bce" OR "bde""#);
@@ -211,7 +212,7 @@ fn small_classes_and_repetitions_are_expanded() {
     assert_expression("(abc){2,}", r#""abc" AND "bca" AND "cab""#);
     assert_expression(
         "[a-z]{3}_[0-9]{4}_init",
-        &format!("{} AND {}", one_of("", '0'..='9', "_i"), all_of("_init")),
+        &format!(r#""_in" AND {} AND {}"#, one_of("", '0'..='9', "_i"), all_of("init")),
     );
     assert_expression(
         r"kmalloc\([a-z]+, GFP_ATOMIC\)",

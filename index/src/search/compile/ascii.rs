@@ -11,7 +11,12 @@ const MAX_SIZE: usize = 10_000;
 
 /// Returns a pattern with the same matches in ASCII texts, unless it would not be much smaller.
 pub(crate) fn for_ascii_texts(syntax: &Hir) -> Option<Hir> {
-    (has_large_class(syntax) && size(syntax) <= MAX_SIZE).then(|| narrowed(syntax))
+    (has_large_class(syntax) && is_small(syntax)).then(|| narrowed(syntax))
+}
+
+/// Returns whether compiling a pattern cannot fail.
+pub(crate) fn is_small(syntax: &Hir) -> bool {
+    size(syntax) <= MAX_SIZE
 }
 
 fn has_large_class(syntax: &Hir) -> bool {

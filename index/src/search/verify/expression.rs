@@ -4,15 +4,16 @@ use std::sync::OnceLock;
 
 use aeterna_query::QueryError;
 use aeterna_query::regex::compile_syntax;
-use aeterna_query::tree::Pattern;
+use aeterna_query::tree::{Pattern, Scope};
 use regex_automata::meta::Regex;
+use regex_automata::nfa::thompson::WhichCaptures;
 use regex_automata::{Anchored, Input};
 use regex_syntax::hir::{Hir, HirKind};
 
 use super::caseless::Caseless;
 use super::interruptible::Interruptible;
 use crate::plan::{is_anchored, name_prefixes};
-use crate::search::compile::ascii::for_ascii_texts;
+use crate::search::compile::ascii::{for_ascii_texts, is_small};
 use crate::search::running::pace::{Pace, Stopped};
 
 /// Maximum work, in bytes times [`weight`], between two checks of the clock. In the worst case, it takes some tenths of
@@ -26,34 +27,49 @@ const USUAL_SPEED: usize = 64;
 const MAX_NAMES_WEIGHT: usize = 128;
 
 pub(crate) struct Expression {
-    /// `ascii` and `caseless` search ASCII texts faster, and at most one of them is set. If one is, `regex` is compiled
-    /// only when another text needs it.
-    ascii: Option<Regex>,
+    /// `ascii` and `caseless` search ASCII texts faster, and at most one of them is set.
+    ascii: Option<LazyRegex>,
     caseless: Option<Caseless>,
-    regex: OnceLock<Option<Regex>>,
-    syntax: Hir,
+    whole: LazyRegex,
     weight: usize,
     /// Compiled for long texts on first use; `None` inside if that fails.
     interruptible: OnceLock<Option<Interruptible>>,
 }
 
+/// Compiling takes longer than a search without candidates, so it waits for the first text.
+struct LazyRegex {
+    syntax: Hir,
+    /// Whether the texts are names, for which building a prefilter takes longer than it saves.
+    is_for_names: bool,
+    compiled: OnceLock<Option<Regex>>,
+}
+
+impl LazyRegex {
+    fn get(&self) -> Option<&Regex> {
+        let compile = || match self.is_for_names {
+            true => {
+                let config = Regex::config().utf8_empty(false).auto_prefilter(false);
+                let config =
+                    config.which_captures(WhichCaptures::Implicit).dfa(false).onepass(false);
+                Regex::builder().configure(config).build_from_hir(&self.syntax).ok()
+            }
+            false => compile_syntax(&self.syntax, 0..0).ok(),
+        };
+        self.compiled.get_or_init(compile).as_ref()
+    }
+}
+
 impl Expression {
     pub(crate) fn new(pattern: &Pattern, syntax: Hir) -> Result<Self, QueryError> {
-        let compile = |syntax: &Hir| compile_syntax(syntax, pattern.position.clone());
-        let caseless = Caseless::new(pattern);
-        let (ascii, regex) = match for_ascii_texts(&syntax) {
-            _ if caseless.is_some() => (None, OnceLock::new()),
-            Some(narrowed) => (Some(compile(&narrowed)?), OnceLock::new()),
-            None => (None, OnceLock::from(Some(compile(&syntax)?))),
-        };
-        Ok(Self {
-            ascii,
-            caseless,
-            regex,
-            weight: weight(&syntax),
-            syntax,
-            interruptible: OnceLock::new(),
-        })
+        let is_for_names = matches!(pattern.scope, Scope::Symbol { .. });
+        let lazy = |syntax: Hir| LazyRegex { syntax, is_for_names, compiled: OnceLock::new() };
+        let (caseless, weight) = (Caseless::new(pattern), weight(&syntax));
+        let ascii = for_ascii_texts(&syntax).filter(|_| caseless.is_none()).map(lazy);
+        let mut whole = lazy(syntax);
+        if !is_small(&whole.syntax) {
+            whole.compiled = Some(compile_syntax(&whole.syntax, pattern.position.clone())?).into();
+        }
+        Ok(Self { ascii, caseless, whole, weight, interruptible: OnceLock::new() })
     }
 
     /// Returns whether a search for ASCII applies to a text.
@@ -64,10 +80,9 @@ impl Expression {
         }
     }
 
-    /// The error cannot occur: [`for_ascii_texts`] and [`Caseless`] accept only patterns far below the size limit.
+    /// The error cannot occur: only patterns far below the size limit are compiled here.
     fn regex(&self, is_ascii: bool) -> Result<&Regex, Stopped> {
-        let whole = || self.regex.get_or_init(|| compile_syntax(&self.syntax, 0..0).ok()).as_ref();
-        self.ascii.as_ref().filter(|_| is_ascii).or_else(whole).ok_or(Stopped)
+        self.ascii.as_ref().filter(|_| is_ascii).unwrap_or(&self.whole).get().ok_or(Stopped)
     }
 
     /// Returns how many bytes of a long text can be searched without a check of the clock, at most `most`.
@@ -113,12 +128,12 @@ impl Expression {
     }
 
     pub(crate) fn is_anchored(&self) -> bool {
-        is_anchored(&self.syntax)
+        is_anchored(&self.whole.syntax)
     }
 
     /// Returns the beginnings of the folded names for which [`Self::may_match_folded`] must be asked, if it applies.
     pub(crate) fn name_prefixes(&self) -> Option<Vec<Vec<u8>>> {
-        (self.weight <= MAX_NAMES_WEIGHT).then(|| name_prefixes(&self.syntax))?
+        (self.weight <= MAX_NAMES_WEIGHT).then(|| name_prefixes(&self.whole.syntax))?
     }
 
     /// Returns `false` if no name with this folded form matches.
@@ -128,14 +143,14 @@ impl Expression {
         }
         // A match is the whole name. Most generated names are too long for that.
         let input = Input::new(name).anchored(Anchored::Yes);
-        self.syntax.properties().maximum_len().is_none_or(|most| name.len() <= most)
+        self.whole.syntax.properties().maximum_len().is_none_or(|most| name.len() <= most)
             && self.regex(true).ok().is_none_or(|regex| regex.is_match(input))
     }
 
     /// Returns the slower, interruptible search for texts in which an ordinary one could take long.
     #[cold]
     fn interruptible(&self) -> Option<&Interruptible> {
-        self.interruptible.get_or_init(|| Interruptible::new(&self.syntax)).as_ref()
+        self.interruptible.get_or_init(|| Interruptible::new(&self.whole.syntax)).as_ref()
     }
 }
 

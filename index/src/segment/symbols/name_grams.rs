@@ -61,6 +61,28 @@ pub(super) async fn satisfying(
     condition: &GramExpr,
     blobs: u32,
 ) -> Result<Bits, IndexError> {
+    match condition {
+        // A cold table is asked for all grams at once.
+        GramExpr::And(all) if !file.may_be_cold() => {
+            let mut left = Bits::all(blobs);
+            for one in all {
+                left.and(&look_up(file, table.clone(), one, blobs).await?);
+                if left.is_empty() {
+                    break;
+                }
+            }
+            Ok(left)
+        }
+        _ => look_up(file, table, condition, blobs).await,
+    }
+}
+
+async fn look_up(
+    file: &SectionFile,
+    table: Range<usize>,
+    condition: &GramExpr,
+    blobs: u32,
+) -> Result<Bits, IndexError> {
     let mut numbers = Vec::new();
     condition.list_grams(&mut numbers);
     numbers.sort_unstable();
