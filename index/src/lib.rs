@@ -93,6 +93,7 @@ mod parallel;
 pub mod plan;
 pub mod query;
 mod remote;
+mod residency;
 mod rounds;
 pub mod search;
 mod segment;

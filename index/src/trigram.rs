@@ -208,6 +208,9 @@ pub(crate) fn fold(text: &str) -> String {
     String::from_utf8_lossy(&folded).into_owned()
 }
 
+/// A unit that continues a line also has the grams of this many bytes before it. Stored segments depend on this number.
+pub(crate) const OVERLAP: usize = 256;
+
 /// Calls `look` with each form of a text that is indexed: the original and, unless it is ASCII, the result of
 /// [`fold_text`]. `folded` is a scratch buffer.
 pub(crate) fn forms(text: &[u8], folded: &mut Vec<u8>, mut look: impl FnMut(&[u8])) {

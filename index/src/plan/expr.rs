@@ -86,6 +86,16 @@ impl GramExpr {
         })
     }
 
+    /// Keeps the first `count` conditions of each AND.
+    pub(crate) fn first_conditions(&self, count: usize) -> Self {
+        let shortened = |child: &Self| child.first_conditions(count);
+        match self {
+            Self::And(all) => Self::And(all.iter().take(count).map(shortened).collect()),
+            Self::Or(any) => Self::Or(any.iter().map(shortened).collect()),
+            other => other.clone(),
+        }
+    }
+
     /// Combines expressions that must all hold, flattened and without duplicates.
     #[must_use]
     pub fn and(expressions: impl IntoIterator<Item = Self>) -> Self {

@@ -1,4 +1,4 @@
-//! Determines whether a match can span lines.
+//! Determines whether a match can span lines, and which other characters end it.
 
 use regex_syntax::hir::{Class, Hir, HirKind, Look};
 
@@ -32,5 +32,41 @@ pub(super) fn line_feeds(syntax: &Hir) -> usize {
         HirKind::Repetition(repetition) => line_feeds(&repetition.sub),
         HirKind::Capture(capture) => line_feeds(&capture.sub),
         HirKind::Concat(parts) | HirKind::Alternation(parts) => parts.iter().map(line_feeds).sum(),
+    }
+}
+
+/// The ASCII characters, apart from line ends, that no match of a pattern contains.
+#[derive(Clone, Copy)]
+pub(crate) struct Barriers(u128);
+
+impl Barriers {
+    pub(crate) fn new(syntax: &Hir) -> Self {
+        Self(!(matched_ascii(syntax) | 1 << b'\n' | 1 << b'\r'))
+    }
+
+    pub(crate) fn is_empty(self) -> bool {
+        self.0 == 0
+    }
+
+    pub(crate) fn are_in(self, text: &[u8]) -> bool {
+        text.iter().any(|byte| byte.is_ascii() && self.0 >> byte & 1 == 1)
+    }
+}
+
+/// Returns a bit for each ASCII character that a part of the pattern matches.
+fn matched_ascii(syntax: &Hir) -> u128 {
+    fn between<C: Into<u32>>(first: C, last: C) -> u128 {
+        let from = |c: u32| u128::MAX.checked_shl(c).unwrap_or(0);
+        from(first.into()) & !from(last.into() + 1)
+    }
+    match syntax.kind() {
+        HirKind::Literal(literal) => literal.0.iter().fold(0, |all, it| all | between(*it, *it)),
+        HirKind::Class(Class::Unicode(class)) => {
+            class.iter().fold(0, |all, range| all | between(range.start(), range.end()))
+        }
+        HirKind::Class(Class::Bytes(class)) => {
+            class.iter().fold(0, |all, range| all | between(range.start(), range.end()))
+        }
+        kind => kind.subs().iter().fold(0, |all, part| all | matched_ascii(part)),
     }
 }

@@ -9,6 +9,7 @@ mod classes;
 mod compat;
 mod expr;
 mod fours;
+mod fragments;
 mod lines;
 mod names;
 mod rows;
@@ -24,9 +25,11 @@ pub(crate) use borders::{Borders, States};
 pub use compat::*;
 pub use expr::{GramExpr, MAX_GRAMS};
 pub(crate) use fours::rows_across_repetitions;
+pub(crate) use fragments::Fragments;
+pub(crate) use lines::Barriers;
 pub(crate) use names::{is_anchored, name_prefixes};
 pub(crate) use rows::RowExpr;
-pub(crate) use runs::{RunExpr, RunSet, Runs};
+pub(crate) use runs::{InLine, RunExpr, RunSet, Runs};
 
 /// The properties of a pattern that a search uses to select candidate units and to scan them.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -11,6 +11,7 @@ use super::analysis;
 use super::borders::{Borders, States};
 use super::expr::GramExpr;
 use super::fours::{Literals, literals};
+use super::fragments::Fragments;
 use super::lines::line_feeds;
 use super::rows::RowExpr;
 use crate::sort::SharedSort;
@@ -33,12 +34,27 @@ pub(crate) struct Runs {
 pub(crate) struct Run {
     pub(crate) expr: GramExpr,
     pub(crate) rows: RowExpr,
+    pub(crate) fragments: Option<Fragments>,
     /// Every match of the run contains one of these strings of folded bytes.
     texts: Vec<Vec<u8>>,
     /// Of the places that match a line feed, from left to right, only the first `before` can precede the run in a match.
     before: usize,
     /// The first of these places that can follow the run.
     after: usize,
+}
+
+impl Run {
+    pub(crate) fn in_line(&self) -> InLine<'_> {
+        InLine { grams: &self.expr, rows: &self.rows, fragments: self.fragments.as_ref() }
+    }
+}
+
+/// The conditions on the units of a pattern, or of its part, that stays within a line.
+#[derive(Clone, Copy)]
+pub(crate) struct InLine<'a> {
+    pub(crate) grams: &'a GramExpr,
+    pub(crate) rows: &'a RowExpr,
+    pub(crate) fragments: Option<&'a Fragments>,
 }
 
 /// The runs that every match contains.
@@ -52,9 +68,13 @@ pub(crate) enum RunExpr {
 impl Runs {
     /// Returns `None` if a match need not contain any run that has a trigram.
     pub(crate) fn new(syntax: &Hir) -> Option<Self> {
+        Self::without_borders(syntax).map(|runs| Self { borders: Borders::new(syntax), ..runs })
+    }
+
+    pub(super) fn without_borders(syntax: &Hir) -> Option<Self> {
         let mut splitter = Splitter::default();
         let needed = splitter.sequence(syntax)?;
-        Some(Self { runs: splitter.runs, needed, borders: Borders::new(syntax) })
+        Some(Self { runs: splitter.runs, needed, borders: None })
     }
 
     /// Sorts grams and runs like [`GramExpr::rarest_first`], which `sort` applies to the grams of one run.
@@ -180,7 +200,9 @@ impl Splitter {
         let syntax = Hir::concat(parts);
         let expr = Some(analysis::grams(&syntax)).filter(|expr| *expr != GramExpr::All)?;
         let Literals { rows, longest: texts } = literals(&syntax);
-        self.runs.push(Run { expr, rows, texts, before: self.line_feeds, after: self.line_feeds });
+        let (fragments, before, after) =
+            (Fragments::new(&syntax), self.line_feeds, self.line_feeds);
+        self.runs.push(Run { expr, rows, fragments, texts, before, after });
         Some(RunExpr::Run(self.runs.len() - 1))
     }
 }

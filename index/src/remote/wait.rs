@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use super::RemoteFile;
 use crate::IndexError;
+use crate::residency::{Faults, Watching, watch};
 
 /// Longest wait for one range.
 const MAX_WAIT: Duration = Duration::from_secs(10);
@@ -20,7 +21,7 @@ const STEP: Duration = Duration::from_millis(50);
 
 /// Work that limits its waits, and learns of all failed reads, even those whose errors are dropped.
 pub(crate) trait Waiter: Send + Sync {
-    fn started(&self) -> Instant;
+    fn faults(&self) -> Arc<Faults>;
     /// Begins a wait, and returns how long it may last.
     fn begin(&self) -> Duration;
     fn end(&self, waited: Duration);
@@ -35,26 +36,25 @@ thread_local! {
 
 /// Guard that restores the thread's previous waiter.
 #[must_use]
-pub(crate) struct Entered(Option<Arc<dyn Waiter>>);
+pub(crate) struct Entered {
+    previous: Option<Arc<dyn Waiter>>,
+    _watching: Option<Watching>,
+}
 
 impl Drop for Entered {
     fn drop(&mut self) {
-        WAITER.set(self.0.take());
+        WAITER.set(self.previous.take());
     }
 }
 
 /// Sets the waiter for the reads of this thread.
 pub(crate) fn enter(waiter: Option<Arc<dyn Waiter>>) -> Entered {
-    Entered(WAITER.replace(waiter))
+    let _watching = waiter.as_ref().map(|waiter| watch(waiter.faults()));
+    Entered { previous: WAITER.replace(waiter), _watching }
 }
 
 pub(crate) fn current() -> Option<Arc<dyn Waiter>> {
     WAITER.with_borrow(Clone::clone)
-}
-
-/// Returns the start of the work that this thread reads for.
-pub(crate) fn started() -> Option<Instant> {
-    WAITER.with_borrow(|waiter| waiter.as_ref().map(|waiter| waiter.started()))
 }
 
 /// Blocks until bytes are in the local file at `path`.

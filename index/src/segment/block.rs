@@ -1,25 +1,31 @@
 //! Splits contents into units and compresses them.
 //!
 //! A unit has at most 16 KiB, ends at a line end, and is compressed separately, so that a match only needs the units
-//! that it touches. Small contents share a unit. A line that is longer than a unit is cut between two characters. Its
-//! blob is then marked, since a match may span units.
+//! that it touches. Small contents share a unit. A line that is longer than a unit is cut between two characters. The
+//! unit after the [`Cut`] also gets the grams of the bytes before it, so that one unit has all grams of a short match.
+
+use std::path::{Path, PathBuf};
 
 use super::compression::{Compressor, compress_quickly};
+use super::cuts::{Cut, code_points};
 use super::fours::NewFours;
 use super::grams::{Collector, RUN_UNITS, Run, SEAM};
+use super::overflow::Overflow;
 use super::sieve::{NARROWEST, SieveBuilder};
 use super::tables::{Blob, Layout, NO_LANGUAGE, Piece, Unit};
 use super::zstd_units::ZstdCompressor;
 use crate::IndexError;
 use crate::document::OmitReason;
-use crate::trigram::forms;
+use crate::trigram::{OVERLAP, forms};
 
 /// Size limit of a unit before compression. `docs/decisions/` has the measurements.
 pub(crate) const UNIT_BYTES: usize = 16 << 10;
 /// A block is complete after this many units, which limits the memory of a thread.
 const BLOCK_UNITS: usize = RUN_UNITS as usize;
-/// A unit with more distinct grams is random data. It has no lists, so every query scans it.
-const MAX_LISTED_GRAMS: usize = 8 << 10;
+/// Units and runs beyond this size are moved to the disk. A full block of code has half as much.
+const MAX_HELD_BYTES: usize = 32 << 20;
+/// A unit with more distinct grams is random data, which passes most rows of a sieve.
+const DENSE_GRAMS: usize = 8 << 10;
 /// Successive changes of a file repeat their lines, so units of the history set few bits of a sieve.
 const HISTORY_NARROWING: usize = 2;
 
@@ -50,16 +56,21 @@ pub(crate) struct Block {
     open: Vec<u8>,
     open_first_piece: u32,
     codec: Codec,
+    folder: PathBuf,
     done: BlockOutput,
 }
 
 #[derive(Default)]
 pub(crate) struct BlockOutput {
+    /// The units and runs before those of `content` and `runs`.
+    pub(super) overflow: Option<Overflow>,
     pub(crate) content: Vec<u8>,
     pub(crate) units: Vec<Unit>,
     pub(crate) pieces: Vec<Piece>,
     pub(crate) blobs: Vec<Blob>,
-    pub(crate) unlisted: Vec<u32>,
+    pub(crate) cuts: Vec<Cut>,
+    /// The units of random data.
+    pub(crate) dense: Vec<u32>,
     /// Runs, each with its first unit.
     pub(crate) runs: Vec<(u32, Run)>,
     /// Rows of the units' sieve; empty in a temporary segment.
@@ -71,7 +82,7 @@ pub(crate) struct BlockOutput {
 }
 
 impl Block {
-    pub(super) fn new(codec: Codec) -> Self {
+    pub(super) fn new(folder: &Path, codec: Codec) -> Self {
         Self {
             fours: NewFours::new(),
             collector: Collector::new(),
@@ -80,6 +91,7 @@ impl Block {
             open: Vec::with_capacity(UNIT_BYTES),
             open_first_piece: 0,
             codec,
+            folder: folder.to_owned(),
             done: BlockOutput::default(),
         }
     }
@@ -96,13 +108,18 @@ impl Block {
         if !self.has_room(content) {
             self.close_unit()?;
         }
-        let (mut at, mut line) = (0, 0);
+        let (mut at, mut line, mut column) = (0, 0, 0);
         while at < content.len() {
             let (end, cut_line) = piece_end(content, at);
             if at > 0 {
                 self.close_unit()?;
-                self.seam(&content[..end], at);
+                let before = if column > 0 { OVERLAP } else { SEAM };
+                self.collect(&content[at.saturating_sub(before)..end.min(at + SEAM)]);
             }
+            if column > 0 {
+                self.done.cuts.push(Cut { unit: self.done.units.len() as u32, column });
+            }
+            column = if cut_line { column + code_points(&content[at..end]) } else { 0 };
             self.add_piece(&content[at..end], line);
             line += memchr::memchr_iter(b'\n', &content[at..end]).count() as u32;
             blob.cut_line |= cut_line;
@@ -193,25 +210,20 @@ impl Block {
         });
     }
 
-    /// Adds the grams across the cut before `at`, so that a match that spans it has all of its grams.
-    fn seam(&mut self, content: &[u8], at: usize) {
-        self.collect(&content[at.saturating_sub(SEAM)..content.len().min(at + SEAM)]);
-    }
-
     pub(crate) fn close_unit(&mut self) -> Result<(), IndexError> {
         if self.open.is_empty() {
             return Ok(());
         }
-        let listed = self.collector.distinct() <= MAX_LISTED_GRAMS;
-        if !listed {
-            self.done.unlisted.push(self.done.units.len() as u32);
+        if self.collector.distinct() > DENSE_GRAMS {
+            self.done.dense.push(self.done.units.len() as u32);
         }
         self.fours.end_unit();
-        self.collector.end_unit(listed);
+        self.collector.end_unit(true);
         if self.has_sieve() {
             self.sieve.end_unit();
         }
-        let offset = self.done.content.len() as u64;
+        let moved = self.done.overflow.as_ref().map_or(0, |overflow| overflow.content_bytes);
+        let offset = moved + self.done.content.len() as u64;
         let stored = match &mut self.codec {
             Codec::Code(compressor) => compressor.compress(&self.open)?,
             Codec::Quick(buffer) => compress_quickly(&self.open, buffer)?,
@@ -227,10 +239,21 @@ impl Block {
         });
         self.open.clear();
         self.open_first_piece = self.done.pieces.len() as u32;
-        if self.collector.units() == RUN_UNITS {
+        if self.collector.is_full() {
             self.end_run();
+            self.limit_memory()?;
         }
         Ok(())
+    }
+
+    fn limit_memory(&mut self) -> Result<(), IndexError> {
+        let BlockOutput { overflow, content, runs, .. } = &mut self.done;
+        let held = content.len() + runs.iter().map(|(_, run)| run.bytes.len()).sum::<usize>();
+        match overflow {
+            _ if held <= MAX_HELD_BYTES => Ok(()),
+            Some(overflow) => overflow.take(content, runs),
+            None => overflow.insert(Overflow::create(&self.folder)?).take(content, runs),
+        }
     }
 }
 
@@ -282,7 +305,7 @@ mod tests {
             .collect();
         let all =
             [b"".to_vec(), b"a".to_vec(), lines, b"\n".to_vec(), one_line, noise, b"end".to_vec()];
-        let mut block = Block::new(Codec::new(Layout::Code, &[]).unwrap());
+        let mut block = Block::new(&std::env::temp_dir(), Codec::new(Layout::Code, &[]).unwrap());
         for content in &all {
             block.add(content, 0).unwrap();
         }
@@ -291,12 +314,14 @@ mod tests {
         assert!(output.units.iter().all(|unit| unit.length as usize <= UNIT_BYTES));
         let cut: Vec<bool> = output.blobs.iter().map(|blob| blob.cut_line).collect();
         assert_eq!(&cut[..5], [false, false, false, false, true]);
-        assert!(!output.unlisted.is_empty(), "noise gets no lists");
+        assert!(!output.dense.is_empty());
+        let columns = output.cuts.iter().map(|cut| cut.column as usize);
+        assert!(columns.eq((1..=12).map(|cut| cut * UNIT_BYTES / 2)));
     }
 
     #[test]
     fn a_long_line_is_cut_between_characters() {
-        let mut block = Block::new(Codec::Quick(Vec::new()));
+        let mut block = Block::new(&std::env::temp_dir(), Codec::Quick(Vec::new()));
         block.add("añ€😀".repeat(30_000).as_bytes(), 0).unwrap();
         let output = block.take().unwrap();
         let stored = &output.content[..output.units[0].stored as usize];

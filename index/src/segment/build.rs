@@ -220,10 +220,11 @@ impl Builder<'_> {
     fn work(&self, shared: &Shared) -> Result<(), IndexError> {
         yield_to_searches(self.options.nice);
         let mut reader = self.source.reader();
-        let mut block = Block::new(match shared.is_quick {
+        let codec = match shared.is_quick {
             true => Codec::Quick(Vec::new()),
             false => Codec::new(self.layout, shared.dictionary)?,
-        });
+        };
+        let mut block = Block::new(self.folder, codec);
         let mut described = Described::default();
         let mut buffer = Vec::new();
         while let Some(batch) = shared.batches.get(shared.next.fetch_add(1, Ordering::Relaxed)) {
@@ -361,7 +362,7 @@ impl Builder<'_> {
                 }
             };
             open.append(output, described)?;
-            if open.units() < self.options.max_segment_units {
+            if open.has_room(self.options.max_segment_units) {
                 state.open = Some(open);
                 return Ok(());
             }

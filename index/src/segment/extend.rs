@@ -88,7 +88,8 @@ impl Builder<'_> {
         Tables::new(&meta, bytes_of).write_derived(&mut writer)?;
         // Opening a segment reads these together with the end of the file.
         let sieves = (section::SIEVES..).take(NARROWEST + 1);
-        for number in [section::UNLISTED, section::ENCODED].into_iter().chain(sieves) {
+        let small = [section::UNLISTED, section::CUTS, section::DENSE, section::ENCODED];
+        for number in small.into_iter().chain(sieves) {
             copy_section(number, &mut writer)?;
         }
         writer.section(section::META, &meta.encode(&path)?)?;

@@ -9,7 +9,6 @@
 mod checksums;
 mod footer;
 mod map;
-mod residency;
 #[cfg(test)]
 mod tests;
 mod writer;
@@ -24,10 +23,10 @@ use self::footer::Footer;
 pub(crate) use self::footer::tail_of;
 use self::map::Map;
 pub(crate) use self::map::Sequential;
-pub(crate) use self::residency::is_faulting;
 pub(crate) use self::writer::{SectionWriter, discard};
 use crate::IndexError;
 use crate::remote::RemoteFiles;
+use crate::residency::Residency;
 
 pub(crate) const FORMAT: u32 = 2;
 /// A longer read asks for its pages together even if they were checked, as they may have been evicted since.
@@ -44,6 +43,7 @@ pub(crate) struct SectionFile {
     footer: Footer,
     /// Pages of the finest checksums that were found intact. They have arrived, but need not be in memory.
     checked: PageSet,
+    residency: Residency,
 }
 
 impl SectionFile {
@@ -57,14 +57,21 @@ impl SectionFile {
         remote: Option<&dyn RemoteFiles>,
     ) -> Result<Self, IndexError> {
         let map = Map::open(path, remote)?;
+        let residency = Residency::new();
+        residency.turn_to();
         let footer = Footer::read(&map)?;
         let checked = PageSet::new(footer.finest.all_pages().end);
-        let file = Self { map, footer, checked };
+        let file = Self { map, footer, checked, residency };
         if file.is_remote() {
             let sections = file.footer.sections.iter().map(|(_, range)| range.clone());
             file.prefetch(sections.filter(|range| range.len() <= SMALL_SECTION));
         }
         Ok(file)
+    }
+
+    /// Makes a fault in either file count for both.
+    pub(crate) fn read_with(self, other: &Self) -> Self {
+        Self { residency: other.residency, ..self }
     }
 
     /// Fails if another program has written to the file. Pages are checked only once, so reading would not notice.
@@ -110,8 +117,9 @@ impl SectionFile {
     /// in cold storage.
     #[inline]
     pub(crate) fn bytes(&self, range: Range<usize>) -> Result<&[u8], IndexError> {
+        self.residency.turn_to();
         match self.checked(range.clone()) {
-            Some(bytes) if bytes.len() <= LONG_READ || !is_faulting() => Ok(bytes),
+            Some(bytes) if bytes.len() <= LONG_READ || !self.residency.is_cold() => Ok(bytes),
             _ => self.load(range),
         }
     }
@@ -133,7 +141,7 @@ impl SectionFile {
 
     /// Whether a read may have to wait. The answer is a guess, which can change with the next read.
     pub(crate) fn may_be_cold(&self) -> bool {
-        self.is_remote() || is_faulting()
+        self.is_remote() || self.residency.is_cold()
     }
 
     /// Asks for ranges and their checksums together, without waiting, and returns whether any of them may be absent
@@ -143,13 +151,13 @@ impl SectionFile {
     }
 
     fn ask(&self, ranges: impl IntoIterator<Item = Range<usize>>) -> bool {
-        let (table, is_faulting) = (self.footer.finest, is_faulting());
+        let (table, is_cold) = (self.footer.finest, self.residency.is_cold());
         let (mut new, mut known) = (Vec::new(), Vec::new());
         for range in ranges {
             let pages = table.pages_of(&(range.start..range.end.min(table.start)));
             if !self.checked.has_all(&pages) {
                 new.extend([table.bytes_of(&pages), table.checksums_of(&pages)]);
-            } else if is_faulting && !pages.is_empty() {
+            } else if is_cold && !pages.is_empty() {
                 known.push(range.start..range.end.min(table.start));
             }
         }

@@ -11,6 +11,8 @@ pub(crate) const GRAM_BITS: u32 = 21;
 const UNIT_BITS: u32 = 32 - GRAM_BITS;
 /// Largest number of units of a run.
 pub(crate) const RUN_UNITS: u32 = 1 << 11;
+/// A run of random data ends with this many postings, so that it takes no more memory than a run of code.
+const RUN_POSTINGS: usize = 6 << 20;
 /// Partitions of the gram space, which are merged separately.
 pub(crate) const PARTITIONS: usize = 32;
 const PARTITION_SHIFT: u32 = GRAM_BITS - PARTITIONS.trailing_zeros();
@@ -30,6 +32,7 @@ pub(crate) struct Collector {
     buckets: Vec<Vec<u32>>,
     folded: Vec<u8>,
     units: u32,
+    postings: usize,
 }
 
 impl Collector {
@@ -40,6 +43,7 @@ impl Collector {
             buckets: vec![Vec::new(); BUCKETS],
             folded: Vec::new(),
             units: 0,
+            postings: 0,
         }
     }
 
@@ -78,7 +82,7 @@ impl Collector {
         self.unit.len()
     }
 
-    /// Ends the unit. Without `keep`, its grams are dropped, and the unit is a candidate for every query.
+    /// Ends the unit. Without `keep`, its grams are dropped.
     pub(crate) fn end_unit(&mut self, keep: bool) {
         let (seen, buckets, unit) =
             (self.seen.as_mut_slice(), self.buckets.as_mut_slice(), self.units);
@@ -88,6 +92,7 @@ impl Collector {
                 buckets[(gram >> LOW_BITS) as usize].push(gram << UNIT_BITS | unit);
             }
         }
+        self.postings += if keep { self.unit.len() } else { 0 };
         self.unit.clear();
         self.units += 1;
     }
@@ -96,9 +101,12 @@ impl Collector {
         self.units
     }
 
+    pub(crate) fn is_full(&self) -> bool {
+        self.units == RUN_UNITS || self.postings >= RUN_POSTINGS
+    }
+
     pub(crate) fn take_run(&mut self) -> Run {
-        let postings: usize = self.buckets.iter().map(Vec::len).sum();
-        let mut bytes = Vec::with_capacity(postings * 5 / 4);
+        let mut bytes = Vec::with_capacity(std::mem::take(&mut self.postings) * 5 / 4);
         let (mut partitions, mut sorted) = ([0; PARTITIONS + 1], Vec::new());
         for (partition, buckets) in self.buckets.chunks_mut(BUCKETS / PARTITIONS).enumerate() {
             let mut before = (partition << PARTITION_SHIFT) as u32;

@@ -8,6 +8,7 @@ mod codec;
 pub(crate) mod commits;
 pub(crate) mod compression;
 mod contents;
+pub(crate) mod cuts;
 mod derived;
 mod dictionary;
 mod document_hashes;
@@ -18,6 +19,7 @@ pub(crate) mod grams;
 mod lz4_encoder;
 mod mailmaps;
 mod outline;
+mod overflow;
 mod paged;
 mod path_sets;
 pub(crate) mod postings;
@@ -197,6 +199,20 @@ impl Segment {
     /// Whether units have texts of several repositories, as in segments of earlier versions.
     pub(crate) fn mixes_repositories(&self) -> bool {
         !self.meta.own_units && self.meta.repositories.len() > 1
+    }
+
+    /// Whether most searches read its random data or long lines, as in segments of earlier versions.
+    pub(crate) fn has_unselective_units(&self) -> Result<bool, IndexError> {
+        if self.file.numbers().any(|number| number == section::CUTS) {
+            return Ok(false);
+        }
+        let view = self.paged_view()?;
+        Ok(!view.outline.is_listed || !view.cut_without_overlap().is_empty())
+    }
+
+    /// Whether it has so much random data that it must not grow by a merge.
+    pub(crate) fn is_full(&self) -> bool {
+        self.file.range(section::DENSE).len() / u32::BYTES >= write::MAX_DENSE_UNITS
     }
 
     pub(crate) fn sketch(&self) -> Result<&Sketch, IndexError> {

@@ -3,6 +3,7 @@
 use smallvec::SmallVec;
 
 use super::Segment;
+use super::cuts::LongLines;
 use super::sieve::{NARROWEST, STRIP_UNITS, Sieve, Strip};
 use super::summary::Summary;
 use super::tables::{Table, section};
@@ -10,15 +11,19 @@ use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::OmitReason;
 use crate::plan::RowExpr;
+use crate::residency::has_faulted;
 
 pub(crate) struct Outline {
     pub(super) strips: SmallVec<[Strip; 1]>,
     /// Whether preparing the segment for a search takes longer than reading its lists.
     pub(crate) is_small: bool,
-    /// Whether a match within a line is always in a unit that passes a sieve.
+    /// Whether a short match within a line is always in a unit that passes a sieve.
     pub(crate) is_sieved: bool,
     /// Whether all units are in the lists.
     pub(crate) is_listed: bool,
+    pub(crate) long_lines: Option<LongLines>,
+    /// The units of [`section::DENSE`], if there are any.
+    pub(crate) dense: Option<Bits>,
     /// Whether an answer may have to report files whose text is not in the segment.
     pub(crate) lacks_text: bool,
 }
@@ -38,10 +43,18 @@ impl Outline {
             reason.may_hide_text()
                 || matches!(reason, OmitReason::Submodule | OmitReason::LfsPointer)
         };
+        let long_lines = LongLines::new(Table::new(file.section(section::CUTS)?), units);
+        let mut dense = None;
+        for unit in Table::<u32>::new(file.section(section::DENSE)?).iter().filter(|it| *it < units)
+        {
+            dense.get_or_insert_with(|| Bits::none(units)).insert(unit);
+        }
         Ok(Self {
             strips,
             is_small: units <= STRIP_UNITS,
-            is_sieved: sifted == units && summary.cut.is_empty(),
+            is_sieved: sifted == units && (summary.cut.is_empty() || long_lines.is_some()),
+            long_lines,
+            dense,
             is_listed: file.range(section::UNLISTED).is_empty(),
             lacks_text: summary.omitted.iter().any(|(reason, _)| has_text(*reason)),
         })
@@ -59,15 +72,16 @@ impl Segment {
         Ok(Table::new(self.file.section(section::SIEVES + narrowing as u32)?))
     }
 
-    /// Returns whether any unit passes the sieves.
-    pub(crate) fn has_rows(&self, outline: &Outline, rows: &RowExpr) -> Result<bool, IndexError> {
-        for strip in &outline.strips {
+    /// Returns false if no unit passes the sieves. A row that cannot be read, or would be waited for, excludes nothing.
+    pub(crate) fn has_rows(&self, outline: &Outline, rows: &RowExpr) -> bool {
+        let is_suspect = has_faulted();
+        outline.strips.iter().any(|strip| {
+            let and_row = |row: u32, held: &mut [u64]| match is_suspect && self.file.may_be_cold() {
+                true => Err(()),
+                false => strip.and_row(&self.file, row, held).map_err(drop),
+            };
             let mut held = Bits::all(strip.units);
-            rows.narrow(held.words_mut(), &|row, held| strip.and_row(&self.file, row, held))?;
-            if !held.is_empty() {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+            rows.narrow(held.words_mut(), &and_row).is_err() || !held.is_empty()
+        })
     }
 }

@@ -75,6 +75,23 @@ impl RunFile {
         Ok(())
     }
 
+    /// Stores the runs of another file, whose units are numbered from `base` here.
+    pub(super) fn append(&mut self, other: &Self, base: u32) -> Result<(), IndexError> {
+        other.runs.iter().try_for_each(|run| {
+            let bytes = other.read(run, 0..PARTITIONS)?;
+            self.push(&Run { bytes, partitions: run.partitions }, base + run.base)
+        })
+    }
+
+    fn read(&self, run: &StoredRun, partitions: Range<usize>) -> Result<Vec<u8>, IndexError> {
+        let (from, to) = (run.partitions[partitions.start], run.partitions[partitions.end]);
+        let mut bytes = vec![0; (to - from) as usize];
+        self.file
+            .read_exact_at(&mut bytes, run.offset + u64::from(from))
+            .map_err(IndexError::io("cannot read from", &self.path))?;
+        Ok(bytes)
+    }
+
     /// Writes the lists of all runs. Only the grams and a few partitions are in memory at a time.
     pub(crate) fn merge(
         &self,
@@ -85,19 +102,28 @@ impl RunFile {
     ) -> Result<(), IndexError> {
         let mut lists = ListWriter::new(writer, sections);
         let merge = |(): &mut (), partition| self.merge_partition(partition, units);
-        map_in_order(PARTITIONS, threads, || Ok(()), merge, |part| lists.append(part))?;
+        map_in_order(
+            PARTITIONS,
+            threads,
+            || Ok(()),
+            merge,
+            |part: Lists| {
+                // Offsets have 31 bits.
+                if lists.writer.section_length() + part.bytes.len() as u64 >= u64::from(INLINE) {
+                    let cause = "its lists exceed 2 GiB; lower the size limit for files";
+                    let failure = IndexError::io("cannot write a segment in", &self.path);
+                    return Err(failure(std::io::Error::other(cause)));
+                }
+                lists.append(part)
+            },
+        )?;
         lists.finish()
     }
 
     fn merge_partition(&self, partition: usize, units: u32) -> Result<Lists, IndexError> {
         let mut parts = Vec::with_capacity(self.runs.len());
         for run in &self.runs {
-            let (from, to) = (run.partitions[partition], run.partitions[partition + 1]);
-            let mut bytes = vec![0; (to - from) as usize];
-            self.file
-                .read_exact_at(&mut bytes, run.offset + u64::from(from))
-                .map_err(IndexError::io("cannot read from", &self.path))?;
-            parts.push((bytes, run.base));
+            parts.push((self.read(run, partition..partition + 1)?, run.base));
         }
         let mut cursors: Vec<_> =
             parts.iter().map(|(bytes, base)| RunCursor::new(bytes, partition, *base)).collect();
@@ -116,7 +142,7 @@ impl RunFile {
     }
 }
 
-fn unnamed_file(folder: &Path) -> std::io::Result<File> {
+pub(super) fn unnamed_file(folder: &Path) -> std::io::Result<File> {
     #[cfg(target_os = "linux")]
     {
         use std::os::unix::fs::OpenOptionsExt;
@@ -171,8 +197,6 @@ impl<'a> ListWriter<'a> {
     /// Adds lists whose grams follow those added before.
     fn append(&mut self, lists: Lists) -> Result<(), IndexError> {
         let base = self.writer.section_length();
-        // Offsets have 31 bits, so the limit on a segment's units must keep its lists below 2 GiB.
-        debug_assert!(base + (lists.bytes.len() as u64) < u64::from(INLINE));
         let moved = |place: u32| if place & INLINE == 0 { place + base as u32 } else { place };
         self.grams.extend(lists.grams);
         self.places.extend(lists.places.into_iter().map(moved));

@@ -29,7 +29,7 @@ pub(crate) mod section {
     pub(crate) const BLOB_STARTS: u32 = 8;
     /// Documents, sorted by blob.
     pub(crate) const BLOB_DOCUMENTS: u32 = 9;
-    /// Units without lists, which are candidates for every query.
+    /// Units without lists, which are candidates for every query. Only versions up to 0.4.0 wrote any.
     pub(crate) const UNLISTED: u32 = 10;
     /// [`super::Meta`] as JSON.
     pub(crate) const META: u32 = 11;
@@ -43,6 +43,11 @@ pub(crate) mod section {
     pub(crate) const SIEVES: u32 = 14;
     /// The rows of a [packed sieve](crate::segment::sieve) of all units; may be missing.
     pub(crate) const PACKED_SIEVE: u32 = 18;
+    /// [`Cut`](crate::segment::cuts::Cut) records, sorted by unit. Versions up to 0.4.0 cut lines without them, and without
+    /// an overlap.
+    pub(crate) const CUTS: u32 = 28;
+    /// Units with so many distinct grams that they pass most rows of a sieve; may be missing.
+    pub(crate) const DENSE: u32 = 29;
     /// What every search needs. This section and the next ones are [derived](crate::segment::derived), and may be
     /// missing.
     pub(crate) const SUMMARY: u32 = 30;

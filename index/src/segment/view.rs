@@ -40,7 +40,7 @@ pub(crate) struct View<'a> {
     pub(crate) blob_starts: Paged<'a, u32>,
     pub(crate) blob_documents: Paged<'a, u32>,
     pub(super) unit_documents: Paged<'a, u32>,
-    /// Units that are candidates for every query.
+    /// Units that an earlier version left without lists. They are candidates for every query.
     pub(crate) unlisted: Table<'a, u32>,
     pub(super) content: Range<usize>,
     pub(super) dictionary_range: Range<usize>,
@@ -104,7 +104,14 @@ impl Segment {
         if self.summary.get().is_some() {
             return false;
         }
-        let small = [section::SUMMARY, section::COMMITS, section::UNLISTED, section::ENCODED];
+        let small = [
+            section::SUMMARY,
+            section::COMMITS,
+            section::UNLISTED,
+            section::CUTS,
+            section::DENSE,
+            section::ENCODED,
+        ];
         let all = small.into_iter().chain((section::SIEVES..).take(NARROWEST + 1));
         self.file.prefetch(all.map(|number| self.file.range(number)));
         true
@@ -116,6 +123,11 @@ impl<'a> View<'a> {
     #[inline]
     pub(crate) fn check(&self) -> Result<(), IndexError> {
         self.reader.check()
+    }
+
+    /// Returns the units of each blob whose long lines an earlier version cut. A gram in one of them counts for all.
+    pub(crate) fn cut_without_overlap(&self) -> &'a [(u32, u32)] {
+        if self.outline.long_lines.is_some() { &[] } else { &self.summary.cut }
     }
 
     /// Reads the records of a document and its pieces. They can then be read again whatever else fails, so offsets

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::block::BlockOutput;
 use super::build::{Built, NewDocument, Stored};
+use super::cuts::Cut;
 use super::derived::Tables;
 use super::file::SectionWriter;
 use super::grams::{Collector, RUN_UNITS};
@@ -20,6 +21,9 @@ use crate::document::{ContentId, RepositoryId};
 use crate::languages::Language;
 use crate::sort::SharedSort;
 use crate::trigram::FOLD_VERSION;
+
+/// A segment ends with this many units of random data, whose lists are about as large as their text.
+pub(super) const MAX_DENSE_UNITS: usize = 1 << 15;
 
 /// Facts about a block's contents. Languages are numbered within the block.
 #[derive(Default)]
@@ -66,7 +70,8 @@ pub(crate) struct OpenSegment {
     ids: Vec<ContentId>,
     /// Index in the input, and the record, whose `repository` and `path_end` are not set yet.
     documents: Vec<(u32, Document)>,
-    unlisted: Vec<u32>,
+    cuts: Vec<Cut>,
+    dense: Vec<u32>,
     encoded: Vec<Encoded>,
     sieves: SieveWriter,
     languages: Vec<Language>,
@@ -89,7 +94,8 @@ impl OpenSegment {
             blobs: Vec::new(),
             ids: Vec::new(),
             documents: Vec::new(),
-            unlisted: Vec::new(),
+            cuts: Vec::new(),
+            dense: Vec::new(),
             encoded: Vec::new(),
             sieves: SieveWriter::default(),
             languages: Vec::new(),
@@ -97,8 +103,8 @@ impl OpenSegment {
         })
     }
 
-    pub(crate) fn units(&self) -> u32 {
-        self.units.len() as u32
+    pub(crate) fn has_room(&self, max_units: u32) -> bool {
+        self.units.len() < max_units as usize && self.dense.len() < MAX_DENSE_UNITS
     }
 
     /// Appends a block, and adjusts its numbers to those of the segment.
@@ -108,9 +114,13 @@ impl OpenSegment {
         described: Described,
     ) -> Result<(), IndexError> {
         let offset = self.writer.section_length();
-        self.writer.append(&block.content)?;
         let (unit, piece, blob) =
             (self.units.len() as u32, self.pieces.len() as u32, self.blobs.len() as u32);
+        if let Some(overflow) = &block.overflow {
+            overflow.copy_content(&mut self.writer)?;
+            self.runs.append(&overflow.runs, unit)?;
+        }
+        self.writer.append(&block.content)?;
         if !block.sieve.is_empty() {
             let sieve = BlockSieve {
                 first: unit,
@@ -123,7 +133,8 @@ impl OpenSegment {
         for (base, run) in &block.runs {
             self.runs.push(run, unit + base)?;
         }
-        self.unlisted.extend(block.unlisted.iter().map(|number| number + unit));
+        self.cuts.extend(block.cuts.iter().map(|&cut| Cut { unit: cut.unit + unit, ..cut }));
+        self.dense.extend(block.dense.iter().map(|number| number + unit));
         self.units.extend(block.units.iter().map(|&record| Unit {
             offset: record.offset + offset,
             first_piece: record.first_piece + piece,
@@ -181,7 +192,7 @@ impl OpenSegment {
         layout: Layout,
         is_quick: bool,
     ) -> Result<Built, IndexError> {
-        let units = self.units();
+        let units = self.units.len() as u32;
         let sieves = self.sieves.finish(&mut self.writer)?;
         self.runs.merge(units, threads, &mut self.writer, CONTENT_LISTS)?;
         let languages = &self.languages;
@@ -229,7 +240,8 @@ impl OpenSegment {
             self.writer.section(*number, bytes)?;
         }
         Tables::new(&meta, |number| tables[&number].as_slice()).write_derived(&mut self.writer)?;
-        self.writer.section(section::UNLISTED, &little_endian(&self.unlisted))?;
+        self.writer.section(section::CUTS, &encode(&self.cuts))?;
+        self.writer.section(section::DENSE, &encode(&self.dense))?;
         self.writer.section(section::ENCODED, &encode(&self.encoded))?;
         for (number, sieves) in (section::SIEVES..).zip(&sieves) {
             self.writer.section(number, &encode(sieves))?;

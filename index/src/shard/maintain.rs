@@ -58,7 +58,8 @@ impl Shard {
     /// 2. extracting the symbols of a segment that has none;
     /// 3. any other merge;
     /// 4. recompressing a segment that was compressed quickly;
-    /// 5. extracting symbols again, because an older extractor found them or [`Shard::retry_symbols`] was called.
+    /// 5. extracting symbols again, because an older extractor found them or [`Shard::retry_symbols`] was called;
+    /// 6. rewriting a segment of an earlier version with long lines or random data.
     ///
     /// Searches and updates continue meanwhile. This blocks; call it repeatedly until it returns [`Maintenance::Idle`].
     ///
@@ -256,8 +257,10 @@ impl Shard {
             Some(Task::Merge(inputs))
         } else if let Some(loaded) = smallest(|loaded| loaded.segment.meta.is_quick) {
             Some(Task::Recompress(loaded))
+        } else if let Some(loaded) = smallest(|loaded| loaded.symbols_due()) {
+            Some(Task::Symbols(loaded))
         } else {
-            smallest(|loaded| loaded.symbols_due()).map(Task::Symbols)
+            with_unselective_units(&snapshot)?.map(|loaded| Task::Merge(vec![loaded.clone()]))
         })
     }
 
@@ -434,7 +437,7 @@ impl Shard {
             if dead > DEAD_PART && size > SMALLEST_REWRITE {
                 return Some(vec![loaded.clone()]);
             }
-            if merged_sizes.contains(&size) {
+            if merged_sizes.contains(&size) && !loaded.segment.is_full() {
                 let class = (size / SMALLEST_CLASS).ilog(factor as u64);
                 classes
                     .entry((snapshot.is_of_pull_requests(loaded), class))
@@ -448,6 +451,15 @@ impl Shard {
         let mixed = snapshot.segments.iter().find(|loaded| loaded.segment.mixes_repositories())?;
         Some(vec![mixed.clone()])
     }
+}
+
+fn with_unselective_units(snapshot: &Snapshot) -> Result<Option<&Loaded>, IndexError> {
+    for loaded in &snapshot.segments {
+        if loaded.segment.has_unselective_units()? {
+            return Ok(Some(loaded));
+        }
+    }
+    Ok(None)
 }
 
 fn with_largest_file(segments: &[Loaded]) -> Result<Option<RepositoryId>, IndexError> {

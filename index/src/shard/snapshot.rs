@@ -359,7 +359,9 @@ impl Loaded {
         };
         let symbols = match (known, entry.symbols_file()) {
             (Some(known), _) if known.entry.symbols == entry.symbols => known.symbols.clone(),
-            (_, Some(name)) => Some(Arc::new(SymbolFile::from_file(folder.open(&name)?)?)),
+            (_, Some(name)) => Some(Arc::new(SymbolFile::from_file(
+                folder.open(&name)?.read_with(segment.file()),
+            )?)),
             (_, None) => None,
         };
         let changes = Arc::default();

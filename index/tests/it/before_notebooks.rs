@@ -1,13 +1,10 @@
 //! Tests that read `data/before_notebooks`, a shard written by a version that did not decode notebooks and treated text
 //! with a NUL as binary.
 
-use std::fs;
-use std::path::Path;
-
-use aeterna_index::{NoProgress, ShardSet};
+use aeterna_index::NoProgress;
 
 use crate::support::{
-    Memory, Stored, all, file, files_of, info, options, paths, replace, repository_id, settle,
+    Memory, Stored, all, file, info, paths, replace, repository_id, settle, stored_shard,
 };
 
 const NOTEBOOK: &[u8] = br#"{"cells": [{"source": ["sales = pd.read_csv(\"sales.csv\")\n"]}]}"#;
@@ -20,15 +17,7 @@ const FILES: [(&str, &[u8]); 5] = [
 ];
 
 fn check(merged: bool) {
-    let folder = tempfile::tempdir().unwrap();
-    let shard = folder.path().join("0013");
-    fs::create_dir(&shard).unwrap();
-    let data =
-        Path::new(&std::env::var("CARGO_MANIFEST_DIR").unwrap()).join("it/data/before_notebooks");
-    for (name, bytes) in files_of(&data) {
-        fs::write(shard.join(name), bytes).unwrap();
-    }
-    let set = ShardSet::open(folder.path(), 16, options()).unwrap();
+    let (_folder, set) = stored_shard("before_notebooks", 13, 16);
     let shard = set.shards().into_iter().find(|shard| !shard.repositories().is_empty()).unwrap();
     let repository = shard.repositories().remove(0);
     let source = Memory::default();

@@ -5,8 +5,8 @@ use aeterna_testkit::Random;
 
 use crate::check::check;
 use crate::naive::Naive;
-use crate::support::{file, info, open, settle};
-use crate::world::{Branch, Doc, Repo, World};
+use crate::support::{open, settle};
+use crate::world::{Doc, World};
 
 const UNIT: usize = 16 << 10;
 const WORDS: [&str; 9] =
@@ -119,15 +119,7 @@ fn spanning(docs: &[Doc], query: &str) -> usize {
 
 fn compare(seed: u64) {
     let mut random = Random::new(seed);
-    let mut world = World::default();
-    let entries = (0..18).map(|number| {
-        let entry = file(format!("{number}"), world.source.put(&content(&mut random, number)));
-        (entry.path.clone(), entry)
-    });
-    let files = entries.collect();
-    let branches = [("main".to_owned(), Branch { commit: world.next_commit(), files })].into();
-    let repo = Repo { info: info(1, "a/b"), texts: Default::default(), branches };
-    world.repos.insert(repo.info.id, repo);
+    let world = World::of_contents((0..18).map(|number| content(&mut random, number)));
     let folder = tempfile::tempdir().unwrap();
     let set = open(folder.path());
     world.index(&set);

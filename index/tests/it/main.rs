@@ -25,6 +25,7 @@ mod generate;
 mod hidden_text;
 mod in_parts;
 mod languages;
+mod long_lines;
 mod many_segments;
 mod many_shards;
 mod naive;

@@ -166,6 +166,19 @@ pub fn indexed(files: &[(&str, &[u8])]) -> (TempDir, ShardSet) {
     (folder, set)
 }
 
+/// Opens a copy of a folder in `data/` as one of `count` shards.
+pub fn stored_shard(name: &str, number: u32, count: u32) -> (TempDir, ShardSet) {
+    let folder = tempfile::tempdir().unwrap();
+    let shard = folder.path().join(format!("{number:04}"));
+    std::fs::create_dir(&shard).unwrap();
+    let data = Path::new(&std::env::var("CARGO_MANIFEST_DIR").unwrap()).join("it/data").join(name);
+    for (name, bytes) in files_of(&data) {
+        std::fs::write(shard.join(name), bytes).unwrap();
+    }
+    let set = ShardSet::open(folder.path(), count, options()).unwrap();
+    (folder, set)
+}
+
 /// Runs all maintenance that is due. Returns the numbers of extractions and merges.
 pub fn settle(set: &ShardSet) -> (usize, usize) {
     let (mut symbols, mut merges) = (0, 0);

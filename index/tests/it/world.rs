@@ -9,7 +9,7 @@ use aeterna_index::{
     RepositoryUpdate, RevisionChange, ShardSet,
 };
 
-use crate::support::Memory;
+use crate::support::{Memory, file, info};
 
 pub type Files = BTreeMap<Vec<u8>, FileEntry>;
 
@@ -112,6 +112,20 @@ impl Doc {
 }
 
 impl World {
+    /// Returns one repository, whose files are named by their numbers.
+    pub fn of_contents(contents: impl Iterator<Item = impl AsRef<[u8]>>) -> Self {
+        let mut world = Self::default();
+        let entries = contents.enumerate().map(|(number, content)| {
+            let entry = file(format!("{number}"), world.source.put(content.as_ref()));
+            (entry.path.clone(), entry)
+        });
+        let files = entries.collect();
+        let branches = [("main".to_owned(), Branch { commit: world.next_commit(), files })].into();
+        let repo = Repo { info: info(1, "a/b"), texts: Default::default(), branches };
+        world.repos.insert(repo.info.id, repo);
+        world
+    }
+
     pub fn next_commit(&mut self) -> String {
         self.commits += 1;
         format!("{:040x}", self.commits)

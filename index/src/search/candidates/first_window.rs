@@ -17,7 +17,7 @@ use crate::search::compile::query::Compiled;
 use crate::search::paging::cursor::Cursor;
 use crate::search::running::workers::Workers;
 use crate::search::snapshots::pin::ENLARGED;
-use crate::search::verify::read_ahead::{fetch_blobs, may_be_cold};
+use crate::search::verify::read_ahead::{fetch_blobs, is_mostly_cold};
 use crate::search::verify::window_size::MAX_PROMISING_BYTES;
 
 /// Bytes that a candidate counts for in a window besides its content.
@@ -110,7 +110,7 @@ fn read_while_rare(
             return Ok(true);
         }
         // Cold pages are better waited for all at once.
-        if unread[0].may_defer && !may_be_cold(segments) {
+        if unread[0].may_defer && !is_mostly_cold(segments) {
             unread.truncate((segments.len() - unread.len()).max(1));
         }
         read_all_lists(query, unread, workers)?;

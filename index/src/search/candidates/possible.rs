@@ -7,7 +7,7 @@ use regex_syntax::hir::Hir;
 use super::units::{Lookup, gram_sorter, grams_of, largest_segment, units_of};
 use crate::IndexError;
 use crate::document::RepositoryId;
-use crate::plan::{GramExpr, Runs, plan_syntax};
+use crate::plan::{Fragments, GramExpr, Runs, plan_syntax};
 use crate::rounds;
 use crate::search::results::response::Visible;
 use crate::shard::snapshot::Loaded;
@@ -72,13 +72,15 @@ fn possible_files(
     let live = |loaded| live_set(loaded, id, revision);
     let segments = || snapshot.segments.iter().filter_map(|loaded| Some((loaded, live(loaded)?)));
     if let Some((_, largest)) = largest_segment(segments().map(|(loaded, _)| (snapshot, loaded))) {
-        let lookup = Lookup { plan: &plan, rows: &rows, runs: runs.as_ref() };
+        let lookup = Lookup { plan: &plan, rows: &rows, runs: runs.as_ref(), fragments: None };
         let sort =
             gram_sorter(snapshot, largest, &Visible::All, grams_of(lookup.gram_expressions()))?;
         sort(&mut plan.expr)?;
         runs.iter_mut().try_for_each(|runs| runs.rarest_first(&sort))?;
     }
-    let lookup = Lookup { plan: &plan, rows: &rows, runs: runs.as_ref() };
+    let fragments = Fragments::new(syntax);
+    let lookup =
+        Lookup { plan: &plan, rows: &rows, runs: runs.as_ref(), fragments: fragments.as_ref() };
     let mut found = PossibleFiles { commit: indexed.commit.clone(), total: 0, paths: Vec::new() };
     for (loaded, live) in segments() {
         let view = loaded.segment.paged_view()?;

@@ -8,8 +8,9 @@
 
 use aeterna_query::{About, Field};
 
+use super::units::Lookup;
 use crate::IndexError;
-use crate::plan::{GramExpr, RowExpr, RunExpr, Runs};
+use crate::plan::{GramExpr, InLine, RunExpr, Runs};
 use crate::search::compile::query::{Atom, Compiled, Expr};
 use crate::search::snapshots::selection::selects;
 use crate::segment::postings::ListReader;
@@ -76,26 +77,27 @@ impl Screen<'_> {
             None if atom.plan.crosses_lines => {
                 has_grams(&atom.plan.expr, self.segment.content_lists())
             }
-            None => self.has_line(&atom.plan.expr, &atom.rows),
+            None => self.has_line(Lookup::from(atom).in_line()),
         }
     }
 
     fn has_runs(&self, runs: &Runs, needed: &RunExpr) -> bool {
         match needed {
-            RunExpr::Run(number) => {
-                self.has_line(&runs.runs[*number].expr, &runs.runs[*number].rows)
-            }
+            RunExpr::Run(number) => self.has_line(runs.runs[*number].in_line()),
             // The search for anchors may stop after the first part.
             RunExpr::And(parts) => parts.first().is_none_or(|part| self.has_runs(runs, part)),
             RunExpr::Or(branches) => branches.iter().any(|branch| self.has_runs(runs, branch)),
         }
     }
 
-    fn has_line(&self, grams: &GramExpr, rows: &RowExpr) -> bool {
-        match self.outline.is_sieved && !rows.is_always() {
-            true => self.segment.has_rows(self.outline, rows).unwrap_or(true),
+    fn has_line(&self, InLine { grams, rows, fragments }: InLine) -> bool {
+        let in_unit = match self.outline.is_sieved && !rows.is_always() {
+            true => self.segment.has_rows(self.outline, rows),
             false => has_grams(grams, self.segment.content_lists()),
-        }
+        };
+        let fragments = fragments.filter(|_| self.outline.long_lines.is_some());
+        let has_all = |runs: &Runs| self.has_runs(runs, &runs.needed);
+        in_unit || fragments.is_some_and(|fragments| fragments.runs().is_none_or(has_all))
     }
 }
 

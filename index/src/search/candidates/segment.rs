@@ -35,6 +35,9 @@ use crate::segment::tables::{Blob, PATH_BLOCK, section};
 use crate::shard::Snapshot;
 use crate::shard::snapshot::Loaded;
 
+/// Number of the rarest grams that are looked up among the names of definitions. Further ones exclude few documents.
+const NAME_LISTS: usize = 8;
+
 #[derive(Clone)]
 struct Sets {
     may: Bits,
@@ -145,19 +148,15 @@ impl SegmentCandidates<'_> {
         let mut lookups = Vec::with_capacity(query.atoms.len());
         for (number, atom) in query.atoms.iter().enumerate() {
             let may_defer = self.may_defer && can_defer(query, number);
-            let texts = finder.texts(atom, self.seen.as_ref(), may_defer);
-            lookups.push(rounds::both(texts, finder.defining(atom)));
+            lookups.push(finder.matching(atom, self.seen.as_ref(), may_defer));
         }
         let (mut texts, mut deferred) = (Vec::with_capacity(query.atoms.len()), Vec::new());
-        for (found, defining) in rounds::all(lookups).await {
+        for found in rounds::all(lookups).await {
             let (units, documents, bytes) = found?;
-            let mut documents = documents.unwrap_or_else(|| {
+            let documents = documents.unwrap_or_else(|| {
                 deferred.push(texts.len());
                 Bits::all(left.len())
             });
-            if let Some(defining) = defining? {
-                documents.and(&defining);
-            }
             read.units.push(units);
             read.bytes += bytes;
             texts.push(documents);
@@ -185,8 +184,7 @@ impl SegmentCandidates<'_> {
         self.read().is_some_and(|read| !read.may.is_empty())
     }
 
-    /// Returns whether a unit may have a match of an atom. A match that spans units needs only one such unit, unless a
-    /// line of its content is cut.
+    /// Returns whether a unit may have a match of an atom. A match that spans units needs only one such unit.
     pub(crate) fn may_hold(&self, atom: usize, unit: u32) -> bool {
         self.read().is_some_and(|read| read.units[atom].units.contains(unit))
             && self.shortcuts(atom).is_none_or(|shortcuts| shortcuts.may_hold(unit))
@@ -446,6 +444,25 @@ impl Finder<'_, '_> {
         counts.filter(|(_, count)| *count > 0).collect()
     }
 
+    /// Like [`Self::texts`], but leaves out the documents that lack a definition which the atom asks for.
+    async fn matching(
+        &self,
+        atom: &Atom,
+        seen: Option<&Bits>,
+        may_defer: bool,
+    ) -> Result<(AtomUnits, Option<Bits>, u64), IndexError> {
+        // Only a cold segment looks up the names before it knows that any text may match, which saves it rounds.
+        let is_early = atom.symbol.is_some() && self.view.may_be_cold();
+        let early = async { if is_early { self.defining(atom).await } else { Ok(None) } };
+        let (found, early) = rounds::both(self.texts(atom, seen, may_defer), early).await;
+        let ((units, mut documents, bytes), early) = (found?, early?);
+        if let Some(documents) = documents.as_mut().filter(|documents| !documents.is_empty()) {
+            let defining = if is_early { early } else { self.defining(atom).await? };
+            defining.iter().for_each(|defining| documents.and(defining));
+        }
+        Ok((units, documents, bytes))
+    }
+
     /// Returns the units to search for an atom, the documents whose text may match, and the bytes read from lists. The
     /// documents are `None` if the atom is deferred.
     async fn texts(
@@ -539,7 +556,7 @@ impl Finder<'_, '_> {
         };
         let blobs = match scope.name.as_ref().and_then(|name| folded_name(name.as_bytes())) {
             Some(name) => Some(symbols.defining(&name).await?),
-            None => symbols.may_define(&atom.plan.expr).await?,
+            None => symbols.may_define(&atom.plan.expr.first_conditions(NAME_LISTS)).await?,
         };
         let Some(mut blobs) = blobs else { return Ok(None) };
         // Documents with missing definitions remain, so that the answer can count them.

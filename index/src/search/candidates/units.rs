@@ -7,13 +7,13 @@ use std::sync::Arc;
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::RepositoryId;
-use crate::plan::{GramExpr, Plan, RowExpr, RunExpr, RunSet, Runs};
+use crate::plan::{Fragments, GramExpr, InLine, Plan, RowExpr, RunExpr, RunSet, Runs};
 use crate::rounds;
 use crate::search::compile::query::{Atom, Compiled};
 use crate::search::results::response::Visible;
-use crate::segment::View;
 use crate::segment::postings::ListReader;
 use crate::segment::tables::{Layout, PATH_BLOCK, section};
+use crate::segment::{Outline, View};
 use crate::shard::Snapshot;
 use crate::shard::snapshot::Loaded;
 use crate::trigram::Gram;
@@ -147,7 +147,7 @@ pub(crate) async fn units_of_text(
     seen: Option<&Bits>,
 ) -> Result<Bits, IndexError> {
     let rows = RowExpr::all_of(plan.rows.clone());
-    let lookup = Lookup { plan, rows: &rows, runs: None };
+    let lookup = Lookup { plan, rows: &rows, runs: None, fragments: None };
     Ok(units_of(loaded, view, lookup, seen).await?.0.units)
 }
 
@@ -157,15 +157,21 @@ pub(crate) struct Lookup<'a> {
     pub(crate) plan: &'a Plan,
     pub(crate) rows: &'a RowExpr,
     pub(crate) runs: Option<&'a Runs>,
+    pub(crate) fragments: Option<&'a Fragments>,
 }
 
 impl<'a> From<&'a Atom> for Lookup<'a> {
     fn from(atom: &'a Atom) -> Self {
-        Self { plan: &atom.plan, rows: &atom.rows, runs: atom.runs.as_ref() }
+        let (runs, fragments) = (atom.runs.as_ref(), atom.fragments.as_ref());
+        Self { plan: &atom.plan, rows: &atom.rows, runs, fragments }
     }
 }
 
 impl<'a> Lookup<'a> {
+    pub(super) fn in_line(self) -> InLine<'a> {
+        InLine { grams: &self.plan.expr, rows: self.rows, fragments: self.fragments }
+    }
+
     pub(crate) fn gram_expressions(self) -> impl Iterator<Item = &'a GramExpr> {
         let runs = self.runs.into_iter().flat_map(|runs| &runs.runs);
         runs.map(|run| &run.expr).chain([&self.plan.expr])
@@ -176,21 +182,23 @@ impl<'a> Lookup<'a> {
 pub(crate) async fn units_of(
     loaded: &Loaded,
     view: &View<'_>,
-    Lookup { plan, rows, runs }: Lookup<'_>,
+    lookup: Lookup<'_>,
     seen: Option<&Bits>,
 ) -> Result<(AtomUnits, u64), IndexError> {
+    let Lookup { plan, runs, .. } = lookup;
     let lists = loaded.segment.content_lists()?;
     let mut reader = UnitReader::of_contents(&lists, view, seen);
     if plan.crosses_lines {
         view.fetch_section(section::WIDE).await;
     }
     let Some(runs) = runs else {
-        let units = reader.matching(view, plan, rows).await?;
+        let units = reader.matching(view, lookup).await?;
         return Ok((AtomUnits { units, anchors: 0 }, reader.bytes));
     };
-    let mut found = reader.anchors(view, runs, &runs.needed, reader.visible()).await?;
+    let parts = Parts { runs, ranges: view.segment.wide(view, true), few: FEW_UNITS };
+    let mut found = reader.anchors(view, parts, &runs.needed, reader.visible()).await?;
     if found.units.count() > MANY_ANCHORS {
-        reader.wide = touched(view.segment.wide(view, true), &found.units).into();
+        reader.wide = touched(parts.ranges, &found.units).into();
         found.units.and(&reader.read(&plan.expr, None).await?);
     }
     Ok((found, reader.bytes))
@@ -246,6 +254,16 @@ struct Sifting<'s> {
     within: Option<&'s Bits>,
 }
 
+/// The runs or the fragments of a pattern.
+#[derive(Clone, Copy)]
+struct Parts<'p> {
+    runs: &'p Runs,
+    /// Ranges of units over which the parts of one match can be spread.
+    ranges: &'p [(u32, u32)],
+    /// Number of anchors at which no further parts are looked up.
+    few: u32,
+}
+
 type Anchors<'f> = Pin<Box<dyn Future<Output = Result<AtomUnits, IndexError>> + Send + 'f>>;
 
 struct UnitReader<'a> {
@@ -254,7 +272,7 @@ struct UnitReader<'a> {
     wide: Cow<'a, [(u32, u32)]>,
     units: u32,
     bytes: u64,
-    /// Units without lists, which always remain candidates.
+    /// Units that an earlier version left without lists, which always remain candidates.
     always: Bits,
     /// Units with visible texts, or `None` for all. Intermediate results are restricted to these units, so that hidden
     /// texts do not influence which lists are read.
@@ -266,7 +284,7 @@ struct UnitReader<'a> {
 impl<'a> UnitReader<'a> {
     /// Creates a reader for patterns within a line.
     fn of_contents(lists: &'a ListReader<'a>, view: &View<'a>, seen: Option<&'a Bits>) -> Self {
-        let (units, wide) = (view.units.len(), view.segment.wide(view, false).into());
+        let (units, wide) = (view.units.len(), view.cut_without_overlap().into());
         let mut always = Bits::none(units);
         (0..view.unlisted.len()).for_each(|at| always.insert(view.unlisted.get(at)));
         let few = if view.outline.is_small { 0 } else { FEW_UNITS };
@@ -278,15 +296,10 @@ impl<'a> UnitReader<'a> {
     }
 
     /// Returns the units of a pattern without runs. If it crosses lines, these are all units of their texts.
-    async fn matching(
-        &mut self,
-        view: &View<'a>,
-        plan: &Plan,
-        rows: &RowExpr,
-    ) -> Result<Bits, IndexError> {
-        let visible = self.visible();
+    async fn matching(&mut self, view: &View<'a>, lookup: Lookup<'_>) -> Result<Bits, IndexError> {
+        let (Lookup { plan, rows, .. }, visible) = (lookup, self.visible());
         if !plan.crosses_lines {
-            return self.in_lines(view, &plan.expr, rows, &visible).await;
+            return self.in_lines(view, lookup.in_line(), &visible).await;
         }
         self.wide = view.segment.wide(view, true).into();
         let mut units = self.read(&plan.expr, Some(Sifting { view, rows, within: None })).await?;
@@ -294,46 +307,96 @@ impl<'a> UnitReader<'a> {
         Ok(units)
     }
 
-    /// Returns the units of `within` that may have a line with these grams and rows.
+    /// Returns units of `within`, one of which every match touches.
     async fn in_lines(
+        &mut self,
+        view: &View<'_>,
+        pattern: InLine<'_>,
+        within: &Bits,
+    ) -> Result<Bits, IndexError> {
+        let mut units = self.in_units(view, pattern.grams, pattern.rows, within).await?;
+        if let Some((fragments, lines)) = pattern.fragments.zip(view.outline.long_lines.as_ref()) {
+            let mut cut = lines.units.clone();
+            cut.and(within);
+            if !cut.is_empty()
+                && let Some(runs) = fragments.runs()
+            {
+                let parts = Parts { runs, ranges: &lines.ranges, few: 0 };
+                cut = self.anchors(view, parts, &runs.needed, cut).await?.units;
+            }
+            units.or(&cut);
+        }
+        Ok(units)
+    }
+
+    /// Returns the units of `within` that may have these grams and rows.
+    async fn in_units(
         &mut self,
         view: &View<'_>,
         expr: &GramExpr,
         rows: &RowExpr,
         within: &Bits,
     ) -> Result<Bits, IndexError> {
-        let has_many_rows = match view.outline.is_small {
-            true => view.outline.is_sieved && rows.least_rows() >= FEW_LISTS,
+        let Outline { is_small, is_sieved, is_listed, .. } = *view.outline;
+        let has_many_rows = match is_small {
+            true => is_sieved && rows.least_rows() >= FEW_LISTS,
             false => view.has_sieves() && rows.least_rows() >= MANY_ROWS,
         };
         // The sieves of the history are too narrow to replace lists.
         let is_sifted = has_many_rows && view.segment.meta.layout == Layout::Code;
-        let expr = if is_sifted { &rarest_grams(expr) } else { expr };
-        let mut units = self.read(expr, Some(Sifting { view, rows, within: Some(within) })).await?;
-        units.and(within);
+        let first = || match is_sifted {
+            true => Cow::Owned(expr.first_conditions(FEW_LISTS)),
+            false => Cow::Borrowed(expr),
+        };
+        let mut units = within.clone();
+        // In a small segment, a row of the sieve costs less than finding a list.
+        if is_small && is_sieved && is_listed && !view.may_be_cold() {
+            view.sift(rows, &mut units).await?;
+            if units.is_empty() {
+                return Ok(units);
+            }
+            let first = first();
+            self.fetch_lists(&first).await?;
+            self.narrow(&first, &mut units)?;
+        } else {
+            units.and(
+                &self.read(&first(), Some(Sifting { view, rows, within: Some(within) })).await?,
+            );
+        }
+        // Random data fills its sieve, so only the other lists can rule it out.
+        if let Some(dense) = view.outline.dense.as_ref().filter(|_| is_sifted) {
+            let mut left = units.clone();
+            left.and(dense);
+            if !left.is_empty() {
+                self.lists.fetch_lists(&grams_of([expr])).await?;
+                self.narrow(expr, &mut left)?;
+                units.and_not(dense);
+                units.or(&left);
+            }
+        }
         Ok(units)
     }
 
-    /// Returns the units of `within` that may contain the pattern's rarest run, in texts that also have its other
-    /// runs. Every match overlaps one of these units.
+    /// Returns the units of `within` that may contain the pattern's rarest part, in ranges that also have its other
+    /// parts. Every match overlaps one of these units.
     fn anchors<'f>(
         &'f mut self,
         view: &'f View<'f>,
-        runs: &'f Runs,
+        of: Parts<'f>,
         needed: &'f RunExpr,
         mut within: Bits,
     ) -> Anchors<'f> {
         Box::pin(async move {
             match needed {
                 RunExpr::Run(number) => {
-                    let run = &runs.runs[*number];
-                    let units = self.in_lines(view, &run.expr, &run.rows, &within).await?;
+                    let units =
+                        self.in_lines(view, of.runs.runs[*number].in_line(), &within).await?;
                     Ok(AtomUnits { units, anchors: 1 << number })
                 }
                 RunExpr::Or(branches) => {
                     let mut all = AtomUnits::none(self.units);
                     for branch in branches {
-                        let found = self.anchors(view, runs, branch, within.clone()).await?;
+                        let found = self.anchors(view, of, branch, within.clone()).await?;
                         all.units.or(&found.units);
                         all.anchors |= found.anchors;
                     }
@@ -342,12 +405,12 @@ impl<'a> UnitReader<'a> {
                 RunExpr::And(parts) => {
                     let mut rarest: Option<AtomUnits> = None;
                     for part in parts {
-                        let found = self.anchors(view, runs, part, within.clone()).await?;
-                        within.and(&spread(view.segment.wide(view, true), found.units.clone()));
+                        let found = self.anchors(view, of, part, within.clone()).await?;
+                        within.and(&spread(of.ranges, found.units.clone()));
                         rarest.iter_mut().for_each(|rarest| rarest.units.and(&within));
                         let both = rarest.into_iter().chain([found]);
                         rarest = both.min_by_key(|it| it.units.count());
-                        if rarest.as_ref().is_some_and(|it| it.units.count() <= FEW_UNITS) {
+                        if rarest.as_ref().is_some_and(|it| it.units.count() <= of.few) {
                             break;
                         }
                     }
@@ -391,7 +454,7 @@ impl<'a> UnitReader<'a> {
         if !self.lists.may_be_cold() {
             return Ok(());
         }
-        let rarest = if self.few > 0 { rarest_grams(expr) } else { expr.clone() };
+        let rarest = if self.few > 0 { expr.first_conditions(FEW_LISTS) } else { expr.clone() };
         let (first, all) = (grams_of([&rarest]), grams_of([expr]));
         self.lists.fetch_lists(&first).await?;
         if first.len() < all.len() {
@@ -413,6 +476,16 @@ impl<'a> UnitReader<'a> {
             GramExpr::Or(children) => self.or(children),
             GramExpr::And(children) => self.and(children),
         }
+    }
+
+    /// Removes the units that lack the grams, and reads no further lists once none is left.
+    fn narrow(&mut self, expr: &GramExpr, units: &mut Bits) -> Result<(), IndexError> {
+        match expr {
+            _ if units.is_empty() => {}
+            GramExpr::And(all) => all.iter().try_for_each(|one| self.narrow(one, units))?,
+            _ => units.and(&self.evaluate(expr)?),
+        }
+        Ok(())
     }
 
     /// Reads the lists of the rarest grams, which come first, until few units are left.
@@ -444,15 +517,6 @@ impl<'a> UnitReader<'a> {
             units.or(&self.evaluate(child)?);
         }
         Ok(units)
-    }
-}
-
-/// Keeps the first [`FEW_LISTS`] conditions of each AND.
-fn rarest_grams(expr: &GramExpr) -> GramExpr {
-    match expr {
-        GramExpr::And(all) => GramExpr::And(all.iter().take(FEW_LISTS).map(rarest_grams).collect()),
-        GramExpr::Or(any) => GramExpr::Or(any.iter().map(rarest_grams).collect()),
-        other => other.clone(),
     }
 }
 

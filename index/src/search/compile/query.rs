@@ -13,7 +13,9 @@ use memchr::memmem::Finder;
 use regex_syntax::hir::Hir;
 
 use crate::languages::Language;
-use crate::plan::{GramExpr, Plan, RowExpr, Runs, plan_with_rows, rows_across_repetitions};
+use crate::plan::{
+    Barriers, Fragments, GramExpr, Plan, RowExpr, Runs, plan_with_rows, rows_across_repetitions,
+};
 use crate::symbols::SymbolKind;
 use crate::symbols::package::components;
 use crate::ticket::Test;
@@ -109,6 +111,9 @@ pub(crate) struct Atom {
     pub(crate) stricter_rows: Option<RowExpr>,
     /// The parts within lines of a pattern that crosses lines, if they narrow the search.
     pub(crate) runs: Option<Runs>,
+    /// Set if the pattern stays within a line, and its matches can be long.
+    pub(crate) fragments: Option<Fragments>,
+    pub(crate) barriers: Barriers,
     pub(crate) finds: Finds,
     pub(crate) in_content: bool,
     pub(crate) in_path: bool,
@@ -407,6 +412,8 @@ impl Compiled {
         };
         let (plan, rows) = plan_with_rows(&pattern, &syntax);
         let runs = if plan.crosses_lines { Runs::new(&syntax) } else { None };
+        let fragments = if plan.crosses_lines { None } else { Fragments::new(&syntax) };
+        let barriers = Barriers::new(&syntax);
         let stricter_rows = rows_across_repetitions(&syntax).filter(|stricter| *stricter != rows);
         let finds = match &plan.literal {
             Some(text) => Finds::Needle(Box::new(Finder::new(text).into_owned())),
@@ -449,6 +456,8 @@ impl Compiled {
             rows,
             stricter_rows,
             runs,
+            fragments,
+            barriers,
             finds,
             in_content,
             in_path,

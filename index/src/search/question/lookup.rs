@@ -90,6 +90,8 @@ impl<'a> Lookup<'a> {
             .zip(&self.pieces)
             .filter(|(_, count)| **count > 0)
             .for_each(|(unit, _)| units.insert(unit));
+        // Random data has the trigrams of most short words.
+        self.segment.view.outline.dense.iter().for_each(|dense| units.and_not(dense));
         for (number, term) in question.terms.iter().enumerate() {
             let mut frequency = 0;
             self.containing(lists, term.key(), units.clone())?.iter().for_each(|unit| {

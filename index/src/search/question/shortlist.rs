@@ -298,7 +298,8 @@ impl Estimator<'_> {
             }
         }
         if level == 0 {
-            (0..segment.view.unlisted.len()).for_each(|at| add(segment.view.unlisted.get(at)));
+            let dense = segment.view.outline.dense.iter().flat_map(Bits::iter);
+            dense.chain(segment.view.unlisted.iter()).for_each(add);
         }
         in_name.iter().chain(defining).chain(named).for_each(|set| documents.or(set));
         documents.and(scope);

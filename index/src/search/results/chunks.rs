@@ -9,6 +9,7 @@ use crate::search::rank::lines::best_hits;
 use crate::search::rank::score::symbol_at;
 use crate::search::verify::line_feeds::count_line_feeds;
 use crate::search::verify::verifier::{Hit, Interrupted, SYMBOL_STEPS, Verified, Verifier};
+use crate::segment::cuts::code_points;
 use crate::segment::symbols::StoredSymbol;
 use crate::segment::tables::Blob;
 
@@ -163,7 +164,11 @@ impl Verifier<'_> {
             hits = rest;
             let mut stretch = self.stretch(verified.segment, from, pieces.clone())?;
             from = FirstPiece { number: pieces.start, offset: stretch.offset };
-            if blob.cut_line {
+            if blob.cut_line
+                && let Some(lines) = &candidates.view.outline.long_lines
+            {
+                stretch.column = lines.column(candidates.view.pieces.get(pieces.start).unit);
+            } else if blob.cut_line {
                 self.advance(verified.segment, &blob, &mut column, stretch.offset)?;
                 stretch.column = column.column;
             }
@@ -180,7 +185,7 @@ impl Verifier<'_> {
         Ok(())
     }
 
-    /// Moves to the piece that starts at `to`.
+    /// Moves to the piece that starts at `to`, in a segment of an earlier version, which has no columns of its cuts.
     fn advance(
         &mut self,
         segment: u32,
@@ -522,16 +527,6 @@ impl<'a> Cursor<'a> {
             column: self.column + code_points(&text[next..at]) + 1,
         }
     }
-}
-
-/// Each invalid byte counts as one character.
-fn code_points(text: &[u8]) -> u32 {
-    if text.is_ascii() {
-        return text.len() as u32;
-    }
-    text.utf8_chunks()
-        .map(|chunk| chunk.valid().chars().count() + chunk.invalid().len())
-        .sum::<usize>() as u32
 }
 
 #[cfg(test)]

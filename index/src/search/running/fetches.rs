@@ -2,13 +2,14 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 
 use super::budget::Budget;
 use super::turns::Turns;
 use crate::remote::wait::Waiter;
+use crate::residency::Faults;
 use crate::search::gaps::gap::{Gap, GapReason};
 use crate::search::results::response::{Relation, SearchOutcome};
 
@@ -20,7 +21,7 @@ const MAX_RESERVED: Duration = Duration::from_millis(500);
 /// The waits of one search, on all of its threads.
 pub(crate) struct Fetches {
     turns: Arc<Turns>,
-    started: Instant,
+    faults: Arc<Faults>,
     budget: Mutex<Option<Arc<Budget>>>,
     /// The first file that could not be read.
     failure: Mutex<Option<PathBuf>>,
@@ -28,7 +29,7 @@ pub(crate) struct Fetches {
 
 impl Fetches {
     pub(crate) fn new(turns: Arc<Turns>) -> Self {
-        Self { turns, started: Instant::now(), budget: Mutex::default(), failure: Mutex::default() }
+        Self { turns, faults: Arc::default(), budget: Mutex::default(), failure: Mutex::default() }
     }
 
     /// Limits further waits by a budget, and returns it.
@@ -50,8 +51,8 @@ impl Fetches {
 }
 
 impl Waiter for Fetches {
-    fn started(&self) -> Instant {
-        self.started
+    fn faults(&self) -> Arc<Faults> {
+        Arc::clone(&self.faults)
     }
 
     /// A stalled bucket leaves half of the time for searching the other shards again.

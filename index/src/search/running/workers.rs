@@ -11,8 +11,8 @@ use parking_lot::Mutex;
 use super::helpers::Helpers;
 use super::turns::{Turn, Turns};
 use crate::remote::wait;
+use crate::residency::are_all_cold;
 use crate::rounds;
-use crate::segment::file::is_faulting;
 use crate::sort::SharedSort;
 
 /// A search with less work than this wakes no other thread, which would add a sixth to its processor time.
@@ -93,7 +93,7 @@ impl<'a> Workers<'a> {
             let spent = began.elapsed();
             // Other threads hide the waits for a disk, which no estimate foresees.
             if spent >= self.alone
-                && (self.is_long(began, spent, made.len(), left.len()) || is_faulting())
+                && (self.is_long(began, spent, made.len(), left.len()) || are_all_cold())
             {
                 break;
             }

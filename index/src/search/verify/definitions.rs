@@ -89,16 +89,18 @@ impl Verifier<'_> {
         Ok(found)
     }
 
-    /// Returns the pieces of a content that may have a match of an atom, each with its offset.
+    /// Returns the pieces of a content in which a name with a match of an atom may start, each with its offset.
     fn candidate_pieces(&self, number: usize, segment: u32, blob: &Blob) -> Vec<(u32, Piece)> {
         let candidates = &self.segments[segment as usize];
-        let (mut pieces, mut offset) = (Vec::new(), 0);
-        for piece in blob.piece_range().map(|piece| candidates.view.pieces.get(piece)) {
-            if candidates.may_hold(number, piece.unit) {
+        let (mut pieces, mut offset) = (Vec::<(u32, Piece)>::new(), blob.length);
+        for piece in blob.piece_range().rev().map(|piece| candidates.view.pieces.get(piece)) {
+            offset = offset.saturating_sub(piece.length);
+            let continues = pieces.last().is_some_and(|(_, next)| next.line == piece.line);
+            if continues || candidates.may_hold(number, piece.unit) {
                 pieces.push((offset, piece));
             }
-            offset += piece.length;
         }
+        pieces.reverse();
         pieces
     }
 }

@@ -6,6 +6,7 @@ mod definitions;
 pub(super) mod expression;
 pub(super) mod interruptible;
 pub(super) mod line_feeds;
+mod long_lines;
 pub(super) mod matches;
 pub(super) mod merge;
 pub(super) mod read_ahead;

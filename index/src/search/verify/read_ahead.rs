@@ -6,20 +6,30 @@ use aeterna_query::Field;
 
 use super::verifier::Verified;
 use crate::IndexError;
+use crate::residency::{are_all_cold, has_faulted};
 use crate::rounds::{self, Pause};
 use crate::search::candidates::order::Candidate;
 use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::compile::query::{Atom, Compiled};
 use crate::search::running::shared::Running;
-use crate::segment::file::is_faulting;
 
 /// Number of documents of a long window whose records are fetched together.
 const BATCH_DOCUMENTS: usize = 8 << 10;
 /// Compressed text that is requested at once, in bytes. The next part is requested before one is verified.
 const PART_BYTES: u64 = 8 << 20;
 
+/// Returns whether some of the segments may be cold.
 pub(crate) fn may_be_cold(segments: &[SegmentCandidates]) -> bool {
-    is_faulting() || segments.iter().any(|segment| segment.loaded.segment.file().is_remote())
+    has_faulted() || has_remote(segments)
+}
+
+/// Returns whether so much is cold that it pays to ask for all pages of a step before trying any.
+pub(crate) fn is_mostly_cold(segments: &[SegmentCandidates]) -> bool {
+    are_all_cold() || has_remote(segments)
+}
+
+fn has_remote(segments: &[SegmentCandidates]) -> bool {
+    segments.iter().any(|segment| segment.loaded.segment.file().is_remote())
 }
 
 /// Returns the documents of each segment that has candidates and may be cold.
@@ -138,13 +148,14 @@ impl Units {
     pub(crate) fn add_searched(&mut self, running: Running, candidate: Candidate) {
         let Running { query, segments, .. } = running;
         let segment = &segments[candidate.segment as usize];
-        let all = segment.blob_of(candidate.document).piece_range();
+        let blob = segment.blob_of(candidate.document);
+        let all = blob.piece_range();
         let mut added = all.start;
         for piece in all.clone() {
             let unit = segment.view.pieces.get(piece).unit;
             for (number, atom) in query.atoms.iter().enumerate() {
                 if segment.may_hold(number, unit) {
-                    let reach = reach(query, atom);
+                    let reach = reach(query, atom).max(u32::from(blob.cut_line));
                     let end = all.end.min(piece.saturating_add(reach).saturating_add(1));
                     let pieces = piece.saturating_sub(reach).max(added)..end;
                     self.add_pieces(segments, candidate.segment, pieces);
@@ -180,7 +191,7 @@ pub(crate) fn verify_in_parts(
         if running.budget.has_run_out() {
             break;
         }
-        let batch = match may_be_cold(running.segments) {
+        let batch = match is_mostly_cold(running.segments) {
             true => batch.to_vec(),
             false => verify(batch, false)?,
         };
@@ -288,7 +299,9 @@ pub(crate) fn fetch_results(running: Running, found: &[Verified]) {
         let segment = &segments[verified.segment as usize];
         let hits = &verified.hits[..verified.hits.len().min(running.matches_of_result())];
         let mut next_line = u32::MAX;
-        for piece in segment.blob_of(verified.document).piece_range().rev() {
+        let blob = segment.blob_of(verified.document);
+        // Only the bytes around a match in a long line are shown, and verification has fetched those.
+        for piece in blob.piece_range().rev().filter(|_| !blob.cut_line) {
             let piece = segment.view.pieces.get(piece);
             let first = hits.partition_point(|hit| hit.line.saturating_add(context) < piece.line);
             if hits.get(first).is_some_and(|hit| hit.line.saturating_sub(context) < next_line) {

@@ -9,7 +9,7 @@ use crate::search::running::pace::Pace;
 /// Number of matches in one unit between two checks of the limits.
 const MATCHES_PER_CHECK: u64 = 4_096;
 
-/// Search for an atom in one text: a piece or a whole content.
+/// Search for an atom in one text: a piece, a span or a whole content.
 pub(crate) struct Scan<'a> {
     pub(crate) atom: &'a Atom,
     pub(crate) number: usize,
@@ -59,6 +59,7 @@ impl Scan<'_> {
                 false => u32::from(memchr::memchr(b'\n', between).is_some()),
             };
             line += feeds;
+            found.outermost = (if is_first { start } else { found.outermost.0 }, start);
             found.lines += u64::from(std::mem::take(&mut is_first) || feeds > 0);
             found.count += 1;
             if is_kept {

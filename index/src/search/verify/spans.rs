@@ -1,10 +1,11 @@
-//! Searches a content for a pattern that crosses lines, reading only the pieces that its matches can touch.
+//! Searches a content whose matches may span pieces, reading only the pieces that they can touch.
 //!
 //! A *span* is a range of pieces around [anchors](crate::plan::Runs). No match lies outside of the spans or includes
 //! the line feed at the end of one, so searching each span separately finds the matches of the whole content.
 
 use std::ops::Range;
 
+use super::line_feeds::count_line_feeds;
 use super::scan::Scan;
 use super::verifier::{AtomMatches, Interrupted, Verifier};
 use crate::plan::{Borders, RunSet, Runs, States};
@@ -15,7 +16,6 @@ use crate::segment::tables::Blob;
 const MAX_GROWTH: u32 = 4;
 
 impl<'a> Verifier<'a> {
-    /// Finds the matches of an atom in a content whose pieces end with lines.
     pub(crate) fn scan_spans(
         &mut self,
         number: usize,
@@ -28,19 +28,28 @@ impl<'a> Verifier<'a> {
         let all = record.piece_range();
         let length = |pieces: Range<u32>| pieces.map(|it| view.pieces.get(it).length).sum::<u32>();
         let (mut from, mut offset) = (all.start, 0);
+        let mut last_line = None;
         while let Some(span) = self.next_span(number, segment, &record, from)? {
             offset += length(from..span.start);
             let (first, end) = (view.pieces.get(span.start), offset + length(span.clone()));
             let scan = Scan { atom, number, offset, line: first.line, last: span.end == all.end };
-            if span.len() == 1 {
+            let text = if span.len() == 1 {
                 let slot = self.load(segment, first.unit)?;
-                self.scan(&scan, self.slice(slot, segment, &first)?, found)?;
+                self.slice(slot, segment, &first)?
             } else if span == all {
                 self.load_whole(segment, blob)?;
-                self.scan(&scan, &self.whole, found)?;
+                &self.whole
             } else {
-                let text = self.text(segment, &record, offset..end)?;
-                self.scan(&scan, &text, found)?;
+                self.load_pieces(segment, span.clone())?;
+                &self.whole
+            };
+            let before = found.count;
+            self.scan(&scan, text, found)?;
+            // A long line counts once, even if several spans have matches in it.
+            if record.cut_line && found.count > before {
+                let line_at = |at: usize| Some(first.line + count_line_feeds(&text[..at]));
+                found.lines -= u64::from(line_at(found.outermost.0) == last_line);
+                last_line = line_at(found.outermost.1);
             }
             if self.has_enough(atom, found) {
                 break;
@@ -50,9 +59,8 @@ impl<'a> Verifier<'a> {
         Ok(())
     }
 
-    /// Returns the next span of a content whose pieces end with lines. `from` is its first piece, or the end of the
-    /// previous span.
-    pub(crate) fn next_span(
+    /// Returns the next span of a content. `from` is its first piece, or the end of the previous span.
+    fn next_span(
         &mut self,
         number: usize,
         segment: u32,
@@ -60,6 +68,9 @@ impl<'a> Verifier<'a> {
         from: u32,
     ) -> Result<Option<Range<u32>>, Interrupted> {
         let (candidates, end) = (&self.segments[segment as usize], blob.piece_range().end);
+        if blob.cut_line {
+            return self.next_cut_span(number, segment, from..end);
+        }
         let Some(runs) = &self.query.atoms[number].runs else {
             let may_hold =
                 |piece| candidates.may_hold(number, candidates.view.pieces.get(piece).unit);

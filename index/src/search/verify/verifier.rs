@@ -43,6 +43,8 @@ pub(crate) struct AtomMatches {
     /// Number of all matches.
     pub(crate) count: u64,
     pub(crate) lines: u64,
+    /// Offsets of the first and the last match in the latest text that had any, from the start of that text.
+    pub(crate) outermost: (usize, usize),
     /// Whether the atom matches the content, the path or a symbol.
     pub(crate) matched: bool,
 }
@@ -359,20 +361,12 @@ impl<'a> Verifier<'a> {
         if record.omitted != 0 {
             return Ok(found);
         }
-        if record.pieces > 1 && atom.plan.crosses_lines && !record.cut_line {
+        if record.pieces > 1 && (atom.plan.crosses_lines || record.cut_line) {
             self.scan_spans(number, segment, blob, &mut found)?;
             return Ok(found);
         }
-        if record.pieces == 0 || record.cut_line {
-            let first =
-                record.piece_range().next().map(|piece| candidates.view.pieces.get(piece).unit);
-            if first.is_some_and(|unit| !candidates.may_hold(number, unit)) {
-                return Ok(found);
-            }
-            self.load_whole(segment, blob)?;
-            let scan = Scan { atom, number, offset: 0, line: 0, last: true };
-            self.scan(&scan, &self.whole, &mut found)?;
-            return Ok(found);
+        if record.pieces == 0 {
+            self.scan(&Scan { atom, number, offset: 0, line: 0, last: true }, &[], &mut found)?;
         }
         let mut offset = 0;
         for piece in record.piece_range() {

@@ -287,7 +287,11 @@ impl Windows {
             1,
             || running.verifier(keep),
             |verifier, batch: &[Candidate]| {
-                if !is_requested && running.segments[batch[0].segment as usize].view.may_be_cold() {
+                let is_cold = |same: &[Candidate]| {
+                    running.segments[same[0].segment as usize].view.may_be_cold()
+                };
+                if !is_requested && batch.chunk_by(|a, b| a.segment == b.segment).rev().any(is_cold)
+                {
                     return Ok(None);
                 }
                 let mut found = Vec::new();

@@ -44,7 +44,8 @@ impl Shard {
 
     /// Returns the smallest segments that fit into one, in ascending order of size: those of code, and those of pull requests.
     fn mergeable<'a>(&self, snapshot: &'a Snapshot) -> [Vec<&'a Loaded>; 2] {
-        let all = snapshot.segments.iter().filter(|loaded| !self.has_text_only(loaded));
+        let may_grow = |loaded: &&Loaded| !self.has_text_only(loaded) && !loaded.segment.is_full();
+        let all = snapshot.segments.iter().filter(may_grow);
         let (proposed, code): (Vec<&Loaded>, _) =
             all.partition(|loaded| snapshot.is_of_pull_requests(loaded));
         [code, proposed].map(|mut segments| {
