@@ -18,6 +18,8 @@ const MIN_LETTERS: usize = 5;
 const MAX_LETTERS: usize = 64;
 /// Names of this many letters may have two typos next to each other.
 const LONG_NAME: usize = 8;
+/// Each place for a typo is a term of the search, which every segment is tested for.
+const MAX_GAPS: usize = 8;
 /// Number of files that are searched for spellings, and of matches in each.
 const FILES: usize = 30;
 const MATCHES: usize = 20;
@@ -25,8 +27,8 @@ const MAX_OFFERS: usize = 3;
 /// Limits of the search for spellings. On a large index, the definitions of the best files are compared first.
 const TIME_LIMIT: Duration = Duration::from_secs(1);
 const MAX_BYTES: u64 = 64 << 20;
-/// The start of a definition's name. It has a limited length, so that the engine can look the name up in its table.
-const NAME_START: &str = "^_?_?_?";
+/// The start of a name. It has a limited length, so that the engine can look the name up in its table.
+const NAME_START: &str = "_?_?_?";
 
 fn offer(word: &OnlyWord, code: &str, message: String, rewrite: String) -> SearchNotice {
     let position = Some(Span::from((word.position.start, word.position.end)));
@@ -82,29 +84,30 @@ impl Advisor<'_> {
             return;
         }
         let advisor = Advisor { until: self.until.min(Instant::now() + TIME_LIMIT), ..*self };
-        let whole = name.pattern(0..name.letters.len());
+        let whole = name.pattern(0..name.letters.len(), Style::Any);
         let same_words = match word.is_symbol {
-            true => Qualifier::Symbol.matching(&format!("{NAME_START}{whole}$")),
-            false => Qualifier::Content.matching(&format!(r"\b_*{whole}\b")),
+            true => Qualifier::Symbol.matching(&format!("^{NAME_START}{whole}$")),
+            false => Qualifier::Content.matching(&format!(r"\b{NAME_START}{whole}\b")),
         };
-        let same_words = name.has_several_words().then_some(same_words);
-        for terms in same_words.into_iter().chain([name.typos()]) {
+        let searches = match name.has_several_words() {
+            true => vec![same_words, name.typos(Style::Typed), name.typos(Style::Opposite)],
+            false => vec![name.typos(Style::Typed)],
+        };
+        let mut names = Vec::new();
+        for terms in searches {
             let request = self.probe(typed.with_term(word.term.clone(), &terms), FILES);
             let request = request.with_chunks(true).with_context(0).with_ranges(MATCHES);
-            let Some((results, _)) = advisor.run(request.with_bytes(MAX_BYTES)) else { return };
-            let names = name.nearest(results.iter().flat_map(matched_names), &word.text);
-            for near in &names {
-                let rewrite = typed.with_term(word.position.clone(), near).to_string();
-                answer.alerts.push(offer(
-                    word,
-                    OTHER_SPELLING,
-                    format!("did you mean `{near}`?"),
-                    rewrite,
-                ));
+            let Some((results, _)) = advisor.run(request.with_bytes(MAX_BYTES)) else { break };
+            let found = names.into_iter().chain(results.iter().flat_map(matched_names));
+            names = name.nearest(found, &word.text);
+            if names.first().is_some_and(|near| name.distance(near) <= 1) {
+                break;
             }
-            if !names.is_empty() {
-                return;
-            }
+        }
+        for near in names {
+            let rewrite = typed.with_term(word.position.clone(), &near).to_string();
+            let message = format!("did you mean `{near}`?");
+            answer.alerts.push(offer(word, OTHER_SPELLING, message, rewrite));
         }
     }
 }
@@ -127,6 +130,18 @@ fn matched_names(result: &SearchResult) -> Vec<String> {
 struct Name {
     /// Each letter in lower case, and whether a word may begin with it.
     letters: Vec<(char, bool)>,
+    /// The patterns for the signs that were typed before each letter.
+    signs: Vec<String>,
+}
+
+/// The signs between the words of a name.
+#[derive(Clone, Copy)]
+enum Style {
+    Typed,
+    /// None if any were typed, and otherwise one between all words.
+    Opposite,
+    /// Together with a gap for a typo, this would leave the index little to select by.
+    Any,
 }
 
 impl Name {
@@ -134,7 +149,7 @@ impl Name {
         let is_name = text.starts_with(|c: char| c.is_alphabetic() || c == '_')
             && text.chars().all(|c| c.is_alphanumeric() || c == '_' || c == '-');
         let characters: Vec<char> = text.chars().take(2 * MAX_LETTERS).collect();
-        let mut letters = Vec::new();
+        let (mut letters, mut signs) = (Vec::new(), Vec::new());
         for (at, c) in characters.iter().enumerate().filter(|(_, c)| c.is_alphanumeric()) {
             let begins = !letters.is_empty() && {
                 let (before, next) = (characters[at - 1], characters.get(at + 1));
@@ -143,23 +158,30 @@ impl Name {
                     || c.is_uppercase()
                         && (before.is_lowercase() || next.is_some_and(|c| c.is_lowercase()))
             };
+            let before =
+                characters[..at].iter().rev().take_while(|c| begins && !c.is_alphanumeric());
+            signs.push(before.map(|c| if *c == '_' { "_" } else { "[_-]" }).collect());
             letters.push((c.to_lowercase().next().unwrap_or(*c), begins));
         }
         (is_name && (MIN_LETTERS..=MAX_LETTERS).contains(&letters.len()))
-            .then_some(Self { letters })
+            .then_some(Self { letters, signs })
     }
 
     fn has_several_words(&self) -> bool {
         self.letters.iter().any(|(_, begins)| *begins)
     }
 
-    /// Returns a regular expression for some of the letters in any style.
-    fn pattern(&self, range: Range<usize>) -> String {
+    /// Returns a regular expression for some of the letters.
+    fn pattern(&self, range: Range<usize>, style: Style) -> String {
         let mut pattern = String::new();
-        for (letter, begins) in &self.letters[range] {
-            if *begins {
-                pattern.push_str("[_-]?");
-            }
+        for ((letter, begins), signs) in self.letters[range.clone()].iter().zip(&self.signs[range])
+        {
+            pattern.push_str(match style {
+                Style::Typed => signs,
+                Style::Opposite if *begins && self.signs.iter().all(String::is_empty) => "[_-]",
+                Style::Any if *begins => "[_-]?",
+                Style::Opposite | Style::Any => "",
+            });
             pattern.push(*letter);
         }
         pattern
@@ -167,21 +189,23 @@ impl Name {
 
     /// Returns terms for the definitions with one letter added, missing, changed or swapped, and some more. Each has
     /// a gap in another place, so that the rest of the name selects candidates through the index.
-    fn typos(&self) -> String {
+    fn typos(&self, style: Style) -> String {
         let count = self.letters.len();
-        let width = if count < LONG_NAME { 1 } else { count / LONG_NAME + 1 };
+        let width = if count < LONG_NAME { 1 } else { (count - 1).div_ceil(MAX_GAPS) + 1 };
         let around = |gap: Range<usize>, inside: &str| {
-            let (before, after) = (self.pattern(0..gap.start), self.pattern(gap.end..count));
+            let (before, after) =
+                (self.pattern(0..gap.start, style), self.pattern(gap.end..count, style));
             // Without three letters in a row, every definition would be read.
             (gap.start.max(count - gap.end) >= 3 || inside.chars().all(char::is_alphanumeric)).then(
-                || Qualifier::Symbol.matching(&format!("{NAME_START}{before}{inside}{after}$")),
+                || Qualifier::Symbol.matching(&format!("^{NAME_START}{before}{inside}{after}$")),
             )
         };
         let mut terms = Vec::new();
-        for start in (0..count).step_by(width.max(2) - 1) {
+        for start in (0..count - usize::from(width > 1)).step_by(width.max(2) - 1) {
             let end = count.min(start + width);
             let length = end - start;
-            let most = length + 1 + usize::from(self.has_several_words());
+            let words = self.letters[start..end].iter().filter(|(_, begins)| *begins).count();
+            let most = length + 1 + words.max(usize::from(self.has_several_words()));
             terms.extend(around(start..end, &format!(".{{{},{most}}}", length - 1)));
             if width == 1 && end < count {
                 let swapped = String::from_iter([self.letters[end].0, self.letters[start].0]);
@@ -191,15 +215,19 @@ impl Name {
         any_of(terms)
     }
 
+    /// Returns the number of typos between this name and another.
+    fn distance(&self, other: &str) -> usize {
+        let letters: String = self.letters.iter().map(|(letter, _)| letter).collect();
+        strsim::osa_distance(&letters, &other.to_lowercase().replace(['_', '-'], ""))
+    }
+
     /// Returns the distinct names that are nearest, the most frequent first. Numbers are never typos.
     fn nearest(&self, found: impl Iterator<Item = String>, typed: &str) -> Vec<String> {
-        let letters: String = self.letters.iter().map(|(letter, _)| letter).collect();
         let digits = |text: &str| text.chars().filter(|c| c.is_numeric()).collect::<String>();
         let most = if self.letters.len() < LONG_NAME { 1 } else { 2 };
         let mut names: Vec<(usize, Reverse<usize>, String)> = Vec::new();
         for name in found.filter(|name| name != typed && digits(name) == digits(typed)) {
-            let theirs = name.to_lowercase().replace(['_', '-'], "");
-            let distance = strsim::osa_distance(&letters, &theirs);
+            let distance = self.distance(&name);
             match names.iter_mut().find(|(.., known)| *known == name) {
                 Some((_, Reverse(count), _)) => *count += 1,
                 None if distance <= most
@@ -247,6 +275,28 @@ mod tests {
         }
     }
 
+    fn finds(typed: &str, style: Style, right: &str) -> bool {
+        let query = new_query(Name::new(typed).unwrap().typos(style));
+        let Node::Or(terms) = simplify(query.tree().unwrap().root.clone()) else {
+            panic!("{query}")
+        };
+        let finds = |term: &Node| matches!(term, Node::Pattern(pattern) if compile(pattern).unwrap().is_match(right));
+        terms.iter().any(finds)
+    }
+
+    #[test]
+    fn a_typo_is_found_among_signs_and_in_the_opposite_style() {
+        for (typed, style, right) in [
+            ("ne_wnotebook", Style::Typed, "new_notebook"),
+            ("Py_BuldValue", Style::Typed, "Py_BuildValue"),
+            ("drain-wrokers", Style::Typed, "drain_workers"),
+            ("drainAllWrokers", Style::Opposite, "drain_all_workers"),
+            ("drain_all_wrokers", Style::Opposite, "drainAllWorkers"),
+        ] {
+            assert!(finds(typed, style, right), "{typed}");
+        }
+    }
+
     #[test]
     fn every_single_typo_is_found() {
         for right in ["Worker", "Semaphore", "drain_workers", "ReadWriteLocker"] {
@@ -260,12 +310,7 @@ mod tests {
                 typos[3].remove(at);
                 for typed in typos.map(String::from_iter) {
                     let name = Name::new(&typed).unwrap();
-                    let query = new_query(name.typos());
-                    let Node::Or(terms) = simplify(query.tree().unwrap().root.clone()) else {
-                        panic!("{query}")
-                    };
-                    let finds = |term: &Node| matches!(term, Node::Pattern(pattern) if compile(pattern).unwrap().is_match(right));
-                    assert!(terms.iter().any(finds), "{typed}");
+                    assert!(finds(&typed, Style::Typed, right), "{typed}");
                     let found = name.nearest([right.to_owned()].into_iter(), &typed);
                     assert_eq!(found, [right], "{typed}");
                 }
@@ -278,7 +323,7 @@ mod tests {
         let found =
             ["read_flie2", "read_file", "readFiles2", "READ_FILE2", "read_file2", "read_file2"];
         let name = Name::new("readFile2").unwrap();
-        assert_eq!(name.pattern(0..9), "read[_-]?file[_-]?2");
+        assert_eq!(name.pattern(0..9, Style::Any), "read[_-]?file[_-]?2");
         assert_eq!(name.nearest(found.map(str::to_owned).into_iter(), "readFile2"), ["read_file2"]);
     }
 }
