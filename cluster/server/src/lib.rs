@@ -22,8 +22,9 @@ use tonic::transport::Server;
 use tonic::transport::server::Connected;
 use tonic_prost::ProstCodec;
 
-/// Limit of concurrent calls per connection of another node.
-const CONCURRENT_CALLS: usize = 256;
+/// Limit of unanswered calls per connection of another node. Further calls wait in order of arrival, whoever they are for. So
+/// this exceeds the calls that the services let wait or run, which they choose fairly between callers.
+const CONCURRENT_CALLS: usize = 32_768;
 
 pub type Incoming = Pin<Box<dyn Stream<Item = io::Result<Box<dyn Connection>>> + Send>>;
 pub type Answer = BoxFuture<Response<Body>, Infallible>;

@@ -19,8 +19,9 @@ use crate::name::NodeName;
 
 /// Bytes of one response that a peer may send ahead of the reader.
 const STREAM_WINDOW: u32 = 1 << 20;
-/// Bytes of all responses that a peer may send ahead of their readers.
-const CONNECTION_WINDOW: u32 = 8 << 20;
+/// Bytes of all responses that a peer may send ahead of their readers. Unread responses that fill this window stop
+/// all others, so it has room for more of them than a node admits requests.
+const CONNECTION_WINDOW: u32 = 2_000 * STREAM_WINDOW;
 /// Maximum number of calls that wait for the connection.
 const WAITING_CALLS: usize = 1_024;
 /// Idle time before a ping.
@@ -144,4 +145,53 @@ pub(super) fn connect(
         endpoint = endpoint.tls_config(tls.client()).map_err(PeersError::tls)?;
     }
     Ok(endpoint.connect_lazy())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::{pending, poll_fn};
+    use std::pin::Pin;
+
+    use aeterna_cluster_server::{Answer, Connection, Handler, serve};
+    use tonic::codegen::Body as _;
+    use tonic::codegen::tokio_stream::StreamExt;
+    use tonic::transport::server::TcpIncoming;
+
+    use super::*;
+
+    const PATIENCE: Duration = Duration::from_secs(60);
+    const ANSWER_BYTES: usize = 2 * STREAM_WINDOW as usize;
+
+    fn answer(request: http::Request<Body>) -> Answer {
+        match request.uri().path() {
+            "/never" => Box::pin(pending()),
+            _ => Box::pin(async { Ok(http::Response::new(Body::new("x".repeat(ANSWER_BYTES)))) }),
+        }
+    }
+
+    async fn send(channel: &mut Channel, calls: &mut Vec<ResponseFuture>, path: &str) {
+        poll_fn(|context| channel.poll_ready(context)).await.unwrap();
+        calls.push(channel.call(http::Request::post(path).body(Body::empty()).unwrap()));
+    }
+
+    #[tokio::test]
+    async fn unanswered_calls_and_unread_answers_hold_up_no_other_call() {
+        let incoming = TcpIncoming::bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let address = incoming.local_addr().unwrap().to_string();
+        let incoming = incoming.map(|stream| Ok(Box::new(stream?) as Box<dyn Connection>));
+        tokio::spawn(serve(Handler(Arc::new(answer)), Box::pin(incoming), Default::default()));
+        let (mut channel, mut calls) = (connect(&address, None, PATIENCE).unwrap(), Vec::new());
+        let last = async {
+            for path in ["/never"; 500].into_iter().chain(["/large"; 24]) {
+                send(&mut channel, &mut calls, path).await;
+            }
+            let (mut body, mut bytes) = (calls.pop().unwrap().await.unwrap().into_body(), 0);
+            while let Some(frame) = poll_fn(|context| Pin::new(&mut body).poll_frame(context)).await
+            {
+                bytes += frame.unwrap().data_ref().map_or(0, |data| data.len());
+            }
+            bytes
+        };
+        assert_eq!(tokio::time::timeout(PATIENCE, last).await, Ok(ANSWER_BYTES));
+    }
 }
