@@ -148,9 +148,12 @@ fn run_with<F: Future<Output = ()> + Send + 'static>(
 ) -> Result<(), ServeError> {
     // Without optimisation, Cedar needs 60 KiB for each level of a policy, and denies when the stack runs out.
     const STACK_BYTES: usize = 6 << 20;
+    // Blocking threads for all work except searches.
+    const OTHER_THREADS: usize = 512;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .thread_stack_size(STACK_BYTES)
         .worker_threads(io_threads())
+        .max_blocking_threads(ServerState::max_search_threads(&loaded.config) + OTHER_THREADS)
         .enable_all()
         .build()
         .map_err(ServeError::System)?;

@@ -13,10 +13,10 @@ use crate::harness::{
 
 pub const ADMINISTRATOR: &str = "0123456789abcdef0123456789abcdef";
 /// The tests add repositories from folders, which is forbidden by default if callers sign in.
-const LOCAL_PATHS: &str = "git.allow_local_paths=true";
+pub const LOCAL_PATHS: &str = "git.allow_local_paths=true";
 
 /// Writes the administrator token to a file. The folder has to outlive the server.
-fn token_file(folder: &Path) -> String {
+pub fn token_file(folder: &Path) -> String {
     let path = folder.join("administrator-token");
     std::fs::write(&path, format!("{ADMINISTRATOR}\n")).unwrap();
     format!("access.administrator_token_file={}", path.display())

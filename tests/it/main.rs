@@ -6,6 +6,7 @@ mod harness;
 mod access;
 mod account_links;
 mod accounts;
+mod admission;
 mod alert_evaluation;
 mod alerts;
 mod answers;

@@ -96,7 +96,7 @@ pub async fn commits(
     let CommitsParameters { rev, base, offset, limit } = parameters;
     let offset = offset.unwrap_or_default() as usize;
     let wanted = Comparison { revision: rev, base, offset, limit: limit_of(limit)? };
-    let _permit = histories.take()?;
+    let _permit = histories.take(&by.caller).await?;
     let log = repository.commit_log(wanted).await?;
     Ok(Json(CommitList::new(log, offset)))
 }
@@ -120,7 +120,7 @@ pub async fn diff(
     let DiffParameters { rev, base, detail, offset, limit } = parameters;
     let (detail, offset) = (detail.unwrap_or_default(), offset.unwrap_or_default() as usize);
     let wanted = Comparison { revision: rev, base, offset, limit: limit_of(limit)? };
-    let _permit = histories.take()?;
+    let _permit = histories.take(&by.caller).await?;
     let diff = repository.diff(wanted, detail != DiffDetail::Names).await?;
     blocking::run(move || Json(Diff::new(diff, offset, detail)).into_response()).await
 }

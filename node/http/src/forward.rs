@@ -11,6 +11,7 @@ use aeterna_index::RepositoryId;
 use aeterna_node_api::repos::AddRequest;
 use aeterna_node_request::access::{Authorized, ForwardedActor};
 use aeterna_node_request::problem::Problem;
+use aeterna_node_request::search::number_of;
 use aeterna_node_request::visible::may_find;
 use aeterna_node_search::gather::WITHOUT_ACCESS;
 use aeterna_node_search::state::ServerState;
@@ -183,7 +184,8 @@ pub async fn forward(
         return Ok(Forwarding::Here(request));
     }
     // The permit bounds the memory that forwarded requests use.
-    let _permit = state.forwards.try_acquire().map_err(|_| too_many(state, cluster))?;
+    let _permit =
+        state.forward_slots.try_admit(number_of(caller)).ok_or_else(|| too_many(state, cluster))?;
     let (parts, body) = request.into_parts();
     let mut message = message_of(caller, &parts);
     let new = parts.extensions.get::<NewId>();
@@ -318,7 +320,7 @@ pub async fn call(
 }
 
 /// Buffers a small body and streams a large one. The client must accept each part within
-/// `patience`, as unread parts block other calls between the two nodes.
+/// `patience`, as unread parts hold memory on both nodes.
 async fn receive_body(mut parts: Messages, patience: Duration) -> Result<Body, Status> {
     let mut held = Vec::new();
     while held.len() < HELD_BYTES {
@@ -440,17 +442,17 @@ pub async fn answer(
         request.headers_mut().insert(REQUEST_ID, id);
     }
     let caller = state.access.decode_actor(&message.caller, &message.request_id)?;
+    let permit = state.forward_slots.try_admit(number_of(&*caller));
     request.extensions_mut().insert(ForwardedActor::new(caller));
     if let Some(id) = repository {
         request.extensions_mut().insert(NewId(id));
     }
-    let permit = state.forwards.try_acquire();
     Ok(match &permit {
-        Ok(_) => match router.clone().oneshot(request).await {
+        Some(_) => match router.clone().oneshot(request).await {
             Ok(response) => response,
             Err(never) => match never {},
         },
-        Err(_) => too_many(state, cluster).into_response(),
+        None => too_many(state, cluster).into_response(),
     })
 }
 

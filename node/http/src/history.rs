@@ -1,21 +1,25 @@
 //! `/api/v1/repos/{id}/history` and `/blame`.
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use aeterna_access::Actor;
+use aeterna_node_admission::{Admission, Permit};
 use aeterna_node_api::history::{FileBlame, FileHistory};
 use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::{ForwardingErrors, Problem};
+use aeterna_node_request::search::number_of;
 use aeterna_node_search::state::ServerState;
+use aeterna_node_service::config::Config;
 use axum::Json;
 use axum::extract::{Path, State};
 use serde::Deserialize;
-use tokio::sync::{Semaphore, SemaphorePermit};
 use utoipa::IntoParams;
 
 use super::files::{PathParameters, path_of};
 
-/// Maximum number of histories and diffs read at once; each may occupy a processor for seconds.
+/// Number of slots for histories and diffs; each may occupy a processor for seconds.
 const CONCURRENT: usize = 8;
 const LIMIT: u32 = 50;
 const MAX_LIMIT: u32 = 1_000;
@@ -48,17 +52,16 @@ pub fn limit_of(limit: Option<u32>) -> Result<usize, Problem> {
 
 /// One permit for each file history or diff that may be read.
 #[derive(Clone)]
-pub struct HistorySlots(Arc<Semaphore>);
-
-impl Default for HistorySlots {
-    fn default() -> Self {
-        Self(Arc::new(Semaphore::new(CONCURRENT)))
-    }
-}
+pub struct HistorySlots(Admission);
 
 impl HistorySlots {
-    pub fn take(&self) -> Result<SemaphorePermit<'_>, Problem> {
-        self.0.try_acquire().map_err(|_| Problem::too_many_histories(CONCURRENT))
+    pub fn new(config: &Config) -> Self {
+        Self(Admission::new(CONCURRENT as u64, Duration::from_secs(config.search_queue_seconds)))
+    }
+
+    pub async fn take(&self, caller: &Actor) -> Result<Permit, Problem> {
+        let permit = self.0.admit(number_of(caller)).await;
+        permit.ok_or_else(|| Problem::too_many_histories(CONCURRENT))
     }
 }
 
@@ -85,7 +88,7 @@ pub async fn history(
         .filter(|path| !path.is_empty())
         .ok_or_else(|| Problem::parameter("path", "`path` is missing: say which file"))?;
     let limit = limit_of(parameters.limit)?;
-    let _permit = histories.take()?;
+    let _permit = histories.take(&by.caller).await?;
     let (revision, file) = (parameters.rev.as_deref(), (&*path, parameters.follow == Some(true)));
     let log = repository.path_log(revision, file, parameters.cursor, limit);
     Ok(Json(log.await?.into()))
@@ -109,6 +112,6 @@ pub async fn blame(
 ) -> Result<Json<FileBlame>, Problem> {
     let repository = by.repository(&state, &id).await?;
     let (path, revision) = parameters.file()?;
-    let _permit = histories.take()?;
+    let _permit = histories.take(&by.caller).await?;
     Ok(Json(repository.line_origins(revision.as_deref(), &path).await?.into()))
 }

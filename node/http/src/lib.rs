@@ -107,7 +107,7 @@ pub fn routes(state: &Arc<ServerState>, forges: Arc<Forges>, alerts: Arc<Alerts>
         alerts,
         messages: Arc::default(),
         renewals: Arc::default(),
-        histories: history::HistorySlots::default(),
+        histories: history::HistorySlots::new(&state.config),
         uploads: scip::UploadSlots::default(),
         partial_uploads: scip_parts::PartialUploads::default(),
     })

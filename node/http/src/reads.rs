@@ -15,6 +15,7 @@ use aeterna_cluster::router::Target;
 use aeterna_index::RepositoryId;
 use aeterna_node_request::access::{Authorized, ForwardedActor};
 use aeterna_node_request::problem::Problem;
+use aeterna_node_request::search::number_of;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::cluster::{Cluster, map_version_of};
 use aeterna_proto as proto;
@@ -276,7 +277,7 @@ impl Holders<'_> {
         let Self { state, cluster, caller, request, started, .. } = self;
         let Target { name: node, address, .. } = target;
         // The permit bounds the memory that forwarded requests use.
-        let Ok(_permit) = state.forwards.try_acquire() else {
+        let Some(_permit) = state.forward_slots.try_admit(number_of(caller)) else {
             return Outcome::Failed(too_many(state, cluster));
         };
         cluster.hedging().record_call();

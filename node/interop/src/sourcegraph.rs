@@ -125,7 +125,6 @@ async fn run(
     }
     let display = parameters.display.and_then(|display| u64::try_from(display).ok());
     let (sender, parts) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
-    let sender = sender.with_slot(&state.searches);
     let sent =
         Sent { left: display.map_or(matches, |display| display.min(matches)), ..Sent::default() };
     let mut events = Events {

@@ -1,30 +1,32 @@
 //! The state that lookups share.
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use aeterna_node_admission::Admission;
 use aeterna_node_service::cache::Memory;
-use tokio::sync::Semaphore;
+use aeterna_node_service::config::Config;
 
 use crate::exact::{Block, BlockKey};
 use crate::source::Source;
 use crate::workspace::SourceKey;
 
-/// Maximum number of lookups at once; each holds a thread and its files.
-pub const CONCURRENT: usize = 8;
+/// Number of slots for lookups; each holds a thread and its files.
+pub const CONCURRENT: u64 = 8;
 const SOURCE_CACHE_BYTES: usize = 128 << 20;
 const BLOCK_CACHE_BYTES: usize = 128 << 20;
 
 /// The concurrency limit and the caches that all lookups on a node share.
 pub struct Navigator {
-    pub lookups: Arc<Semaphore>,
+    pub lookups: Admission,
     pub sources: Memory<SourceKey, Arc<Source>>,
     pub blocks: Memory<BlockKey, Block>,
 }
 
-impl Default for Navigator {
-    fn default() -> Self {
+impl Navigator {
+    pub fn new(config: &Config) -> Self {
         Self {
-            lookups: Arc::new(Semaphore::new(CONCURRENT)),
+            lookups: Admission::new(CONCURRENT, Duration::from_secs(config.search_queue_seconds)),
             sources: Memory::new(SOURCE_CACHE_BYTES),
             blocks: Memory::new(BLOCK_CACHE_BYTES),
         }

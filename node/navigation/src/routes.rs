@@ -1,7 +1,6 @@
 //! `/api/v1/definitions`, `/references` and `/implementations`.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use aeterna_node_api::navigation::{
     DEFAULT_FILES, Lookup, MAX_FILES, Navigation, Place, PositionParameters,
@@ -15,7 +14,7 @@ use aeterna_node_request::checked::CheckedRepository;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::in_process::{InProcess, Routes};
 use aeterna_node_request::problem::Problem;
-use aeterna_node_search::execute::{permit_of, within};
+use aeterna_node_search::execute::{number_of, within};
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::telemetry::request::{current, for_request};
 use aeterna_syntax::navigation::FileId;
@@ -44,11 +43,12 @@ struct RouteState {
 }
 
 pub fn routes(state: &Arc<ServerState>) -> OpenApiRouter {
+    let navigator = Arc::new(Navigator::new(&state.config));
     OpenApiRouter::new()
         .routes(routes!(definitions))
         .routes(routes!(references))
         .routes(routes!(implementations))
-        .with_state(RouteState { server: Arc::clone(state), navigator: Arc::default() })
+        .with_state(RouteState { server: Arc::clone(state), navigator })
 }
 
 #[derive(IntoResponses)]
@@ -135,8 +135,7 @@ async fn answer(
     let page = page(&position, lookup)?;
     let context = within("context", position.context.unwrap_or(0).into(), 0, MAX_CONTEXT)? as u32;
     let repository = by.repository(&state, &position.repo).await?;
-    let longest = Duration::from_secs(state.config.search_queue_seconds);
-    let permit = permit_of(&state, &navigator.lookups, longest).await.ok_or_else(|| {
+    let permit = navigator.lookups.admit(number_of(&*by.caller)).await.ok_or_else(|| {
         Problem::too_many(format!("{CONCURRENT} names are being looked up; try again in a moment"))
     })?;
     let api = InProcess::new(routes, Arc::clone(&by.caller)).uncounted();

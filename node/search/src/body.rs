@@ -13,10 +13,10 @@ use futures_util::future::Either;
 use futures_util::{Stream, stream};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::error::TrySendError;
-use tokio::sync::{Notify, Semaphore, mpsc};
+use tokio::sync::{Notify, mpsc};
 
 use crate::execute::RunningSearch;
-use crate::slots::Slot;
+use crate::slots;
 
 const BLOCK_BYTES: usize = 256 << 10;
 /// Responses below this size are sent in one piece, with a `Content-Length`.
@@ -29,7 +29,6 @@ pub struct Sender<T> {
     has_parts: Arc<Notify>,
     runtime: Handle,
     patience: Duration,
-    slot: Option<Slot>,
 }
 
 pub struct Receiver<T> {
@@ -43,24 +42,17 @@ pub struct Receiver<T> {
 pub fn channel<T>(patience: Duration) -> (Sender<T>, Receiver<T>) {
     let ((parts, received), has_parts) = (mpsc::channel(PARTS_AHEAD), Arc::default());
     let receiver = Receiver { parts: received, has_parts: Arc::clone(&has_parts) };
-    (Sender { parts, has_parts, runtime: Handle::current(), patience, slot: None }, receiver)
+    (Sender { parts, has_parts, runtime: Handle::current(), patience }, receiver)
 }
 
 impl<T> Sender<T> {
-    /// Makes the sender release the search's concurrency slot while it waits for a slow client.
-    pub fn with_slot(self, slots: &Arc<Semaphore>) -> Self {
-        Self { slot: Some(Slot::new(slots)), ..self }
-    }
-
     /// Blocks until the part is queued. Returns `Break` if the client has gone or is too slow.
+    ///
+    /// During a long wait, the search on this thread gives up its concurrency slot.
     pub fn send(&self, part: T) -> ControlFlow<()> {
         self.has_parts.notify_one();
         let send = async { tokio::time::timeout(self.patience, self.parts.send(part)).await };
-        let sent = match &self.slot {
-            Some(slot) => slot.wait(&self.runtime, send),
-            None => self.runtime.block_on(send),
-        };
-        match sent {
+        match slots::wait(&self.runtime, send) {
             Ok(Ok(())) => ControlFlow::Continue(()),
             Ok(Err(_)) => ControlFlow::Break(()),
             Err(_) => {

@@ -8,6 +8,7 @@ pub mod request;
 
 use std::borrow::Cow;
 use std::sync::Arc;
+use std::time::Duration;
 
 use aeterna_access::{Actor, AsActor, Caller, any_actor};
 use aeterna_index::search::{
@@ -21,7 +22,10 @@ use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::Purpose::{Export, Page};
 use aeterna_query::Query;
 use aeterna_repo::catalog::saved::SavedKind;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::timeout;
 
+use crate::body::Sender;
 use crate::execute::RunningSearch;
 use crate::first_pages::{FirstPages, LocalRun, Reader};
 use crate::parsed::ParsedRequest;
@@ -49,6 +53,13 @@ impl ParsedRequest {
     #[deprecated(note = "use `results_per_page`")]
     pub fn page(&self) -> Result<usize, SearchError> {
         Ok(self.results_per_page()?)
+    }
+}
+
+impl<T> Sender<T> {
+    #[deprecated(note = "every sender releases its search's slot while it waits for a slow client")]
+    pub fn with_slot(self, _slots: &Arc<Semaphore>) -> Self {
+        self
     }
 }
 
@@ -89,6 +100,16 @@ pub mod entry {
 
 pub mod execute {
     use super::*;
+
+    #[deprecated(note = "`spawn` waits for a slot, and is fair between callers")]
+    pub async fn permit_of(
+        state: &ServerState,
+        of: &Arc<Semaphore>,
+        longest: Duration,
+    ) -> Option<OwnedSemaphorePermit> {
+        let _place = state.waiting.try_acquire().ok()?;
+        timeout(longest, Arc::clone(of).acquire_owned()).await.ok()?.ok()
+    }
 
     /// Like [`request_for`], for the query in the parameters.
     pub fn request_of(

@@ -2,10 +2,10 @@
 
 use std::collections::HashSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use aeterna_access::Actor;
 use aeterna_index::search::{Alert, CONTENT_ELSEWHERE, Cancel};
+use aeterna_node_admission::{Entry, Permit};
 use aeterna_node_api::visitors::{NOT_SIGNED_IN, SIGN_IN_HINT};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::Request;
@@ -14,19 +14,18 @@ use aeterna_node_request::search::Request;
 pub use aeterna_node_request::search::{check_query, number_of, within};
 use aeterna_node_service::telemetry::request::{current, for_request};
 use aeterna_node_service::telemetry::{Metrics, traces};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::{JoinError, JoinHandle, spawn_blocking};
-use tokio::time::timeout;
 
 pub use crate::compat::execute::*;
 use crate::restricted::{Restricted, finds_everything, hide_statistics};
 use crate::run::{Next, Outcome, Search};
 use crate::sink::Sink;
+use crate::slots;
 use crate::state::ServerState;
 use crate::submodules::name_unsearched;
 
-/// Maximum number of waiting searches, from clients and from other nodes.
-pub const MAX_WAITING: usize = 4096;
+/// Maximum number of waiting searches. As many parts of other nodes' searches may wait besides.
+pub const MAX_WAITING: usize = aeterna_node_admission::MAX_WAITING;
 
 /// A search on a blocking thread. Dropping it, as a closed connection does, cancels the search.
 pub struct RunningSearch<T> {
@@ -56,36 +55,31 @@ impl<T> Drop for RunningSearch<T> {
 }
 
 impl Search<'_> {
-    /// Runs a search on a blocking thread as soon as a slot is free.
+    /// Runs a search on a blocking thread as soon as its caller gets a slot.
     pub fn spawn<T: Send + 'static>(
         state: &Arc<ServerState>,
         caller: Arc<Actor>,
         request: Request,
         run: impl FnOnce(Search<'_>) -> Result<T, Problem> + Send + 'static,
     ) -> Result<RunningSearch<T>, Problem> {
-        let permit = Arc::clone(&state.searches).try_acquire_owned().ok();
-        if permit.is_none() && state.waiting.available_permits() == 0 {
-            return Err(busy(state));
-        }
+        let entry = state.search_slots.enter(request.caller);
         let shared = Arc::clone(state);
         let cancel = request.cancel.clone();
         let (span, ids) = (tracing::Span::current(), current());
-        let work = move |permit: OwnedSemaphorePermit| {
-            let _permit = permit;
+        let work = move |permit: Permit| {
+            let _slot = slots::hold(Box::new(permit));
             shared.metrics.usage(&caller.tenant, "search");
             let _running = shared.metrics.search_running();
             let _entered = span.enter();
             for_request(ids, || run(Search::new(&shared, &caller, &request)))
         };
-        let task = match permit {
-            Some(permit) => spawn_blocking(move || work(permit)),
-            None => {
+        let task = match entry {
+            Entry::Admitted(permit) => spawn_blocking(move || work(permit)),
+            Entry::Refused => return Err(busy(state)),
+            Entry::Queued(ticket) => {
                 let state = Arc::clone(state);
-                let longest = Duration::from_secs(state.config.search_queue_seconds);
                 tokio::spawn(async move {
-                    let Some(permit) = permit_of(&state, &state.searches, longest).await else {
-                        return Err(busy(&state));
-                    };
+                    let Some(permit) = ticket.wait().await else { return Err(busy(&state)) };
                     let searched = spawn_blocking(move || work(permit)).await;
                     searched.unwrap_or_else(|error| Err(panicked(&state.metrics, &error)))
                 })
@@ -93,15 +87,6 @@ impl Search<'_> {
         };
         Ok(RunningSearch { task, cancel, metrics: Arc::clone(&state.metrics) })
     }
-}
-
-pub async fn permit_of(
-    state: &ServerState,
-    of: &Arc<Semaphore>,
-    longest: Duration,
-) -> Option<OwnedSemaphorePermit> {
-    let _place = state.waiting.try_acquire().ok()?;
-    timeout(longest, Arc::clone(of).acquire_owned()).await.ok()?.ok()
 }
 
 fn busy(state: &ServerState) -> Problem {

@@ -96,7 +96,7 @@ async fn answer(
     let request = file_order::if_preferred(headers, request);
     let (sender, body) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
     let search = Search::spawn(state, caller, request, move |search| {
-        let writer = Writer::new(sender.with_slot(&search.state.searches));
+        let writer = Writer::new(sender);
         if is_framed {
             let mut frames = Frames(writer);
             let rest = search.answer(&mut frames)?;

@@ -1,82 +1,69 @@
-//! Slots for concurrent searches. A search gives up its slot while it waits for a slow client.
+//! The slot of the search on this thread. A search gives up its slot while it waits for a slow client.
 
+use std::cell::RefCell;
 use std::pin::pin;
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 
-/// Limit of searches that wait for their clients without a slot. Each occupies a blocking thread.
-const MAX_SLOW_CLIENTS: usize = 96;
+/// Limit of searches that wait for their clients without a slot. Each occupies a blocking thread. Further ones keep their
+/// slots, which count against their own callers.
+pub const MAX_SLOW_CLIENTS: usize = 96;
 /// How long a search waits for its client before it gives up its slot.
 const RELEASE_AFTER: Duration = Duration::from_millis(100);
 
 static SLOW_CLIENTS: Semaphore = Semaphore::const_new(MAX_SLOW_CLIENTS);
 
-/// The slot of a running search. The search must hold a permit of `slots` while this value exists.
-#[derive(Debug)]
-pub struct Slot {
-    slots: Arc<Semaphore>,
-    released: OnceLock<Released>,
+thread_local! {
+    static SLOT: RefCell<Option<Slot>> = const { RefCell::new(None) };
 }
 
-/// A slot that a search has given up. The search does not get the slot back, as it mostly waits for
-/// its client from then on.
-#[derive(Debug)]
-struct Released {
-    slots: Arc<Semaphore>,
-    runtime: Handle,
-    _slow: SemaphorePermit<'static>,
+enum Slot {
+    Held {
+        _permit: Box<dyn Send>,
+    },
+    /// The search does not get its slot back, as it mostly waits for its client from then on.
+    Released {
+        _slow: SemaphorePermit<'static>,
+    },
 }
 
-impl Slot {
-    pub fn new(slots: &Arc<Semaphore>) -> Self {
-        Self { slots: Arc::clone(slots), released: OnceLock::new() }
-    }
+/// Frees the slot of this thread on drop.
+#[must_use]
+pub struct SlotGuard(());
 
-    /// Waits for a client on a blocking thread. If the client is slow, another search gets the
-    /// slot, unless the limit of slow clients is reached.
-    pub fn wait<T>(&self, runtime: &Handle, client: impl Future<Output = T>) -> T {
-        runtime.block_on(async {
-            let mut client = pin!(client);
-            match timeout(RELEASE_AFTER, &mut client).await {
-                Ok(value) => value,
-                Err(_) => {
-                    self.release(runtime);
-                    client.await
-                }
-            }
-        })
-    }
-
-    fn release(&self, runtime: &Handle) {
-        let Ok(slow) = SLOW_CLIENTS.try_acquire() else { return };
-        self.released.get_or_init(|| {
-            self.slots.add_permits(1);
-            Released { slots: Arc::clone(&self.slots), runtime: runtime.clone(), _slow: slow }
-        });
-    }
-}
-
-impl Drop for Released {
-    /// Removes the permit that `release` has added. The search returns its own permit when it ends,
-    /// which would leave one permit too many.
+impl Drop for SlotGuard {
     fn drop(&mut self) {
-        if self.slots.forget_permits(1) == 0 {
-            let slots = Arc::clone(&self.slots);
-            self.runtime.spawn(async move {
-                if let Ok(permit) = slots.acquire_owned().await {
-                    permit.forget();
-                }
-            });
-        }
+        SLOT.set(None);
     }
+}
+
+pub fn hold(permit: Box<dyn Send>) -> SlotGuard {
+    SLOT.set(Some(Slot::Held { _permit: permit }));
+    SlotGuard(())
+}
+
+/// Waits for a client on a blocking thread. If the client is slow, another search gets the thread's slot.
+pub fn wait<T>(runtime: &Handle, client: impl Future<Output = T>) -> T {
+    runtime.block_on(async {
+        let mut client = pin!(client);
+        if SLOT.with_borrow(|slot| matches!(slot, Some(Slot::Held { .. }))) {
+            if let Ok(value) = timeout(RELEASE_AFTER, &mut client).await {
+                return value;
+            }
+            if let Ok(slow) = SLOW_CLIENTS.try_acquire() {
+                SLOT.set(Some(Slot::Released { _slow: slow }));
+            }
+        }
+        client.await
+    })
 }
 
 #[cfg(test)]
 mod tests {
+    use aeterna_node_admission::Admission;
     use tokio::sync::oneshot;
     use tokio::task::spawn_blocking;
 
@@ -84,29 +71,27 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_slot_is_free_while_a_client_is_slow_and_counts_once() {
-        let slots = Arc::new(Semaphore::new(1));
-        let runtime = Handle::current();
-        for _ in 0..3 {
-            let permit = Arc::clone(&slots).acquire_owned().await.unwrap();
-            let (client, answer) = oneshot::channel();
-            let search = {
-                let (slots, runtime) = (Arc::clone(&slots), runtime.clone());
-                spawn_blocking(move || {
-                    let _permit = permit;
-                    let slot = Slot::new(&slots);
-                    assert_eq!(slot.wait(&runtime, async { 1 }), 1);
-                    assert_eq!(slots.available_permits(), 0);
-                    slot.wait(&runtime, answer).unwrap();
-                })
-            };
-            let other = slots.acquire().await.unwrap();
-            client.send(()).unwrap();
-            search.await.unwrap();
-            drop(other);
-            // The extra permit is removed as soon as it can be acquired.
-            while slots.available_permits() != 1 {
-                tokio::task::yield_now().await;
-            }
-        }
+        let slots = Admission::new(1, Duration::from_secs(60));
+        let permit = slots.try_admit(1).unwrap();
+        let (client, answer) = oneshot::channel();
+        let search = spawn_blocking(move || {
+            let _slot = hold(Box::new(permit));
+            wait(&Handle::current(), answer).unwrap();
+        });
+        let _other = slots.admit(1).await.unwrap();
+        client.send(()).unwrap();
+        search.await.unwrap();
+        assert_eq!(slots.running(), 1);
+    }
+
+    #[test]
+    fn a_search_with_a_quick_client_keeps_its_slot_until_it_ends() {
+        let (slots, runtime) =
+            (Admission::without_queue(1), tokio::runtime::Runtime::new().unwrap());
+        let slot = hold(Box::new(slots.try_admit(1)));
+        wait(runtime.handle(), async {});
+        assert_eq!(slots.running(), 1);
+        drop(slot);
+        assert_eq!(slots.running(), 0);
     }
 }

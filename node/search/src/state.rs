@@ -2,8 +2,9 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
+use aeterna_node_admission::{Admission, MAX_FACTOR};
 use aeterna_node_request::Server;
 use aeterna_node_service::access::Access;
 use aeterna_node_service::cluster::Cluster;
@@ -20,6 +21,10 @@ use crate::gather::{NameLookups, Routes};
 use crate::missing::RepositoryLists;
 use crate::paging::Positions;
 use crate::saved::DefaultSets;
+use crate::slots::MAX_SLOW_CLIENTS;
+
+/// How long a part of another node's search waits for a slot. The wait is short, as other nodes may hold the same shards.
+const PART_WAIT: Duration = Duration::from_secs(1);
 
 #[derive(SendSync)]
 pub struct ServerState {
@@ -33,13 +38,23 @@ pub struct ServerState {
     /// URL of this server for links in messages, without a trailing slash.
     pub url: String,
     /// One permit for each search that may run.
+    #[deprecated(note = "the server takes no permits from it")]
     pub searches: Arc<Semaphore>,
     /// One permit for each search, or part of one, that may wait for a slot.
+    #[deprecated(note = "the server takes no permits from it")]
     pub waiting: Semaphore,
     /// One permit for each search that this node may run for another node.
+    #[deprecated(note = "the server takes no permits from it")]
     pub parts: Arc<Semaphore>,
     /// One permit for each repository operation that may be forwarded from or to this node.
+    #[deprecated(note = "the server takes no permits from it")]
     pub forwards: Arc<Semaphore>,
+    pub(crate) search_slots: Admission,
+    /// For the parts of other nodes' searches. With shared slots, two full nodes would wait for each other.
+    pub(crate) part_slots: Admission,
+    /// For the repository operations that are forwarded from or to this node.
+    #[doc(hidden)]
+    pub forward_slots: Admission,
     pub default_sets: DefaultSets,
     pub(crate) repository_lists: RepositoryLists,
     pub(crate) name_lookups: NameLookups,
@@ -50,6 +65,7 @@ pub struct ServerState {
 }
 
 impl ServerState {
+    #[allow(deprecated, reason = "it fills the released semaphores")]
     pub fn new(
         access: Arc<Access>,
         pages: FirstPages,
@@ -74,7 +90,11 @@ impl ServerState {
             None => format!("http://{address}"),
         };
         let positions = Positions::new(Arc::clone(&manager), tokio::runtime::Handle::current());
+        let patience = Duration::from_secs(config.search_queue_seconds);
         Self {
+            search_slots: Admission::new(config.concurrent_searches, patience),
+            part_slots: Admission::new(config.concurrent_parts, PART_WAIT),
+            forward_slots: Admission::without_queue(config.concurrent_forwards),
             url,
             access,
             pages: Arc::new(pages),
@@ -95,6 +115,16 @@ impl ServerState {
             stop,
             started,
         }
+    }
+
+    /// Returns the number of blocking threads that admitted searches can occupy. The runtime needs more than that, because
+    /// its own queue serves tasks in order of arrival.
+    #[doc(hidden)]
+    pub fn max_search_threads(config: &Config) -> usize {
+        // In a cluster: the search, this node's part of it, and this node's part of its question.
+        const THREADS_PER_SEARCH: usize = 3;
+        let searches = config.concurrent_searches as usize * MAX_FACTOR + MAX_SLOW_CLIENTS;
+        searches * THREADS_PER_SEARCH + config.concurrent_parts as usize * MAX_FACTOR
     }
 }
 

@@ -46,7 +46,6 @@ pub async fn stream(
 ) -> Result<Sse<impl Stream<Item = Result<Event, io::Error>>>, Problem> {
     let request = state.request(&caller, Purpose::Page, new_query(&parameters.q), parameters)?;
     let (sender, parts) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
-    let sender = sender.with_slot(&state.searches);
     // With `requireComplete`, the search may still be refused, so progress events must not start the response.
     let mut events = Events { sender, has_begun: !request.require_complete };
     let search = Search::spawn(&state, caller, request, move |search| {

@@ -40,7 +40,7 @@ pub async fn stream(
     let (request, missing) = plan(by, query, &options).await?;
     let (sender, messages) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
     let mut files = Files {
-        sender: sender.with_slot(&state.searches),
+        sender,
         api: api.clone(),
         runtime: Handle::current(),
         returned: Returned::new(options),

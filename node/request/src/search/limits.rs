@@ -1,9 +1,8 @@
 //! Makes a [`Request`] from a client's parameters, within the limits of its purpose.
 
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
-use aeterna_access::{Actor, any_actor};
+use aeterna_access::Actor;
 use aeterna_index::search::{Alert, Intent, Limits, SearchRequest};
 use aeterna_node_api::lines::MAX_LINES_PAGE;
 use aeterna_node_api::question::SearchMode;
@@ -12,6 +11,7 @@ use aeterna_node_service::config::Config;
 use aeterna_query::{AnyLanguage, Qualifier, Query};
 use axum::http::StatusCode;
 
+use super::callers::number_of_search;
 use super::{Flag, Output, Purpose, Request};
 use crate::Server;
 use crate::problem::Problem;
@@ -67,7 +67,7 @@ impl Request {
             explain: asked.explain == Some(true),
             cursor: asked.cursor,
             unindexed: server.manager().unindexed(),
-            caller: number_of(caller),
+            caller: number_of_search(caller, purpose, &query),
             limits: Limits {
                 deadline: Duration::from_secs(seconds),
                 documents: size(config.max_results),
@@ -97,14 +97,6 @@ impl Request {
         position: None,
     })
     }
-}
-
-/// Hashes the tenant and principal into the id by which the engine tells callers apart.
-pub fn number_of(caller: &any_actor!()) -> u64 {
-    let caller = caller.to_actor();
-    let mut hasher = DefaultHasher::new();
-    (&caller.tenant, &caller.principal).hash(&mut hasher);
-    hasher.finish()
 }
 
 /// Enforces `search.max_query_bytes`. The parser has a separate length limit.

@@ -1,5 +1,6 @@
 //! The description of one search: its query, purpose, output and position.
 
+mod callers;
 mod derived;
 mod limits;
 pub mod position;
@@ -14,7 +15,8 @@ use aeterna_index::search::{
 use aeterna_node_api::question::SearchMode;
 use aeterna_query::Query;
 
-pub use self::limits::{check_query, max_page_size, number_of, within};
+pub use self::callers::number_of;
+pub use self::limits::{check_query, max_page_size, within};
 use self::position::Position;
 
 /// The reason for a search, which decides its limits, its cursors and its accounting.

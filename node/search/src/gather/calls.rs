@@ -142,7 +142,7 @@ impl Gathering<'_> {
             let node = (&**self.cluster, self.access, self.pages);
             return part::start(node, self.caller, request, &assignment.shards, None);
         }
-        if let Some(left) = self.cluster.busy().left(&assignment.node) {
+        if let Some(left) = self.cluster.busy().left_for(&assignment.node, request.caller) {
             let busy = GatherFailure::Busy { node: assignment.node.clone(), left };
             return PartStream::failed(NodeFailure::Refused(busy));
         }
@@ -264,10 +264,11 @@ impl Gathering<'_> {
         if let Some(pending) = self.calls[source].pending.take() {
             pending.fail();
         }
-        if let NodeFailure::Refused(error) = &failed
+        // A call that was left out because of a pause must not prolong it.
+        if let NodeFailure::Refused(error @ GatherFailure::Refused(_)) = &failed
             && let Some(again_after) = error.busy_for()
         {
-            self.cluster.busy().pause(&node, again_after);
+            self.cluster.busy().pause_for(&node, self.request.caller, again_after);
         }
         if !self.calls[source].hedges.is_empty() {
             return self.take_over(source);

@@ -14,16 +14,24 @@ pub use aeterna_node_request::problem::INCOMPLETE;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_service::access::Access;
 use aeterna_node_service::cluster::Cluster;
+use aeterna_node_service::cluster::metrics::PartRunning;
 use aeterna_proto::SearchPart;
-use tokio::sync::mpsc;
+use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::timeout;
 
-use super::part::{CancelOnDrop, KEEPALIVE_INTERVAL};
+use super::part::{AdmittedPart, CancelOnDrop, KEEPALIVE_INTERVAL};
 use super::wire::encode_message;
-use super::{Begin, GatherFailure, NodeFailure, NodeMessage, PartSlot, PartStream, ShardEpochs};
+use super::{Begin, GatherFailure, NodeFailure, NodeMessage, PartStream, ShardEpochs};
 use crate::first_pages::FirstPages;
 use crate::parsed::ParsedRequest;
 use crate::sink::Sink;
+
+/// A running part of another node's search, which occupies a slot.
+#[derive(Debug)]
+pub struct PartSlot {
+    pub _permit: OwnedSemaphorePermit,
+    pub _counted: PartRunning,
+}
 
 #[deprecated(note = "`execute::find` fails with a `Problem`")]
 #[derive(Debug, thiserror::Error)]
@@ -209,6 +217,8 @@ pub fn run_part(
     wanted: &ShardEpochs,
     running: Option<PartSlot>,
 ) -> PartStream {
+    let running =
+        running.map(|slot| AdmittedPart { permit: Box::new(slot._permit), counted: slot._counted });
     super::part::start((cluster, access, pages), caller, request.to_request(), wanted, running)
 }
 

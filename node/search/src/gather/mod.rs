@@ -42,13 +42,13 @@ use tokio::runtime::Handle;
 use self::calls::Call;
 #[allow(deprecated)]
 pub use self::compat::{
-    GatherError, INCOMPLETE, Message, PartFailure, encoded, run_part, search, start_part,
+    GatherError, INCOMPLETE, Message, PartFailure, PartSlot, encoded, run_part, search, start_part,
 };
 use self::cover::Holders;
 pub(crate) use self::cover::Routes;
 pub(crate) use self::error::GatherFailure;
 pub(crate) use self::long_lists::ShardLists;
-pub use self::part::{PartSlot, PartStream, ShardEpochs};
+pub use self::part::{PartStream, ShardEpochs};
 use self::plan::Plan;
 #[doc(hidden)]
 pub use self::releases::refusal_by_earlier_release;
@@ -163,7 +163,7 @@ pub(crate) fn find(
     if request.require_complete && !plan.skipped.is_empty() {
         return Err(SearchFailure::Incomplete(plan.skipped).into());
     }
-    shed(cluster, &plan)?;
+    shed(cluster, &plan, request.caller)?;
     cluster.metrics().scattered(plan.assignments.len());
     let (page, parsed) = (request.results_per_page()?, request.query());
     let begins: Vec<_> = plan.assignments.iter().map(|assignment| assignment.begin).collect();
@@ -248,10 +248,10 @@ fn unaccounted(cluster: &Cluster, plan: &mut Plan) -> Option<Gap> {
     })
 }
 
-/// Refuses a search early if it needs a node that has just reported overload.
-fn shed(cluster: &Arc<Cluster>, plan: &Plan) -> Result<(), GatherFailure> {
+/// Refuses a search early if it needs a node that has just had no slot for its caller.
+fn shed(cluster: &Arc<Cluster>, plan: &Plan, caller: u64) -> Result<(), GatherFailure> {
     for assignment in &plan.assignments {
-        let Some(left) = cluster.busy().left(&assignment.node) else { continue };
+        let Some(left) = cluster.busy().left_for(&assignment.node, caller) else { continue };
         let shards: Vec<u32> = assignment.shards.keys().copied().collect();
         if !plan::replacements(cluster, assignment, &shards).1.is_empty() {
             cluster.metrics().part("shed");

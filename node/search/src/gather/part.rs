@@ -21,7 +21,7 @@ use aeterna_node_service::telemetry::request::ACCESS_LOG;
 use aeterna_node_service::telemetry::traces;
 use aeterna_proto::SearchPart;
 use tokio::runtime::Handle;
-use tokio::sync::{OwnedSemaphorePermit, mpsc};
+use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tonic::Status;
 
@@ -30,7 +30,7 @@ use super::shards::{KnownMap, LocalShards, UnservedShard, searchable_shards};
 use super::wire::{encode_message, failure_status};
 use super::{Begin, NodeFailure, NodeMessage};
 use crate::first_pages::{FirstPages, LocalRun, Reader};
-use crate::slots::Slot;
+use crate::slots;
 
 /// Bytes of results per message; a single result may be larger.
 const PART_BYTES: usize = 256 << 10;
@@ -40,10 +40,9 @@ const PROGRESS_EVERY: Duration = Duration::from_millis(100);
 pub const KEEPALIVE_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A running part of another node's search, which occupies a slot.
-#[derive(Debug)]
-pub struct PartSlot {
-    pub _permit: OwnedSemaphorePermit,
-    pub _counted: PartRunning,
+pub(super) struct AdmittedPart {
+    pub permit: Box<dyn Send>,
+    pub counted: PartRunning,
 }
 
 /// Requested shards, each with the epoch in the caller's shard map.
@@ -113,7 +112,7 @@ pub(super) fn start(
     caller: &Actor,
     request: Request,
     wanted: &ShardEpochs,
-    running: Option<PartSlot>,
+    running: Option<AdmittedPart>,
 ) -> PartStream {
     let (sender, parts) = inbox::channel();
     let (more, wanted_more) = mpsc::channel(1);
@@ -125,10 +124,9 @@ pub(super) fn start(
     let (manager, access) = (Arc::clone(cluster.manager()), Arc::clone(access));
     let pages = Arc::clone(pages);
     let span = tracing::Span::current();
-    let slot = running.as_ref().map(|running| Slot::new(running._permit.semaphore()));
     // If the thread panics, the channel closes, and the receiver reports an interrupted search.
     tokio::task::spawn_blocking(move || {
-        let _running = running;
+        let _running = running.map(|part| (slots::hold(part.permit), part.counted));
         let _entered = span.enter();
         // This span exists only in traces, so that log lines name the request's span.
         let searching =
@@ -142,7 +140,6 @@ pub(super) fn start(
         let is_refused = request.require_complete && !skipped.is_empty();
         let mut outbox = Outbox {
             sender,
-            slot,
             begin: Begin { map_version: known.map.version(), away, pinned: String::new() },
             responded: response_flag,
             more: wanted_more,
@@ -182,8 +179,6 @@ pub(super) fn start(
 /// receiver wakes only once.
 struct Outbox {
     sender: inbox::Sender,
-    /// The slot of another node's search; `None` for this node's own searches.
-    slot: Option<Slot>,
     begin: Begin,
     responded: Arc<AtomicBool>,
     more: mpsc::Receiver<()>,
@@ -212,7 +207,7 @@ impl Outbox {
             }
             self.end(NodeMessage::Paused(self.ending(response.clone())));
             // The channel closes when the receiver has enough results, or has gone.
-            if wait(self.slot.as_ref(), self.more.recv()).is_none() {
+            if slots::wait(&Handle::current(), self.more.recv()).is_none() {
                 return Ok(response);
             }
             self.started = Some(Instant::now());
@@ -277,7 +272,8 @@ impl Outbox {
         if batch.iter().any(|part| !part.is_prelude()) {
             self.responded.store(true, Ordering::Release);
         }
-        match !batch.is_empty() && wait(self.slot.as_ref(), self.sender.send(batch)).is_err() {
+        match !batch.is_empty() && slots::wait(&Handle::current(), self.sender.send(batch)).is_err()
+        {
             true => ControlFlow::Break(()),
             false => ControlFlow::Continue(()),
         }
@@ -292,14 +288,5 @@ impl Outbox {
         self.held.push(part);
         // The receiver may have gone.
         let _ = self.flush();
-    }
-}
-
-/// Waits for the receiver. During a long wait, the slot is released for other searches.
-fn wait<T>(slot: Option<&Slot>, receiver: impl Future<Output = T>) -> T {
-    let runtime = Handle::current();
-    match slot {
-        Some(slot) => slot.wait(&runtime, receiver),
-        None => runtime.block_on(receiver),
     }
 }

@@ -18,15 +18,11 @@ use tokio::sync::mpsc;
 use tonic::codegen::{BoxFuture, BoxStream};
 use tonic::{Request, Response, Status};
 
-use super::part::{self, PartSlot, ShardEpochs};
+use super::part::{self, AdmittedPart, ShardEpochs};
 use super::releases::unknown_term;
 use super::wire;
-use crate::execute::permit_of;
 use crate::state::ServerState;
 
-/// How long a search on behalf of another node waits for a slot. The wait is short, as other nodes may hold the same
-/// shards.
-const PART_WAIT: Duration = Duration::from_secs(1);
 /// How long the headers of an answer wait for its first messages, so that the calling node wakes only once.
 const HEADERS_WAIT: Duration = Duration::from_millis(20);
 
@@ -89,13 +85,6 @@ impl PartService {
         if message.shards.len() > MAX_SHARDS as usize {
             return Err(Status::invalid_argument("the request names too many shards"));
         }
-        let permit = permit_of(state, &state.parts, PART_WAIT).await.ok_or_else(|| {
-            wire::refusal_status(Problem::too_many(format!(
-                "{} is already running {} searches for other nodes (`search.concurrent_parts`)",
-                self.cluster.name(),
-                state.config.concurrent_parts
-            )))
-        })?;
         let wanted: ShardEpochs =
             message.shards.iter().map(|shard| (shard.shard, shard.epoch)).collect();
         let span = tracing::info_span!("part", request_id = %message.request_id, trace_id = %message.trace_id, otel.kind = traces::server());
@@ -114,7 +103,17 @@ impl PartService {
             let problem = Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail);
             return Err(wire::refusal_status(problem));
         }
-        let running = PartSlot { _permit: permit, _counted: self.cluster.metrics().part_running() };
+        let permit = state.part_slots.admit(request.caller).await.ok_or_else(|| {
+            wire::refusal_status(Problem::too_many(format!(
+                "{} is already running {} searches for other nodes (`search.concurrent_parts`)",
+                self.cluster.name(),
+                state.config.concurrent_parts
+            )))
+        })?;
+        let running = AdmittedPart {
+            permit: Box::new(permit),
+            counted: self.cluster.metrics().part_running(),
+        };
         let pauses = request.first.is_some();
         let local = (&*self.cluster, &state.access, &state.pages);
         let mut parts = span.in_scope(|| part::start(local, &by, request, &wanted, Some(running)));

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_access::Actor;
+use aeterna_access::{Actor, SignInMethod};
 use aeterna_index::search::{
     CountMethod, FilePosition, Limits, Place, Progress, RankKey, Ranked, SearchRequest, SourceEnd,
     SubmoduleScope, SubmoduleStep, Visible,
@@ -44,6 +44,12 @@ pub const AFTER_METADATA: &str = "aeterna-after-bin";
 const DECLINE_METADATA: &str = "aeterna-may-decline";
 /// Metadata of a search call with [`SubmoduleStep::Detect`]. Earlier releases search as usual.
 const DETECT_METADATA: &str = "aeterna-detect-submodules";
+/// Metadata of a search call with the maximum number of content bytes that the node reads. Earlier releases read until the
+/// deadline.
+const BYTES_METADATA: &str = "aeterna-max-bytes";
+/// Metadata of a search call with the number of a caller who has not signed in, which the encoded caller does not
+/// determine. Such callers of earlier releases count as one.
+const CALLER_METADATA: &str = "aeterna-caller";
 
 /// Options for which the message has no fields are sent as metadata. A call that has a [`proto::SubmoduleScope`] among its
 /// extensions is one of the service `Submodules`.
@@ -85,6 +91,12 @@ pub(super) fn encode_request(
     let metadata = call.metadata_mut();
     metadata.insert(RANGES_METADATA, (request.limits.ranges_per_document as u64).into());
     metadata.insert(LINE_BYTES_METADATA, (request.limits.line_bytes as u64).into());
+    if request.limits.bytes != Limits::default().bytes {
+        metadata.insert(BYTES_METADATA, request.limits.bytes.into());
+    }
+    if matches!(caller.sign_in, SignInMethod::Local | SignInMethod::Visitor) {
+        metadata.insert(CALLER_METADATA, request.caller.into());
+    }
     if request.output() == Output::Lines {
         metadata.insert(LINES_METADATA, 1_u64.into());
     }
@@ -115,6 +127,7 @@ pub(super) fn decode_request(
     }
     let text = |name: &'static str| metadata.get(name)?.to_str().ok();
     let number = |name: &'static str| text(name)?.parse::<u32>().ok();
+    let large_number = |name: &'static str| text(name)?.parse::<u64>().ok();
     let ranges = number(RANGES_METADATA).map(|most| most.min(MAX_RANGES_PER_FILE) as usize);
     let line_bytes = number(LINE_BYTES_METADATA).map(|most| most.clamp(1, MAX_LINE_BYTES) as usize);
     let takes_lines = metadata.contains_key(LINES_METADATA);
@@ -137,7 +150,7 @@ pub(super) fn decode_request(
         cursor: (!message.cursor.is_empty()).then_some(message.cursor),
         share: message.share.max(1),
         first: (message.first > 0).then(|| size(message.first)),
-        caller: number_of(caller),
+        caller: large_number(CALLER_METADATA).unwrap_or_else(|| number_of(caller)),
         limits: Limits {
             deadline: Duration::from_millis(message.deadline_ms).min(longest),
             documents: size(message.max_results.min(config.max_results)),
@@ -145,7 +158,7 @@ pub(super) fn decode_request(
             matches: message.max_matches,
             ranges_per_document: ranges.unwrap_or(Limits::default().ranges_per_document),
             line_bytes: line_bytes.unwrap_or(Limits::default().line_bytes),
-            ..Limits::default()
+            bytes: large_number(BYTES_METADATA).unwrap_or(Limits::default().bytes),
         },
         // `part::start` replaces this set, once it has determined which shards are searched.
         ..SearchRequest::new(message.query, Visible::Only(Arc::default()))

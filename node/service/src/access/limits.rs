@@ -1,12 +1,15 @@
 //! Rate and concurrency limits for principals, tenants and visitors. Each node counts separately.
+//!
+//! A few principals can reach the limits of their tenant. Those who use little may then exceed them, at the others' expense.
 
 use std::collections::HashMap;
 use std::fmt;
+use std::hash::BuildHasher;
 use std::net::{IpAddr, Ipv6Addr};
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_access::{Actor, SignInMethod};
+use aeterna_node_admission::{Admission, Permit};
 use parking_lot::Mutex;
 
 use crate::config::NodeConfig;
@@ -16,6 +19,8 @@ use crate::config::NodeConfig;
 const AVERAGED_OVER: Duration = Duration::from_secs(10);
 /// Number of principals, tenants and addresses to remember, besides those with requests in progress.
 const MAX_ENTRIES: usize = 10_000;
+/// A principal is assured of one such share of its tenant's rate.
+const RATE_SHARES: u32 = 64;
 
 pub struct Limits {
     principal: Allowance,
@@ -57,7 +62,7 @@ impl Consumer {
 }
 
 /// Returns an IPv4 address itself, and the /64 network of an IPv6 address, since one subscriber has all of that.
-fn network(address: IpAddr) -> IpAddr {
+pub fn network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() & (u128::MAX << 64)).into(),
         address => address,
@@ -68,14 +73,15 @@ struct Usage {
     /// The "theoretical arrival time" of the generic cell rate algorithm: each request moves it forward by one
     /// interval.
     theoretical_arrival: Instant,
-    /// Each request in progress holds a clone, so the reference count gives the number of requests.
-    in_progress: Arc<()>,
+    /// The same for a principal's assured share of its tenant's rate.
+    assured_arrival: Instant,
+    in_progress: Admission,
 }
 
 /// Counts a request as in progress until it is dropped.
 #[derive(Debug)]
 pub struct InProgress {
-    _counted: [Arc<()>; 2],
+    _counted: [Permit; 2],
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -118,7 +124,7 @@ impl Limits {
         if caller.sign_in == SignInMethod::AdministratorToken {
             return Ok(None);
         }
-        let consumers = if caller.is_visitor() {
+        let [(member, own), (group, shared)] = if caller.is_visitor() {
             let address = Consumer::Address(caller.address().map(network));
             [(address, self.address), (Consumer::Visitors, self.tenant)]
         } else {
@@ -127,24 +133,23 @@ impl Limits {
             [(Consumer::Principal { tenant, name }, self.principal), (whole, self.tenant)]
         };
         let mut used = self.used.lock();
-        for (consumer, allowance) in &consumers {
-            if let Some(usage) = used.get(consumer) {
-                let exceeded = |(kind, limit, retry_after)| Exceeded {
-                    words: consumer.words(),
-                    kind,
-                    limit,
-                    retry_after,
-                };
-                usage.check(*allowance, now).map_err(exceeded)?;
-            }
-        }
         evict(&mut used, now);
-        let counted = consumers.map(|(consumer, allowance)| {
-            let usage = used.entry(consumer).or_insert_with(|| Usage::new(now));
-            usage.theoretical_arrival = usage.theoretical_arrival.max(now) + allowance.interval();
-            Arc::clone(&usage.in_progress)
-        });
-        Ok(Some(InProgress { _counted: counted }))
+        let number = used.hasher().hash_one(&member);
+        let usage = used.entry(member.clone()).or_insert_with(|| Usage::new(own, now));
+        let of_member = usage.admit(&member, own, number, now)?;
+        let assured = usage.assured_arrival.max(now) + shared.interval() * RATE_SHARES;
+        let is_assured = assured <= now + AVERAGED_OVER;
+
+        // An assured request may borrow from the next period, so the tenant's average stays the same.
+        let until = if is_assured { now + AVERAGED_OVER } else { now };
+        let usage = used.entry(group.clone()).or_insert_with(|| Usage::new(shared, now));
+        let of_group = usage.admit(&group, shared, number, until)?;
+        usage.count(shared, now);
+        if let Some(usage) = used.get_mut(&member) {
+            usage.count(own, now);
+            usage.assured_arrival = assured.min(now + AVERAGED_OVER);
+        }
+        Ok(Some(InProgress { _counted: [of_member, of_group] }))
     }
 }
 
@@ -152,14 +157,14 @@ impl Limits {
 fn evict(used: &mut HashMap<Consumer, Usage>, now: Instant) {
     let is_full = |used: &HashMap<Consumer, Usage>| {
         // Compare with the capacity, too. Otherwise each request would scan the map while many
-        // requests are in progress.
-        used.len() >= MAX_ENTRIES && used.len() == used.capacity()
+        // requests are in progress. A request adds up to two entries.
+        used.len() >= MAX_ENTRIES && used.len() + 2 > used.capacity()
     };
     if is_full(used) {
-        used.retain(|_, usage| usage.theoretical_arrival > now || usage.in_progress() > 0);
+        used.retain(|_, usage| usage.theoretical_arrival > now || usage.in_progress.running() > 0);
     }
     if is_full(used) {
-        used.retain(|_, usage| usage.in_progress() > 0);
+        used.retain(|_, usage| usage.in_progress.running() > 0);
     }
 }
 
@@ -173,29 +178,42 @@ impl Allowance {
 }
 
 impl Usage {
-    fn new(now: Instant) -> Self {
-        Self { theoretical_arrival: now, in_progress: Arc::default() }
+    fn new(allowance: Allowance, now: Instant) -> Self {
+        let limit = if allowance.concurrent == 0 { u64::MAX } else { allowance.concurrent };
+        let in_progress = Admission::without_queue(limit);
+        Self { theoretical_arrival: now, assured_arrival: now, in_progress }
     }
 
-    fn in_progress(&self) -> u64 {
-        // The reference in `self` is not a request, so it is subtracted.
-        Arc::strong_count(&self.in_progress) as u64 - 1
-    }
-
-    /// Checks whether another request is allowed. The error has the exceeded limit and the time to
-    /// wait.
-    fn check(&self, allowance: Allowance, now: Instant) -> Result<(), (LimitKind, u64, Duration)> {
+    /// Takes a slot for the caller, if the rate allows another request by the time `until`.
+    fn admit(
+        &self,
+        consumer: &Consumer,
+        allowance: Allowance,
+        caller: u64,
+        until: Instant,
+    ) -> Result<Permit, Exceeded> {
         let Allowance { per_second, concurrent } = allowance;
-        if concurrent > 0 && self.in_progress() >= concurrent {
-            return Err((LimitKind::Concurrency, concurrent, Duration::from_secs(1)));
-        }
-        let ahead = self.theoretical_arrival.saturating_duration_since(now) + allowance.interval();
+        let exceeded = |kind, limit, retry_after| Exceeded {
+            words: consumer.words(),
+            kind,
+            limit,
+            retry_after,
+        };
+        let Some(permit) = self.in_progress.try_admit(caller) else {
+            return Err(exceeded(LimitKind::Concurrency, concurrent, Duration::from_secs(1)));
+        };
+        let ahead =
+            self.theoretical_arrival.saturating_duration_since(until) + allowance.interval();
         match ahead.checked_sub(AVERAGED_OVER) {
             Some(wait) if per_second > 0 && !wait.is_zero() => {
-                Err((LimitKind::Rate, per_second, wait))
+                Err(exceeded(LimitKind::Rate, per_second, wait))
             }
-            _ => Ok(()),
+            _ => Ok(permit),
         }
+    }
+
+    fn count(&mut self, allowance: Allowance, now: Instant) {
+        self.theoretical_arrival = self.theoretical_arrival.max(now) + allowance.interval();
     }
 }
 
@@ -292,6 +310,32 @@ mod tests {
         assert!(exceeded.to_string().contains("`access.tenant_concurrent_requests`"));
         running.remove(0);
         assert!(limits.begin(&ann, now).is_ok());
+    }
+
+    #[test]
+    fn principals_who_fill_their_tenants_slots_leave_some_to_others() {
+        for heavy in [8, 20] {
+            let (limits, now) = (limits((0, 32), (0, 256)), Instant::now());
+            let begin = |name: &str| -> Vec<_> {
+                std::iter::from_fn(|| limits.begin(&caller("acme", name), now).ok()).collect()
+            };
+            let _running: Vec<_> = (0..heavy).map(|number| begin(&number.to_string())).collect();
+            assert_eq!(begin("ann").len(), 8);
+        }
+    }
+
+    #[test]
+    fn principals_who_use_up_their_tenants_rate_leave_some_to_others() {
+        let (limits, start) = (limits((100, 0), (1000, 0)), Instant::now());
+        let mut total = 0;
+        for second in 0..=30 {
+            let now = start + Duration::from_secs(second);
+            for number in 0..20 {
+                total += allowed(&limits, &caller("acme", &number.to_string()), now);
+            }
+            assert!((0..10).all(|_| limits.begin(&caller("acme", "ann"), now).is_ok()), "{second}");
+        }
+        assert!((39_000..41_000).contains(&total), "{total} in 30 seconds and one burst");
     }
 
     #[test]

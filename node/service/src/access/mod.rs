@@ -56,6 +56,8 @@ use self::credential_cache::CredentialCache;
 pub use self::github::GitHubFailure;
 pub(crate) use self::github::github_settings;
 use self::limits::Limits;
+#[doc(hidden)]
+pub use self::limits::network;
 pub use self::limits::{Exceeded, InProgress};
 use self::links::LinkOptions;
 pub use self::links::is_valid_login;

@@ -1,4 +1,4 @@
-//! Nodes that have refused a search because of overload. Such a node gets no further searches until
+//! Nodes that have refused a search because of overload. Such a node gets no further searches of that caller until
 //! its retry delay has passed.
 
 use std::collections::HashMap;
@@ -7,19 +7,41 @@ use std::time::{Duration, Instant};
 use aeterna_cluster::name::NodeName;
 use parking_lot::Mutex;
 
+/// A node with a caller, or with `None` for all callers.
+type Key = (NodeName, Option<u64>);
+
 #[derive(Debug, Default)]
-pub struct Busy(Mutex<HashMap<NodeName, Instant>>);
+pub struct Busy(Mutex<HashMap<Key, Instant>>);
 
 impl Busy {
+    /// Pauses the searches of all callers.
     pub fn pause(&self, node: &NodeName, again_after: Duration) {
-        let mut until = self.0.lock();
-        until.retain(|_, until| *until > Instant::now());
-        until.insert(node.clone(), Instant::now() + again_after);
+        self.insert((node.clone(), None), again_after);
+    }
+
+    #[doc(hidden)]
+    pub fn pause_for(&self, node: &NodeName, caller: u64, again_after: Duration) {
+        self.insert((node.clone(), Some(caller)), again_after);
     }
 
     /// Returns the time until a node accepts searches again.
     pub fn left(&self, node: &NodeName) -> Option<Duration> {
-        let left = self.0.lock().get(node)?.saturating_duration_since(Instant::now());
+        self.get(&(node.clone(), None))
+    }
+
+    #[doc(hidden)]
+    pub fn left_for(&self, node: &NodeName, caller: u64) -> Option<Duration> {
+        self.get(&(node.clone(), Some(caller))).max(self.left(node))
+    }
+
+    fn insert(&self, key: Key, again_after: Duration) {
+        let (mut until, now) = (self.0.lock(), Instant::now());
+        until.retain(|_, until| *until > now);
+        until.insert(key, now + again_after);
+    }
+
+    fn get(&self, key: &Key) -> Option<Duration> {
+        let left = self.0.lock().get(key)?.saturating_duration_since(Instant::now());
         (!left.is_zero()).then_some(left)
     }
 }
@@ -27,6 +49,14 @@ impl Busy {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_refusal_pauses_only_its_caller() {
+        let (busy, name) = (Busy::default(), "node-1".parse().unwrap());
+        busy.pause_for(&name, 1, Duration::from_secs(3600));
+        assert!(busy.left_for(&name, 1).is_some());
+        assert_eq!(busy.left_for(&name, 2), None);
+    }
 
     #[test]
     fn a_node_is_busy_until_its_pause_ends() {

@@ -323,7 +323,8 @@ settings! {
     max_query_bytes: u64 = 8 * KIB, "search.max_query_bytes", "AETERNA_SEARCH_MAX_QUERY_BYTES", Some((16, 8 * KIB));
     /// Maximum number of context lines above and below a match.
     max_context_lines: u64 = 100, "search.max_context_lines", "AETERNA_SEARCH_MAX_CONTEXT_LINES", Some((0, 10_000));
-    /// Maximum number of concurrent searches; further ones wait.
+    /// Maximum number of concurrent searches; further ones wait. While a few callers fill it, others may
+    /// [exceed it](access.md#fairness).
     concurrent_searches: u64 = 64, "search.concurrent_searches", "AETERNA_SEARCH_CONCURRENT_SEARCHES", Some((1, 4096));
     /// Maximum time, in seconds, that a search waits for a free slot before it gets status 429. 0 refuses it at once.
     search_queue_seconds: u64 = 10, "search.queue_seconds", "AETERNA_SEARCH_QUEUE_SECONDS", Some((0, 3600));

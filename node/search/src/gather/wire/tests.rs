@@ -4,25 +4,26 @@ use proptest::prelude::*;
 use super::*;
 
 /// The options that a part of a search can have, each with a value from 0 to 5.
-type Options = [usize; 17];
+type Options = [usize; 19];
 /// The options before this one decide the content of a first page.
-const CACHED: usize = 12;
+const CACHED: usize = 13;
 
 fn request(options: Options) -> Request {
     let mut values = options.into_iter();
     let mut next = || values.next().unwrap();
     let mut engine = SearchRequest::new("needle", Visible::Only(Arc::default()));
-    (engine.facet_values, engine.caller) = (usize::MAX, number_of(&Actor::local()));
+    engine.facet_values = usize::MAX;
     (engine.page_size, engine.context_lines) = (next() + 1, next());
     (engine.chunks, engine.facets, engine.require_complete) = (next() > 2, next() > 2, next() > 2);
     (engine.share, engine.first) = (next() as u32 + 1, Some(next()).filter(|first| *first > 0));
     let limits = &mut engine.limits;
     (limits.matches, limits.documents) = (next() as u64, next());
     (limits.ranges_per_document, limits.line_bytes) = (next(), next() + 1);
+    limits.bytes = [0, 1, 64 << 20, 1 << 33, Limits::default().bytes, u64::MAX][next()];
     let name = ["json", "lines", "exact", "estimate", "restricted-estimate", "attributes"][next()];
     let output = Output::new(name == "lines", CountMethod::from_name(name));
     (limits.deadline, limits.held_bytes) = (Duration::from_millis(next() as u64), next());
-    engine.explain = next() == 0;
+    (engine.explain, engine.caller) = (next() == 0, u64::MAX - next() as u64);
     let request = Request::from(engine).with_output(output).with(Flag::MayDecline, next() > 2);
     match next() {
         0 => request.after(Some("00ff".to_owned())),
@@ -47,7 +48,7 @@ fn received(request: &Request) -> Request {
 proptest! {
     #[test]
     fn every_option_reaches_the_other_node_and_its_cache_key(
-        options in prop::array::uniform17(0..6_usize),
+        options in prop::array::uniform19(0..6_usize),
     ) {
         let (sent, got) = (request(options), received(&request(options)));
         prop_assert_eq!(format!("{got:?}"), format!("{sent:?}"));
@@ -64,8 +65,18 @@ proptest! {
 }
 
 #[test]
+fn a_call_of_an_earlier_release_counts_for_its_caller_and_has_the_usual_limit_of_bytes() {
+    let ann = Actor::new("acme", "ann", SignInMethod::OpenId);
+    let call = encode_request(&ann, &request([2; 19]), &ShardEpochs::new(), Duration::MAX);
+    let got =
+        decode_request(&Config::default(), &ann, &MetadataMap::new(), None, call.into_inner())
+            .unwrap();
+    assert_eq!((got.caller, got.limits.bytes), (number_of(&ann), Limits::default().bytes));
+}
+
+#[test]
 fn steps_for_submodules_reach_the_other_node_and_its_cache_key() {
-    let plain = request([2; 17]);
+    let plain = request([2; 19]);
     for step in [SubmoduleStep::Detect, SubmoduleStep::List, SubmoduleStep::Search] {
         for cursor in [None, Some("00ff".to_owned())] {
             let sent = plain.clone().after(cursor).with_submodules(step, Vec::new());
