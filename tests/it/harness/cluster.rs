@@ -12,7 +12,7 @@ use tempfile::TempDir;
 
 use super::http::escape;
 use super::server::wait_until_whole;
-use super::{Ran, Reply, Request, aeterna, back_off, free_address, run, send_signal};
+use super::{Ran, Reply, Request, aeterna, back_off, evidence, free_address, run, send_signal};
 
 const START: Duration = Duration::from_secs(120);
 pub(super) const SETTLE: Duration = Duration::from_secs(120);
@@ -111,6 +111,7 @@ impl Cluster {
         let mut command = self.command_of(node, &["serve", "--stop-with-stdin"]);
         command.arg("--set").arg(format!("listen={http}"));
         std::fs::create_dir_all(self.data(node)).unwrap();
+        evidence::record_log(self.data(node).join("log"));
         let child = NodeProcess::new(self.data(node).join("log"));
         child.start(command.stdin(Stdio::piped())).unwrap();
         self.nodes[node].pid = u64::from(child.id().unwrap());
@@ -132,7 +133,7 @@ impl Cluster {
                 .unwrap_or_default();
             facts["pid"] == self.nodes[node].pid
         });
-        listens.unwrap_or_else(|error| panic!("{error}:\n{}", self.logs(self.nodes.len())));
+        listens.unwrap_or_else(|error| panic!("{error}"));
         self.nodes[node].http = facts["address"].as_str().unwrap().parse().unwrap();
     }
 
@@ -152,11 +153,7 @@ impl Cluster {
                 return status.to_string();
             }
             let name = &self.nodes[node].name;
-            assert!(
-                begun.elapsed() < SETTLE,
-                "{name} has not ended:\n{}",
-                self.logs(self.nodes.len())
-            );
+            assert!(begun.elapsed() < SETTLE, "{name} has not ended");
             back_off(begun);
         }
     }
@@ -212,7 +209,7 @@ impl Cluster {
     pub fn wait_until(&self, what: &str, holds: impl Fn() -> bool) {
         let begun = Instant::now();
         while !holds() {
-            assert!(begun.elapsed() < SETTLE, "not {what}:\n{}", self.logs(self.nodes.len()));
+            assert!(begun.elapsed() < SETTLE, "not {what}");
             back_off(begun);
         }
     }
@@ -220,16 +217,6 @@ impl Cluster {
     pub fn log(&self, node: usize) -> String {
         let path = self.path.join(format!("node-{}/log", node + 1));
         std::fs::read_to_string(path).unwrap_or_default()
-    }
-
-    fn logs(&self, nodes: usize) -> String {
-        let log = |number: usize| {
-            let text = self.log(number - 1);
-            let tail: Vec<&str> = text.lines().rev().take(25).collect();
-            let tail: Vec<&str> = tail.into_iter().rev().collect();
-            format!("--- node-{number}\n{}\n", tail.join("\n"))
-        };
-        (1..=nodes).map(log).collect()
     }
 
     pub fn get(&self, node: usize, target: &str) -> Reply {
@@ -254,7 +241,7 @@ impl Cluster {
     #[track_caller]
     pub fn add(&self, node: usize, url: &str) -> Value {
         let ran = self.cli(node, &["repo", "add", url, "--wait", "--json"]);
-        assert_eq!(ran.code, 0, "{ran:?}\n{}", self.logs(self.nodes.len()));
+        assert_eq!(ran.code, 0, "{ran:?}");
         serde_json::from_str(&ran.stdout).unwrap()
     }
 
@@ -278,11 +265,7 @@ impl Cluster {
             if wanted(&status) {
                 return status;
             }
-            assert!(
-                begun.elapsed() < SETTLE,
-                "not {what}: {status:#}\n{}",
-                self.logs(self.nodes.len())
-            );
+            assert!(begun.elapsed() < SETTLE, "not {what}: {status:#}");
             back_off(begun);
         }
     }

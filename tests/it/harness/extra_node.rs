@@ -7,7 +7,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use super::cluster::SETTLE;
-use super::{Cluster, send_signal};
+use super::{Cluster, evidence, send_signal};
 
 pub struct ExtraNode {
     /// Declared first, so that the node ends before its folder is removed.
@@ -39,6 +39,7 @@ impl ExtraNode {
         command.arg("--set").arg(format!("data={}", folder.path().display()));
         settings.iter().for_each(|setting| _ = command.args(["--set", setting]));
         command.env("AWS_ACCESS_KEY_ID", key).env("AWS_SECRET_ACCESS_KEY", secret);
+        evidence::record_log(folder.path().join("log"));
         let child = NodeProcess::new(folder.path().join("log"));
         child.start(command.stdin(Stdio::piped())).unwrap();
         Self { child, folder }

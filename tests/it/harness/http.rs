@@ -8,10 +8,16 @@ use aeterna_testkit::http;
 pub use aeterna_testkit::http::escape;
 use serde_json::Value;
 
+use super::evidence;
+
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 #[derive(Clone, Debug)]
-pub struct Request(http::Request);
+pub struct Request {
+    /// Method and target.
+    line: String,
+    inner: http::Request,
+}
 
 #[derive(Clone, Debug)]
 pub struct Reply {
@@ -22,12 +28,12 @@ pub struct Reply {
 
 impl Request {
     pub fn new(method: &str, target: &str) -> Self {
-        Self(http::Request::new(method, target))
+        Self { line: format!("{method} {target}"), inner: http::Request::new(method, target) }
     }
 
     /// Adds a header; `Host` replaces the default one.
     pub fn header(self, name: &str, value: &str) -> Self {
-        Self(self.0.header(name, value))
+        Self { inner: self.inner.header(name, value), ..self }
     }
 
     pub fn json(self, body: &Value) -> Self {
@@ -35,12 +41,15 @@ impl Request {
     }
 
     pub fn body(self, kind: &str, body: &[u8]) -> Self {
-        Self(self.0.body(kind, body))
+        Self { inner: self.inner.body(kind, body), ..self }
     }
 
     /// Sends the request. An error means that the connection broke.
     pub fn try_send(&self, address: SocketAddr) -> std::io::Result<Reply> {
-        self.0.send(address, TIMEOUT).map(Reply::from)
+        let reply = Reply::from(self.inner.send(address, TIMEOUT)?);
+        let request = format!("{} at {address}", self.line);
+        evidence::record_answer(&request, reply.status.into(), &[&reply.body]);
+        Ok(reply)
     }
 
     pub fn parse_reply(bytes: &[u8]) -> std::io::Result<Reply> {

@@ -3,6 +3,7 @@
 mod api_host;
 mod cluster;
 mod collector;
+mod evidence;
 mod extra_node;
 mod git;
 mod git_host;
@@ -13,6 +14,7 @@ mod remote;
 mod server;
 mod servers;
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
@@ -84,8 +86,11 @@ pub struct Ran {
 
 pub fn run(command: &mut Command) -> Ran {
     let Output { status, stdout, stderr } = command.output().expect("the binary runs");
+    let code = status.code().unwrap_or(-1);
+    let arguments = Vec::from_iter(command.get_args().map(OsStr::to_string_lossy));
+    evidence::record_answer(&arguments.join(" "), code, &[&stdout, &stderr]);
     Ran {
-        code: status.code().unwrap_or(-1),
+        code,
         stdout: String::from_utf8_lossy(&stdout).into_owned(),
         stderr: String::from_utf8_lossy(&stderr).into_owned(),
     }

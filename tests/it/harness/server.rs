@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::http::escape;
-use super::{Git, Ran, Reply, Request, aeterna, back_off, run, send_signal};
+use super::{Git, Ran, Reply, Request, aeterna, back_off, evidence, run, send_signal};
 
 const START: Duration = Duration::from_secs(60);
 const STOP: Duration = Duration::from_secs(60);
@@ -64,6 +64,7 @@ impl Server {
         let (address, folder) = response.split_once(' ').unwrap();
         let (address, folder) = (address.parse().unwrap(), Path::new(folder));
         let server = Self { child: None, address, lines: Mutex::new(channel().1), data: None };
+        evidence::record_log(folder.join("log"));
         let lock = File::create(folder.join("lock")).unwrap();
         lock.lock().unwrap();
         if !folder.join("filled").exists() {
@@ -90,7 +91,7 @@ impl Server {
         });
         let first = lines.recv_timeout(START).unwrap_or_else(|_| {
             let _ = child.kill();
-            panic!("the server did not start: {}", std::fs::read_to_string(log_of(data)).unwrap())
+            panic!("the server did not start")
         });
         let address = first
             .strip_prefix("listening on http://")
@@ -100,6 +101,7 @@ impl Server {
     }
 
     fn command_in(data: &Path, options: &ServerOptions) -> Command {
+        evidence::record_log(log_of(data));
         let mut log = std::fs::OpenOptions::new();
         let log = log.create(true).append(true).open(log_of(data)).unwrap();
         let mut command = aeterna(&["serve", "--listen", "127.0.0.1:0", "--data"]);
@@ -182,12 +184,7 @@ impl Server {
     #[track_caller]
     pub fn add(&self, url: &str) -> Value {
         let ran = self.cli(&["repo", "add", url, "--wait", "--json"]);
-        assert_eq!(
-            ran.code,
-            0,
-            "{ran:?}\n{}",
-            self.data.as_ref().map_or(String::new(), |_| self.log())
-        );
+        assert_eq!(ran.code, 0, "{ran:?}");
         serde_json::from_str(&ran.stdout).unwrap()
     }
 
