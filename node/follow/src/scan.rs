@@ -16,8 +16,7 @@ use aeterna_forge::{
 };
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::{Connection, TrackedRepository, Work};
-use futures_util::StreamExt;
-use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt, stream};
 use parking_lot::Mutex;
 use time::OffsetDateTime;
 use uuid::Uuid;
@@ -143,30 +142,35 @@ impl Forges {
     /// Scans connections when they are due, concurrently, so that a slow forge does not delay
     /// others.
     pub(super) async fn run_scans(&self) {
-        let paused = &AtomicUsize::new(0);
-        let mut looking = FuturesUnordered::new();
+        let (open, paused) = (&AtomicUsize::new(0), &AtomicUsize::new(0));
+        // Scans must go on while the next lease is taken, which may wait for the transaction of one of them.
+        let due = stream::repeat(()).then(|()| self.lease_next(open, paused));
+        let scans = due.for_each_concurrent(None, |connection| async move {
+            self.scan_now(&connection, paused).await;
+            open.fetch_sub(1, Ordering::Relaxed);
+            self.asked.notify_one();
+        });
+        self.stop.run_until_cancelled(scans.boxed()).await;
+    }
+
+    /// Waits until a connection is due and there is room for its scan, which is then counted in `open`.
+    async fn lease_next(&self, open: &AtomicUsize, paused: &AtomicUsize) -> Connection {
+        let catalog = self.manager.catalog();
         loop {
             let most = (MAX_CONCURRENT_SCANS + paused.load(Ordering::Relaxed)).min(MAX_OPEN_SCANS);
-            while looking.len() < most {
-                match self.manager.catalog().lease_connection(after(LEASE)).await {
+            if open.load(Ordering::Relaxed) < most {
+                match catalog.lease_connection(after(LEASE)).await {
                     Ok(Some(connection)) => {
-                        looking.push(async move { self.scan_now(&connection, paused).await });
+                        open.fetch_add(1, Ordering::Relaxed);
+                        return connection;
                     }
-                    Ok(None) => break,
-                    Err(error) => {
-                        tracing::warn!(%error, "cannot read the connections to forges");
-                        break;
-                    }
+                    Ok(None) => {}
+                    Err(error) => tracing::warn!(%error, "cannot read the connections to forges"),
                 }
             }
-            let due = self.manager.catalog().wait_for(Work::Scans, POLL_INTERVAL);
             tokio::select! {
-                Some(()) = looking.next(), if !looking.is_empty() => {}
-                is_running = self.wait_unless_stopped(due, &self.asked) => {
-                    if !is_running {
-                        return;
-                    }
-                }
+                () = self.asked.notified() => {}
+                () = catalog.wait_for(Work::Scans, POLL_INTERVAL) => {}
             }
         }
     }
