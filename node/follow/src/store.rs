@@ -55,7 +55,7 @@ impl Forges {
         let (mut public, mut closed) = (Vec::new(), Vec::new());
         for (known, status) in statuses {
             let RepositoryStatus {
-                now,
+                mut now,
                 problem,
                 is_shown,
                 clone_urls,
@@ -81,6 +81,15 @@ impl Forges {
                 known.as_ref().is_some_and(|known| known.connected.readers.is_some());
             if is_shown && (was_restricted || stored.restrictions.covers(&now)) {
                 shown.push(now.clone());
+            }
+            // A push is stored only together with its fetch, and is otherwise left to the next poll. New commits must not
+            // be indexed before a new description applies, and a repository may have been added since the scan began.
+            if let Some(known) = &known
+                && known.connected.wanted
+                && now.wanted
+                && (known.repository.is_none() || !known.connected.is_described_by(&now))
+            {
+                now.pushed.clone_from(&known.connected.pushed);
             }
             match known {
                 Some(known)
