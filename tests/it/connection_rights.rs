@@ -2,6 +2,7 @@
 
 mod branches;
 mod names;
+mod overlaps;
 mod owners;
 mod page;
 mod random;
@@ -105,9 +106,9 @@ impl World {
         self.poll(&reply.json())
     }
 
-    /// Waits until a poll that began after this call has been applied to the repositories that pass the filter.
+    /// Waits for the end of a poll that began after this call.
     #[track_caller]
-    fn poll(&self, connection: &Value) -> Value {
+    fn list(&self, connection: &Value) {
         let path = path_of(connection);
         let mut shown = self.get(ADMINISTRATOR, &path).json();
         // The first poll may be running already.
@@ -119,6 +120,13 @@ impl World {
                 shown["listedAt"] != before
             });
         }
+    }
+
+    /// Waits until a poll that began after this call has been applied to the repositories that pass the filter.
+    #[track_caller]
+    fn poll(&self, connection: &Value) -> Value {
+        self.list(connection);
+        let (path, mut shown) = (path_of(connection), Value::Null);
         soon("the changes are applied", || {
             shown = self.get(ADMINISTRATOR, &path).json();
             let count = |name: &str| shown[name].as_u64().unwrap();

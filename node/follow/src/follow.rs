@@ -53,24 +53,27 @@ impl Forges {
         let mut after: Option<PendingRepository> = None;
         let mut choosing = Duration::ZERO;
         loop {
-            let page = catalog.pending_connected(after.as_ref(), PAGE).await?;
+            let page = catalog.pending_changes(after.as_ref(), PAGE).await?;
             let is_last = page.len() < PAGE as usize;
             // Owners are read after the changes, so that a change never gets the rights of an earlier owner.
             let mut appliers = HashMap::new();
-            for pending in &page {
+            for (request, pending) in &page {
                 if self.stop.is_cancelled() {
                     return outcome;
                 }
-                match self.follow_one(pending, &mut appliers, &mut choosing).await {
+                match self.follow_one(pending, *request, &mut appliers, &mut choosing).await {
                     Err(error) if error.is_final() => {
                         let known = pending.repository.map(|id| (id, pending.is_own));
-                        catalog.mark_applied(pending, known, Some(&error.to_string())).await?;
+                        let failure = error.to_string();
+                        catalog
+                            .finish_change(pending, Some(*request), known, Some(&failure))
+                            .await?;
                     }
                     Err(error) => outcome = Err(error),
                     Ok(()) => {}
                 }
             }
-            after = page.into_iter().last();
+            after = page.into_iter().next_back().map(|(_, pending)| pending);
             if is_last {
                 return outcome;
             }
@@ -80,12 +83,13 @@ impl Forges {
     async fn follow_one(
         &self,
         pending: &PendingRepository,
+        request: i64,
         appliers: &mut HashMap<Uuid, Applier>,
         choosing: &mut Duration,
     ) -> Result<(), ManagerError> {
         let catalog = self.manager.catalog();
         match (pending.repository, pending.connected.wanted) {
-            (None, false) => return self.finish(pending, None).await,
+            (None, false) => return self.finish(pending, request, None).await,
             // The node that owns the repository applies the change.
             (Some(id), _) if !self.is_here(id) => return Ok(()),
             (None, true) if *choosing >= MAX_CHOOSING => return Ok(()),
@@ -109,10 +113,18 @@ impl Forges {
         };
         let Some(id) = id else { return Ok(()) };
         match self.apply(applier, pending, id).await? {
-            Applied::Follows { id, is_own } => self.finish(pending, Some((id, is_own))).await,
-            Applied::Gone => self.finish(pending, None).await,
+            Applied::Follows { id: followed, is_own } => {
+                self.finish(pending, request, Some((followed, is_own))).await?;
+                // Jobs find a connection's excluded paths through the entry, which only now names a repository that
+                // existed before.
+                if followed != id && !catalog.exclusions(pending.connection).await?.is_empty() {
+                    self.sync(followed).await?;
+                }
+                Ok(())
+            }
+            Applied::Gone => self.finish(pending, request, None).await,
             Applied::Deferred { reason, refused } => {
-                Ok(catalog.defer(pending, &reason, refused).await?)
+                Ok(catalog.defer_change(pending, Some(request), &reason, refused).await?)
             }
             Applied::Elsewhere => Ok(()),
         }
@@ -121,10 +133,11 @@ impl Forges {
     async fn finish(
         &self,
         pending: &PendingRepository,
+        request: i64,
         followed: Option<(RepositoryId, bool)>,
     ) -> Result<(), ManagerError> {
         self.follow_issues(pending, followed.is_some()).await?;
-        self.manager.catalog().mark_applied(pending, followed, None).await?;
+        self.manager.catalog().finish_change(pending, Some(request), followed, None).await?;
         if let Some(code) = followed.map(|(id, _)| id).or(pending.repository)
             && self.is_here(code)
             && let Err(error) = self.follow_pull_requests(code).await

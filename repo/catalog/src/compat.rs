@@ -91,6 +91,37 @@ pub struct Person {
 
 #[boxed]
 impl Catalog {
+    pub async fn pending_connected(
+        &self,
+        after: Option<&PendingRepository>,
+        limit: u32,
+    ) -> Result<Vec<PendingRepository>, CatalogError> {
+        let changes = self.pending_changes(after, limit).await?;
+        Ok(changes.into_iter().map(|(_, entry)| entry).collect())
+    }
+
+    /// Records that a repository was updated to match `done`, or why the update failed. The repository stays pending if
+    /// the forge's description has changed in the meantime.
+    pub async fn mark_applied(
+        &self,
+        done: &PendingRepository,
+        repository: Option<(RepositoryId, bool)>,
+        failure: Option<&str>,
+    ) -> Result<(), CatalogError> {
+        self.finish_change(done, None, repository, failure).await
+    }
+
+    /// Records why a change was not applied; the end of the next poll makes it pending again. `refused` is the repository
+    /// that was left alone: only people who find it are shown the entry.
+    pub async fn defer(
+        &self,
+        pending: &PendingRepository,
+        reason: &str,
+        refused: Option<RepositoryId>,
+    ) -> Result<(), CatalogError> {
+        self.defer_change(pending, None, reason, refused).await
+    }
+
     #[deprecated(note = "use `person_record`")]
     pub async fn person(&self, tenant: &str, principal: &str) -> Result<Person, CatalogError> {
         let record = self.person_record(tenant, principal).await?;

@@ -279,28 +279,40 @@ impl Catalog {
     ) -> Result<Option<Connection>, CatalogError> {
         let failed = || CatalogError::database("taking a connection");
         let now = now();
-        let row: Result<Option<ConnectionRow>, _> = on!(self, pool => sqlx::query_as(concat!(
-            connection_columns!(),
-            "WHERE (o.next_look_at <= $1 OR o.is_asked) AND o.held_until <= $1 ORDER BY o.next_look_at LIMIT 1"
-        ))
+        let due: Result<Option<(Uuid,)>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT id FROM codesearch_connections WHERE (next_look_at <= $1 OR is_asked) AND held_until <= $1 \
+             ORDER BY next_look_at LIMIT 1",
+        )
         .bind(now)
         .fetch_optional(pool)
         .await);
-        let Some(row) = row.map_err(failed())? else { return Ok(None) };
-        // The update fails if another node or a webhook changed the row since it was read. The next
-        // call tries again.
-        let taken = on!(self, pool => sqlx::query(
-            "UPDATE codesearch_connections SET held_until = $2, is_asked = FALSE, has_new_members = FALSE \
-             WHERE id = $1 AND held_until <= $3 AND has_new_members = $4",
-        )
-        .bind(row.id)
-        .bind(super::millis(until))
-        .bind(now)
-        .bind(row.has_new_members)
-        .execute(pool)
-        .await
-        .map(|done| done.rows_affected()));
-        Ok((taken.map_err(failed())? == 1).then(|| row.into()))
+        let Some((id,)) = due.map_err(failed())? else { return Ok(None) };
+        // The settings are read while the row is locked, so the poll has those of every request that it clears.
+        let taken = in_transaction!(self, "taking a connection", tx => {
+            let held = sqlx::query("UPDATE codesearch_connections SET held_until = $2 WHERE id = $1 AND held_until <= $3")
+                .bind(id)
+                .bind(super::millis(until))
+                .bind(now)
+                .execute(&mut *tx)
+                .await;
+            if held.map_err(failed())?.rows_affected() == 0 {
+                None
+            } else {
+                let row: ConnectionRow = sqlx::query_as(concat!(connection_columns!(), "WHERE o.id = $2"))
+                    .bind(now)
+                    .bind(id)
+                    .fetch_one(&mut *tx)
+                    .await
+                    .map_err(failed())?;
+                sqlx::query("UPDATE codesearch_connections SET is_asked = FALSE, has_new_members = FALSE WHERE id = $1")
+                    .bind(id)
+                    .execute(&mut *tx)
+                    .await
+                    .map_err(failed())?;
+                Some(row)
+            }
+        });
+        Ok(taken.map(Connection::from))
     }
 
     pub async fn set_readers_ttl(&self, id: Uuid, millis: i64) -> Result<(), CatalogError> {
@@ -409,12 +421,17 @@ impl Catalog {
 
     /// Makes the changes pending again that failed, or that left a repository without its forge's name or its connection's
     /// branches. While another poll is requested, the entries may still reflect the filter of a former owner.
+    ///
+    /// Pending entries are requested again, because a node may be applying them with earlier settings or rights. Those of
+    /// manually removed repositories are not: a second round would add them again.
     async fn retry_changes(&self, id: Uuid) -> Result<(), CatalogError> {
         let set = on!(self, pool => sqlx::query(
-            "UPDATE codesearch_connected SET pending = TRUE, failure = NULL WHERE connection_id = $1 \
+            "UPDATE codesearch_connected SET pending = TRUE, request = request + 1, failure = NULL \
+             WHERE connection_id = $1 \
              AND EXISTS (SELECT 1 FROM codesearch_connections o WHERE o.id = $1 AND NOT o.is_asked) \
-             AND (failure IS NOT NULL OR wanted AND is_added \
-               AND branches <> (SELECT o.branches FROM codesearch_connections o WHERE o.id = $1) \
+             AND (failure IS NOT NULL OR pending AND NOT is_added \
+               OR (pending OR wanted AND is_added \
+                 AND branches <> (SELECT o.branches FROM codesearch_connections o WHERE o.id = $1)) \
                AND EXISTS (SELECT 1 FROM codesearch_repositories r WHERE r.id = codesearch_connected.repository_id \
                  AND r.removed_at IS NULL) \
                OR wanted AND is_added \

@@ -2,6 +2,9 @@
 //!
 //! The node that polls a forge records the forge's repositories in the catalog. Each node then updates the repositories
 //! of its own shards to match.
+//!
+//! Like a job, an entry counts its requests: whatever sets `pending` increments `request`, and a node clears `pending` only
+//! for the request that it has read. Nodes up to 0.4.0 do not count, so the description is compared too.
 
 use std::collections::HashMap;
 
@@ -101,6 +104,7 @@ struct ConnectedRow {
     is_described: bool,
     problem: Option<String>,
     missing_since: Option<i64>,
+    request: i64,
 }
 
 from_row!(ConnectedRow {
@@ -126,6 +130,7 @@ from_row!(ConnectedRow {
     is_described,
     problem,
     missing_since,
+    request,
 });
 
 impl From<ConnectedRow> for PendingRepository {
@@ -160,7 +165,7 @@ macro_rules! connected_columns {
     () => {
         "SELECT c.connection_id, o.tenant, o.filter, c.forge_id, c.name, c.url, c.public, c.fork, c.archived, \
          c.topics, c.description, c.pushed, c.wanted, c.readers, r.readers AS issue_readers, c.repository_id, \
-         i.repository_id AS issues_id, \
+         i.repository_id AS issues_id, c.request, \
          c.is_added, c.is_own, c.problem, c.missing_since, (c.failure IS NOT NULL OR o.kind = 'list' \
            OR (a.id IS NULL OR a.topics = c.topics AND a.description = c.description) \
            AND (b.id IS NULL OR b.topics = c.topics AND b.description = c.description)) AS is_described \
@@ -269,6 +274,7 @@ impl Catalog {
                  topics = excluded.topics, description = excluded.description, \
                  pushed = excluded.pushed, wanted = excluded.wanted, readers = excluded.readers, \
                  failure = CASE WHEN excluded.pending THEN NULL ELSE codesearch_connected.failure END, \
+                 request = codesearch_connected.request + CASE WHEN excluded.pending THEN 1 ELSE 0 END, \
                  pending = codesearch_connected.pending OR excluded.pending",
             )
             .bind(id)
@@ -344,11 +350,13 @@ impl Catalog {
         Ok(reserved == 1)
     }
 
-    pub async fn pending_connected(
+    /// Returns pending entries, each with the number of its last request.
+    #[doc(hidden)]
+    pub async fn pending_changes(
         &self,
         after: Option<&PendingRepository>,
         limit: u32,
-    ) -> Result<Vec<PendingRepository>, CatalogError> {
+    ) -> Result<Vec<(i64, PendingRepository)>, CatalogError> {
         let (connection, forge_id) =
             after.map_or((Uuid::nil(), ""), |last| (last.connection, &last.connected.forge_id));
         let rows: Result<Vec<ConnectedRow>, _> = on!(self, pool => sqlx::query_as(concat!(
@@ -362,14 +370,16 @@ impl Catalog {
         .fetch_all(pool)
         .await);
         let rows = rows.map_err(CatalogError::database("listing a forge's changes"))?;
-        Ok(rows.into_iter().map(PendingRepository::from).collect())
+        Ok(rows.into_iter().map(|row| (row.request, row.into())).collect())
     }
 
     /// Records that a repository was updated to match `done`, or why the update failed. The repository stays pending if
-    /// the forge's description has changed in the meantime.
-    pub async fn mark_applied(
+    /// there was a request after `request`, or if the forge's description has changed.
+    #[doc(hidden)]
+    pub async fn finish_change(
         &self,
         done: &PendingRepository,
+        request: Option<i64>,
         repository: Option<(RepositoryId, bool)>,
         failure: Option<&str>,
     ) -> Result<(), CatalogError> {
@@ -380,7 +390,7 @@ impl Catalog {
             "UPDATE codesearch_connected SET repository_id = $3, is_added = ($3 IS NOT NULL), is_own = $4, \
              failure = $5, refused_id = NULL, pending = NOT \
              (name = $6 AND url = $7 AND public = $8 AND fork = $9 AND archived = $10 AND wanted = $11 \
-              AND topics = $12 AND description = $13) \
+              AND topics = $12 AND description = $13 AND request = COALESCE($14, request)) \
              WHERE connection_id = $1 AND forge_id = $2",
         )
         .bind(done.connection)
@@ -396,6 +406,7 @@ impl Catalog {
         .bind(wanted)
         .bind(list(topics))
         .bind(description)
+        .bind(request)
         .execute(pool)
         .await
         .map(drop));
@@ -405,17 +416,20 @@ impl Catalog {
     }
 
     /// Records why a change was not applied; the end of the next poll makes it pending again. `refused` is the repository
-    /// that was left alone: only people who find it are shown the entry.
-    pub async fn defer(
+    /// that was left alone: only people who find it are shown the entry. It stays pending if there was a request after
+    /// `request`.
+    #[doc(hidden)]
+    pub async fn defer_change(
         &self,
         pending: &PendingRepository,
+        request: Option<i64>,
         reason: &str,
         refused: Option<RepositoryId>,
     ) -> Result<(), CatalogError> {
         let ForgeRepository { forge_id, public, wanted, topics, .. } = &pending.connected;
         let kept = on!(self, pool => sqlx::query(
             "UPDATE codesearch_connected SET failure = $3, refused_id = $4, \
-             pending = NOT (public = $5 AND wanted = $6 AND topics = $7), \
+             pending = NOT (public = $5 AND wanted = $6 AND topics = $7 AND request = COALESCE($8, request)), \
              repository_id = (SELECT r.id FROM codesearch_repositories r \
                WHERE r.id = codesearch_connected.repository_id AND r.removed_at IS NULL), \
              is_added = is_added AND EXISTS (SELECT 1 FROM codesearch_repositories r \
@@ -429,6 +443,7 @@ impl Catalog {
         .bind(public)
         .bind(wanted)
         .bind(list(topics))
+        .bind(request)
         .execute(pool)
         .await
         .map(drop));

@@ -84,6 +84,7 @@ migrations! {
     "20270103000030_pull_request_alerts",
     "20270103000050_origins",
     "20270103000051_url_paths",
+    "20270104000001_requests_of_connected",
 }
 
 /// The table in which `sqlx migrate run` records migrations too. Nodes ignore unknown entries in it, so that nodes of

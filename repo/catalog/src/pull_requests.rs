@@ -103,7 +103,8 @@ impl Catalog {
     pub async fn request_companions(&self, connection: &Connection) -> Result<(), CatalogError> {
         let tenant = collection(&connection.tenant, PULL_REQUESTS);
         let set = on!(self, pool => sqlx::query(
-            "UPDATE codesearch_connected SET pending = TRUE WHERE connection_id = $1 AND wanted AND is_added \
+            "UPDATE codesearch_connected SET pending = TRUE, request = request + 1 \
+             WHERE connection_id = $1 AND wanted AND is_added \
              AND EXISTS (SELECT 1 FROM codesearch_connections o WHERE o.id = $1 AND NOT o.is_asked) \
              AND EXISTS (SELECT 1 FROM codesearch_repositories r WHERE r.id = codesearch_connected.repository_id \
                AND r.removed_at IS NULL AND r.state <> 'archived' \

@@ -5,6 +5,7 @@ use aeterna_repo::catalog::{
     FetchedFacts, ForgeDescription, ForgeRepository, IndexedFacts, JobKind, NewConnection,
     NewRepository, PartLayout,
 };
+use time::OffsetDateTime;
 use uuid::Uuid;
 
 use crate::catalog::{Databases, inserted, new};
@@ -48,6 +49,52 @@ fn forge(by_forge: bool) -> NewConnection {
         filter: "{}".to_owned(),
         by_forge,
         created_by: "ann".to_owned(),
+    }
+}
+
+#[tokio::test]
+async fn a_change_that_is_requested_again_while_it_is_applied_stays_pending() {
+    let databases = Databases::new().await;
+    for catalog in databases.open().await {
+        let connection = catalog.connect(&forge(false)).await.unwrap().0;
+        let (forge, listed) = (connection.id, [connected(&[])]);
+        let app = new(&listed[0].name, &listed[0].url);
+        inserted(&catalog, &app).await;
+        let later = OffsetDateTime::now_utc() + time::Duration::HOUR;
+        let poll = async || {
+            catalog.request_poll(forge, true).await.unwrap();
+            assert!(catalog.lease_connection(later).await.unwrap().unwrap().has_new_members);
+            catalog.record_poll(forge, None, later).await.unwrap();
+            assert_eq!(catalog.lease_connection(later).await.unwrap(), None);
+        };
+        let pending = async || catalog.pending_changes(None, 10).await.unwrap().pop();
+        for is_deferred in [false, true] {
+            for (event, stays) in
+                [("poll", true), ("change", true), ("companion", true), ("push", false)]
+            {
+                catalog.record_connected(forge, &listed, true).await.unwrap();
+                let (request, entry) = pending().await.unwrap();
+                match event {
+                    "poll" => poll().await,
+                    "companion" => catalog.request_companions(&connection).await.unwrap(),
+                    _ => catalog.record_connected(forge, &listed, event == "change").await.unwrap(),
+                }
+                let (request, followed) = (Some(request), Some((app.id, true)));
+                match is_deferred {
+                    true => catalog.defer_change(&entry, request, "refused", None).await.unwrap(),
+                    false => catalog.finish_change(&entry, request, followed, None).await.unwrap(),
+                }
+                assert_eq!(pending().await.is_some(), stays, "{event}, deferred: {is_deferred}");
+            }
+        }
+
+        // A second round would add a removed repository again.
+        catalog.mark_removed(app.id).await.unwrap();
+        catalog.record_connected(forge, &listed, true).await.unwrap();
+        let (request, entry) = pending().await.unwrap();
+        poll().await;
+        catalog.finish_change(&entry, Some(request), None, None).await.unwrap();
+        assert_eq!(pending().await, None);
     }
 }
 

@@ -9,7 +9,7 @@ use crate::forges::soon;
 use crate::harness::escape;
 
 impl World {
-    fn globs_of(&self, name: &str) -> String {
+    pub(super) fn globs_of(&self, name: &str) -> String {
         let repository = self.repository(ADMINISTRATOR, name).json();
         let globs = repository["branches"].as_array().into_iter().flatten();
         Vec::from_iter(globs.map(|glob| glob.as_str().unwrap())).join(" ")

@@ -5,6 +5,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
 
 use aeterna_testkit::services;
@@ -29,6 +30,8 @@ struct State {
     documents: HashMap<String, Value>,
     /// Paths of the API that are refused, with the status.
     refused: HashMap<String, String>,
+    /// The next request with this prefix waits until the channel is closed.
+    hold: Option<(String, Receiver<()>)>,
 }
 
 pub struct GitHost {
@@ -70,6 +73,18 @@ impl GitHost {
     /// Sets whether connections of git are closed without an answer. The API still answers.
     pub fn cut(&self, is_cut: bool) {
         self.state.lock().unwrap().is_cut = is_cut;
+    }
+
+    /// Holds the next request with this prefix until the result is dropped.
+    pub fn hold(&self, start: &str) -> Sender<()> {
+        let (release, released) = channel();
+        self.state.lock().unwrap().hold = Some((start.to_owned(), released));
+        release
+    }
+
+    /// Returns whether the request for [`Self::hold`] has arrived.
+    pub fn is_holding(&self) -> bool {
+        self.state.lock().unwrap().hold.is_none()
     }
 
     /// Makes paths with this prefix answer `502 Bad Gateway`, like a proxy without a server.
@@ -126,6 +141,10 @@ fn answer(mut stream: TcpStream, root: &Path, state: &Mutex<State>) -> Option<()
     if state.lock().unwrap().bad_gateway.as_ref().is_some_and(|start| target.starts_with(start)) {
         let failure = "HTTP/1.1 502 Bad Gateway\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
         return stream.write_all(failure.as_bytes()).ok();
+    }
+    let hold = state.lock().unwrap().hold.take_if(|(start, _)| target.starts_with(start.as_str()));
+    if let Some((_, released)) = hold {
+        let _ = released.recv();
     }
     let given = header("authorization");
     let accepted = {
