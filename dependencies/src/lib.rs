@@ -1,0 +1,1 @@
+//! Reads package manifests and lock files.
