@@ -259,6 +259,11 @@ impl Forges {
         }
         let mut ids = catalog.repositories_at(tenant, url).await?;
         if let Some(target) = moved_to {
+            // Its readers are unknown, and a copy would be given its new name.
+            let is_unread = |listing: &Listing| !listing.public && listing.repository.is_none();
+            if !listings.is_empty() && listings.iter().all(is_unread) {
+                return Ok(Some(Hidden(None)));
+            }
             ids.extend(catalog.repositories_at(tenant, &target).await?);
         }
         ids.extend(listings.iter().filter_map(|listing| listing.repository));

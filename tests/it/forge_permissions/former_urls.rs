@@ -110,3 +110,50 @@ fn an_unlisted_url_that_needs_the_credential_is_hidden_until_the_forge_lists_it(
     soon("Ann finds it", || fixture.found(&fixture.ann).len() == 2 && !is_explained());
     assert!(fixture.found(&fixture.bob).is_empty());
 }
+
+#[test]
+fn a_copy_keeps_its_readers_until_the_public_heir_of_its_name_is_indexed() {
+    let fixture = Fixture::start(&[]);
+    let (host, git) = (&fixture.forge.host, &fixture.forge.git);
+    fixture.repository(1, "acme/app");
+    fixture.redirect("old/keys", "acme/app");
+    fixture.guarded.add(&fixture.bob, &fixture.url_of("old/keys"));
+    fixture.follow_app();
+    soon("Bob loses the copy", || fixture.found(&fixture.bob).is_empty());
+
+    git.git(&["init", "-q", "-b", "main", "../old/keys.git"]);
+    git.write("../old/keys.git/a.txt", b"heir\n");
+    let run = |words: &[&str]| git.git(&[&["-C", "../old/keys.git"], words].concat());
+    run(&["add", "."]);
+    run(&["commit", "-q", "-m", "first"]);
+    // Without its blob, the repository answers the check and fails the fetch.
+    let blob = run(&["rev-parse", "HEAD:a.txt"]);
+    let object = format!("../old/keys.git/.git/objects/{}/{}", &blob[..2], blob[2..].trim());
+    std::fs::remove_file(git.path().join(object)).unwrap();
+    host.end_redirects();
+    host.guard("/old/keys.git", Some(""));
+    let administer = |words: &[&str]| fixture.guarded.output(ADMINISTRATOR, words);
+    administer(&["repo", "sync", "old/keys"]);
+    soon("the fetch fails", || {
+        let shown = administer(&["repo", "show", "old/keys", "--json"]);
+        serde_json::from_str::<serde_json::Value>(&shown).unwrap()["lastError"].is_string()
+    });
+    fixture.sync();
+    assert!(fixture.found(&fixture.bob).is_empty());
+
+    run(&["hash-object", "-w", "a.txt"]);
+    administer(&["repo", "sync", "old/keys"]);
+    soon("Bob finds the heir", || fixture.guarded.found(&fixture.bob, "heir") == ["old/keys"]);
+    assert!(fixture.found(&fixture.bob).is_empty());
+}
+
+#[test]
+fn a_former_url_does_not_reveal_the_name_of_a_private_repository_that_is_left_out() {
+    let fixture = Fixture::start(&[]);
+    fixture.forge.has(&[fixture.repository(1, "acme/app"), fixture.repository(2, "acme/merger")]);
+    fixture.connect(&["--permissions", "forge", "--exclude", "acme/merger"]);
+    fixture.redirect("old/keys", "acme/merger");
+    let refused = fixture.guarded.cli(&fixture.bob, &["repo", "add", &fixture.url_of("old/keys")]);
+    assert!(refused.stderr.contains("may not find"), "{refused:?}");
+    assert!(!format!("{refused:?}").contains("merger"), "{refused:?}");
+}

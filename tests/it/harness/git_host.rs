@@ -77,6 +77,10 @@ impl GitHost {
         self.state.lock().unwrap().moved.push((from.to_owned(), to.to_owned()));
     }
 
+    pub fn end_redirects(&self) {
+        self.state.lock().unwrap().moved.clear();
+    }
+
     /// Sets whether connections of git are closed without an answer. The API still answers.
     pub fn cut(&self, is_cut: bool) {
         self.state.lock().unwrap().is_cut = is_cut;

@@ -231,10 +231,6 @@ impl Catalog {
         tenant: &str,
         url: &RemoteUrl,
     ) -> Result<(), CatalogError> {
-        // In SQLite, even a deletion of no rows waits for other writers.
-        if self.url_check(tenant, url).await?.is_none() {
-            return Ok(());
-        }
         let key = url.key();
         in_transaction!(self, "checking where a URL leads", tx => {
             sqlx::query("DELETE FROM codesearch_url_checks WHERE tenant = $1 AND url_key = $2")

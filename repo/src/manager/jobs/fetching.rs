@@ -12,7 +12,7 @@ use crate::catalog::{Archive, JobKind, Record};
 use crate::collection::code_of_pull_requests;
 use crate::git::{self, FetchContext, Fetched, MirrorPaths, RemoteUrl};
 use crate::manager::mirrors::{self, MirrorBackup};
-use crate::manager::sources::url_checks::check_before_fetch;
+use crate::manager::sources::url_checks::Checked;
 use crate::manager::sources::{documents, pull_requests};
 use crate::manager::state::inner::Inner;
 use crate::{ManagerError, StoredUrl, blocking, spans};
@@ -84,6 +84,7 @@ pub(super) async fn fetch(
     inner: &Arc<Inner>,
     record: &Record,
     kind: JobKind,
+    checked: Checked<git::GitError>,
     cancel: &Arc<AtomicBool>,
 ) -> Result<Fetched, ManagerError> {
     let id = record.repository.id;
@@ -126,7 +127,6 @@ pub(super) async fn fetch(
     let repository = record.repository.clone();
     // The first attempt of a reindex reuses an intact mirror; retries fetch everything again.
     let from_scratch = is_damaged || kind == JobKind::Reindex && record.repository.attempts > 0;
-    let unchecked = check_before_fetch(&inner, &repository, &cancel).await?;
     let fetch = move || {
         aeterna_index::yield_to_searches(inner.config.background_nice);
         // Parsing may block, because it checks local paths on disk.
@@ -144,9 +144,11 @@ pub(super) async fn fetch(
         let login = runtime.block_on(inner.remotes.login(&repository.tenant, &url))?;
         let remote = inner.remotes.access.remote(&url, login.as_ref());
         let own = &inner.remotes.access.own_files;
-        let receive = || match unchecked {
-            Some(error) => Err(error),
-            None => git::fetch_except(own, &remote, place, &globs, from_scratch, &context),
+        let receive = || match checked {
+            Checked::Failed(error) => Err(error),
+            Checked::Recorded | Checked::RedirectEnded => {
+                git::fetch_except(own, &remote, place, &globs, from_scratch, &context)
+            }
         };
         let stamp = inner.stamp_of(&url);
         let observed = || inner.remotes.access.observer.of("fetch", receive);

@@ -22,6 +22,7 @@ use crate::git::{Fetched, Mirror};
 use crate::manager::background::commit_index;
 use crate::manager::mirrors::{self, ancestors, discard_archive};
 use crate::manager::sources::pull_requests;
+use crate::manager::sources::url_checks::{Checked, check_before_fetch, forget_redirect};
 use crate::manager::state::attempts::{Attempt, Work};
 use crate::manager::state::batch_queues::FirstUpdate;
 use crate::manager::state::inner::Inner;
@@ -89,7 +90,13 @@ impl SyncJob<'_> {
         }
         let is_lost =
             record.repository.indexed_at.is_some() && !inner.config.mirror_path(id).exists();
-        let fetched = match attempt.download(fetch(inner, record, job.kind, cancel)).await {
+        let mut has_redirect_ended = false;
+        let fetching = async {
+            let checked = check_before_fetch(inner, &record.repository, cancel).await?;
+            has_redirect_ended = matches!(checked, Checked::RedirectEnded);
+            fetch(inner, record, job.kind, checked, cancel).await
+        };
+        let fetched = match attempt.download(fetching).await {
             Ok(fetched) => Arc::new(fetched),
             // Cold storage may still have the mirror of a remote that is gone for good, so the job is retried.
             Err(error) => return self.go_on_without_fetch(error, unrestored).await,
@@ -102,6 +109,9 @@ impl SyncJob<'_> {
         crate::failpoint!("job-fetched");
         record_fetch(&inner.catalog, &inner.config, &inner.ownership, id, &fetched).await?;
         self.index(job, &fetched, upload, Occasion::Indexed).await?;
+        if has_redirect_ended {
+            forget_redirect(inner, &record.repository).await?;
+        }
         shrink_mirror(inner, record, fetched, cancel).await;
         drop(lock);
         // The mirror of a local repository has the files of its source.

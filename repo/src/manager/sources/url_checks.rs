@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 
 use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::git::{Location, authority, place};
+use aeterna_repo_model::kind::Kind;
 use tokio::runtime::Handle;
 use uuid::Uuid;
 
@@ -40,6 +41,15 @@ enum Occasion {
     Addition,
     Fetch,
     Round,
+}
+
+/// The result of a check.
+pub(crate) enum Checked<E> {
+    Recorded,
+    /// The URL no longer redirects, so another repository may have taken the name. The copy still has the former
+    /// contents, and keeps their readers until [`forget_redirect`].
+    RedirectEnded,
+    Failed(E),
 }
 
 /// A URL on a connected forge.
@@ -96,22 +106,31 @@ impl<'a> ForgeUrl<'a> {
         })
     }
 
-    /// Asks the forge, and records its answer. Returns the failure of the request, which never widens access.
+    /// Asks the forge, and records its answer. A failed request never widens access.
     async fn check(
         &self,
         occasion: Occasion,
         cancel: Arc<AtomicBool>,
-    ) -> Result<Option<ManagerError>, ManagerError> {
+    ) -> Result<Checked<ManagerError>, ManagerError> {
         let (catalog, checked_at) = (&self.inner.catalog, now());
         let limit = if occasion == Occasion::Addition { ADDITION_TIMEOUT } else { CHECK_TIMEOUT };
         let answer = self.ask(limit, cancel).await;
         let before = catalog.url_check(self.tenant, &self.url).await?.unwrap_or_default();
         let mut check = UrlCheck { checked_at, due_at: checked_at + RECHECK_MILLIS, ..before };
         let has_moved = |reached: &Reached| place(&reached.url) != place(&self.forge.http_url);
-        let keeps_redirect = occasion == Occasion::Round && check.moved_to.is_some();
+        let keeps_redirect = |reached: &Reached| match occasion {
+            Occasion::Round => true,
+            // Private contents must not arrive under the former readers.
+            Occasion::Fetch => !reached.needs_credential,
+            Occasion::Addition => false,
+        };
+        let mut checked = Checked::Recorded;
         match &answer {
-            // Another repository has taken the name, but the copy has the former contents until it is fetched.
-            Ok(reached) if keeps_redirect && !has_moved(reached) => {}
+            Ok(reached)
+                if check.moved_to.is_some() && !has_moved(reached) && keeps_redirect(reached) =>
+            {
+                checked = Checked::RedirectEnded;
+            }
             Ok(reached) => {
                 let target = Location::parse(&reached.url).filter(|_| has_moved(reached));
                 check.moved_to = target.map(|target| target.url().to_owned());
@@ -131,7 +150,7 @@ impl<'a> ForgeUrl<'a> {
             }
         }
         catalog.record_url_check(self.tenant, &self.url, &check).await?;
-        Ok(answer.err())
+        Ok(answer.err().map_or(checked, Checked::Failed))
     }
 
     async fn resolve(&self) -> Result<Resolution, ManagerError> {
@@ -196,25 +215,48 @@ impl RepoManager {
     }
 }
 
-/// Returns the error with which the fetch must fail, because the readers of what it would bring are unknown.
+/// If the check fails, so must the fetch, because the readers of what it would bring are unknown.
 pub(crate) async fn check_before_fetch(
     inner: &Arc<Inner>,
     repository: &Repository,
     cancel: &Arc<AtomicBool>,
-) -> Result<Option<GitError>, ManagerError> {
+) -> Result<Checked<GitError>, ManagerError> {
     let Repository { id, tenant, url, .. } = repository;
-    let found = ForgeUrl::find(inner, tenant, url).await?;
-    let Some(url) = found.filter(|_| !repository.is_further_part()) else { return Ok(None) };
+    if Kind::of(repository) != Kind::Git {
+        return Ok(Checked::Recorded);
+    }
+    let Some(url) = ForgeUrl::find(inner, tenant, url).await? else { return Ok(Checked::Recorded) };
     if inner.catalog.is_followed_on(&url.forge, *id).await? {
-        inner.catalog.forget_url_check(tenant, &url.url).await?;
-        return Ok(None);
+        match inner.catalog.url_check(tenant, &url.url).await? {
+            Some(last) if last.moved_to.is_some() => return Ok(Checked::RedirectEnded),
+            Some(_) => inner.catalog.forget_url_check(tenant, &url.url).await?,
+            None => {}
+        }
+        return Ok(Checked::Recorded);
     }
     match url.check(Occasion::Fetch, Arc::clone(cancel)).await? {
-        None => Ok(None),
-        Some(error) if url.is_ssh() && error.is_permanent() => Ok(None),
-        Some(ManagerError::Git(error)) => Ok(Some(error)),
-        Some(error) => Err(error),
+        Checked::Recorded => Ok(Checked::Recorded),
+        Checked::RedirectEnded => Ok(Checked::RedirectEnded),
+        Checked::Failed(error) if url.is_ssh() && error.is_permanent() => Ok(Checked::Recorded),
+        Checked::Failed(ManagerError::Git(error)) => Ok(Checked::Failed(error)),
+        Checked::Failed(error) => Err(error),
     }
+}
+
+/// Call this once the index has the contents that were fetched after [`Checked::RedirectEnded`].
+pub(crate) async fn forget_redirect(
+    inner: &Arc<Inner>,
+    repository: &Repository,
+) -> Result<(), ManagerError> {
+    let Repository { id, tenant, url, .. } = repository;
+    let Some(url) = ForgeUrl::find(inner, tenant, url).await? else { return Ok(()) };
+    if inner.catalog.is_followed_on(&url.forge, *id).await? {
+        return Ok(inner.catalog.forget_url_check(tenant, &url.url).await?);
+    }
+    let checked_at = now();
+    let due_at = checked_at + RECHECK_MILLIS;
+    let check = UrlCheck { moved_to: None, needs_credential: Some(false), checked_at, due_at };
+    Ok(inner.catalog.record_url_check(tenant, &url.url, &check).await?)
 }
 
 pub(crate) async fn run(inner: Arc<Inner>) {
@@ -258,7 +300,7 @@ async fn run_round(inner: &Arc<Inner>, hosts: &ForgeHosts) -> Result<(), Manager
             continue;
         }
         count += 1;
-        if let Some(error) = url.check(Occasion::Round, Arc::default()).await?
+        if let Checked::Failed(error) = url.check(Occasion::Round, Arc::default()).await?
             && !error.is_permanent()
         {
             tracing::warn!(repository = %one.id, %error, "cannot check where a URL leads; will retry");
