@@ -22,13 +22,13 @@ impl Catalog {
         let mut changed = Vec::new();
         for (dependent, head) in self.disagreeing(only).await? {
             tracing::info!(repository = %dependent, "repairing a row that has not followed its repository");
-            changed.extend(match head.map(RepositoryId) {
-                None => self.remove_family(RepositoryId(dependent)).await?,
-                Some(head) => in_family!(self, "repairing a repository", head, tx, family => {
-                    tx.change_family(self, &family, Change::Described).await?;
-                    family.ids()
-                }),
-            });
+            match self.repair_row(RepositoryId(dependent), head.map(RepositoryId)).await {
+                Ok(rows) => changed.extend(rows),
+                Err(error) if only.is_some() || error.is_unavailable() => return Err(error),
+                Err(error) => {
+                    tracing::warn!(repository = %dependent, %error, "cannot repair a row; will retry");
+                }
+            }
         }
         if only.is_none() {
             for (id,) in self.lacking_parts().await? {
@@ -37,6 +37,18 @@ impl Catalog {
             }
         }
         Ok(changed)
+    }
+
+    async fn repair_row(
+        &self,
+        dependent: RepositoryId,
+        head: Option<RepositoryId>,
+    ) -> Result<Vec<RepositoryId>, CatalogError> {
+        let Some(head) = head else { return self.remove_family(dependent).await };
+        Ok(in_family!(self, "repairing a repository", head, tx, family => {
+            tx.change_family(self, &family, Change::Described).await?;
+            family.ids()
+        }))
     }
 
     /// Returns dependent rows, each with its repository. Those without one come first, as they may block a name.

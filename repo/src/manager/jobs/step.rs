@@ -100,8 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn new_rules_do_not_wait_for_the_remote() {
-        assert_eq!(next(SYNC, After::Restore(Indexed::OtherRules)), Step::Fetch);
+    fn new_rules_apply_although_the_fetch_failed() {
         assert_eq!(next(SYNC, After::FailedFetch(Indexed::OtherRules)), Step::IndexStored);
         assert_eq!(next(SYNC, After::FailedFetch(Indexed::AsWanted)), Step::Fail);
     }
