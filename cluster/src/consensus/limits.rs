@@ -21,3 +21,5 @@ pub(crate) const LOG_KEPT: u64 = 256;
 pub(crate) const LAG_FOR_SNAPSHOT: u64 = 2 * SNAPSHOT_EVERY;
 /// Number of entries that a learner may lack when it becomes a voter.
 pub(crate) const LAG_FOR_VOTE: u64 = 64;
+/// Number of a leader's messages that may wait for this member's disk.
+pub(crate) const MAX_PENDING_APPENDS: usize = 64;

@@ -40,7 +40,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
 use openraft::error::{CheckIsLeaderError, ClientWriteError, ForwardToLeader, RaftError};
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
@@ -79,6 +79,7 @@ pub struct Consensus {
     abstains: watch::Sender<bool>,
     status: watch::Sender<Status>,
     watcher: JoinHandle<()>,
+    append_slots: Arc<Semaphore>,
     is_stopped: AtomicBool,
 }
 
@@ -182,6 +183,7 @@ impl Consensus {
             abstains,
             status,
             watcher,
+            append_slots: Arc::new(Semaphore::new(limits::MAX_PENDING_APPENDS)),
             is_stopped,
         })
     }

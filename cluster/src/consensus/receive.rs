@@ -1,5 +1,6 @@
 //! Answers messages from the other members of the Raft group.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use openraft::error::{InstallSnapshotError, RaftError};
@@ -74,7 +75,14 @@ impl Consensus {
     }
 
     async fn receive_append(&self, envelope: Envelope<Append>) -> Result<Vec<u8>, ConsensusError> {
-        let answer = self.raft.append_entries(envelope.body).await;
+        // openraft queues a message even if its sender gives up, and a leader repeats it for as long as the disk hangs.
+        let slot = Arc::clone(&self.append_slots).acquire_owned().await;
+        let raft = self.raft.clone();
+        let appending = tokio::spawn(async move {
+            let _slot = slot;
+            raft.append_entries(envelope.body).await
+        });
+        let answer = appending.await.map_err(ConsensusError::stopped)?;
         let answer = answer.map_err(ConsensusError::stopped)?;
         if matches!(answer, wire::AppendAnswer::Success | wire::AppendAnswer::PartialSuccess(_)) {
             // A leader that sends entries treats this node as a member.

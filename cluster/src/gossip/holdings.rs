@@ -50,6 +50,9 @@ pub struct Holdings {
     pub cannot_call: BTreeSet<NodeName>,
     #[doc(hidden)]
     pub cannot_call_many: bool,
+    /// Whether writes to the disk neither end nor fail.
+    #[doc(hidden)]
+    pub has_hung_disk: bool,
 }
 
 /// The reports of all nodes that gossip shows, this one included. A dead node keeps its last report. A node without one
@@ -70,6 +73,7 @@ impl Default for Holdings {
             has_passed_checks: false,
             cannot_call: BTreeSet::new(),
             cannot_call_many: false,
+            has_hung_disk: false,
         }
     }
 }
@@ -82,6 +86,7 @@ impl Holdings {
     pub(crate) fn has_failure(&self) -> bool {
         !self.reaches_database
             || !self.reaches_cold_storage
+            || self.has_hung_disk
             || self.cannot_call_many
             || !self.cannot_call.is_empty()
     }
@@ -116,6 +121,7 @@ impl Holdings {
             (keys::COLD_STORAGE, self.reaches_cold_storage),
             (keys::PASSED_CHECKS, self.has_passed_checks),
             (keys::CAN_WRITE, self.can_write),
+            (keys::HUNG_DISK, self.has_hung_disk),
             (keys::DATABASE, self.reaches_database),
             (keys::LACKS_CONNECTIONS, self.lacks_connections),
         ] {
@@ -135,6 +141,8 @@ impl Holdings {
     fn read(&mut self, key: &str, value: &str) -> Option<()> {
         if key == keys::CAN_WRITE {
             self.can_write = flag(value)?;
+        } else if key == keys::HUNG_DISK {
+            self.has_hung_disk = flag(value)?;
         } else if key == keys::DATABASE {
             self.reaches_database = flag(value)?;
         } else if key == keys::LACKS_CONNECTIONS {
@@ -217,6 +225,7 @@ mod tests {
             has_passed_checks: true,
             cannot_call: ["a", "b"].map(|name| name.parse::<NodeName>().unwrap()).into(),
             cannot_call_many: false,
+            has_hung_disk: true,
         }
     }
 

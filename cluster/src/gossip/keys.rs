@@ -57,3 +57,5 @@ pub(super) const COLD_STORAGE: &str = "holdings.cold-storage";
 pub(super) const PASSED_CHECKS: &str = "holdings.passed";
 /// The live nodes that do not answer the node's calls, separated by commas; `*` if they are too many to list.
 pub(super) const CANNOT_CALL: &str = "holdings.cannot-call";
+/// `1` if the node's disk has stopped completing writes.
+pub(super) const HUNG_DISK: &str = "holdings.hung-disk";

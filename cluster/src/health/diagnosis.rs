@@ -35,6 +35,10 @@ pub(super) fn diagnose(peers: &PeersView, holdings: &HoldingsView) -> Option<Dia
     let mut blamed = blame_for_calls(&reports)?;
     let mut witnesses = 0;
     for (&name, report) in &reports {
+        // Threads that wait for the disk can cause any of the other failures.
+        if report.has_hung_disk {
+            blamed.insert(name.clone(), Impairment::Disk);
+        }
         if blamed.contains_key(name) {
             continue;
         }

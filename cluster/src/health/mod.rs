@@ -1,7 +1,9 @@
 //! Finds the nodes that run, but fail where others succeed.
 //!
-//! Each node calls the others, and gossips its failures and those of the database and cold storage ([`Checks`]). Every
-//! node draws the same conclusion from these reports (`diagnosis`), and watches whether it lasts (`verdicts`). If so,
+//! Each node calls the others, and gossips its failures and those of the database and cold storage ([`Checks`]). It
+//! also gossips whether its disk hangs.
+//!
+//! Every node draws the same conclusion from these reports (`diagnosis`), and watches whether it lasts (`verdicts`). If so,
 //! the node is *impaired*: the leader takes it out of the shard map like a dead one, and it does not lead.
 //!
 //! A failure that all nodes share moves no shard.
@@ -20,4 +22,5 @@ pub enum Impairment {
     OutgoingCalls,
     Database,
     ColdStorage,
+    Disk,
 }

@@ -60,7 +60,7 @@ impl Verdicts {
             let suspect = self.suspects.entry(name.clone()).or_insert(new);
             (suspect.cause, suspect.last_blamed) = (cause, now);
             let is_proven = match cause {
-                Impairment::IncomingCalls | Impairment::OutgoingCalls => true,
+                Impairment::IncomingCalls | Impairment::OutgoingCalls | Impairment::Disk => true,
                 Impairment::Database | Impairment::ColdStorage => has_witnesses,
             };
             let has_lasted = now.saturating_sub(suspect.first_blamed).min(watched) >= timeout;

@@ -75,14 +75,17 @@ impl Leader {
         // A deaf follower starts one election, by which the last survivor forgets its dead leader. Further ones would
         // depose each new leader, if its packets still go out.
         let follows = !raft.leads && raft.leader.is_some();
-        self.consensus
-            .abstain(fitness == Fitness::Impaired || fitness == Fitness::Deaf && !follows);
+        self.consensus.abstain(match fitness {
+            Fitness::Impaired | Fitness::Replaced => true,
+            Fitness::Deaf => !follows,
+            Fitness::Fit | Fitness::Unsure => false,
+        });
         let mut actions = decide(&situation);
         // Each action renews the leader's lease, and so delays the election of a successor.
         actions.retain(|action| match fitness {
             Fitness::Fit => true,
             Fitness::Impaired => matches!(action, Action::Propose(Command::Assign { .. })),
-            Fitness::Deaf | Fitness::Unsure => false,
+            Fitness::Deaf | Fitness::Unsure | Fitness::Replaced => false,
         });
         let is_moving = |action: &Action| {
             matches!(action, Action::Propose(Command::BeginMove { .. } | Command::Assign { .. }))

@@ -76,7 +76,12 @@ impl Proposals {
         command: &Command,
         end: Instant,
     ) -> Result<Option<Outcome>, ProposeFailure> {
-        let hint = match self.consensus.propose(command.clone()).await {
+        // A replaced leader that reaches none of its former voters believes for ever that it leads.
+        let own = match self.is_replaced() {
+            true => Err(ProposeFailure::NotLeader { leader: None }),
+            false => self.consensus.propose(command.clone()).await,
+        };
+        let hint = match own {
             Ok(outcome) => return Ok(Some(outcome)),
             Err(ProposeFailure::NotLeader { leader }) => leader,
             Err(error) => return Err(error),
@@ -122,6 +127,11 @@ impl Proposals {
             }
         }
         Ok(None)
+    }
+
+    pub(super) fn is_replaced(&self) -> bool {
+        let version = self.consensus.watch_map().borrow().version();
+        self.consensus.status().is_replaced(&self.membership.peers(), version)
     }
 
     fn others(&self) -> Vec<RaftNode> {

@@ -19,13 +19,14 @@ pub struct Rules {
     pub form_timeout: Duration,
     /// How long a node that was dead gets no shards after its return. A node that flaps would cause useless copies.
     pub return_grace: Duration,
-    /// How long a voter may be dead before it is replaced.
+    /// How long a voter may be dead or impaired before the group may shrink without it. If another node can vote, the
+    /// vote moves earlier, together with the node's copies.
     pub voter_grace: Duration,
     /// How long a voter may be lost for good before it is replaced: its node is back with another disk, or is no longer
     /// a member. This is short because, with three voters, one more failed disk would cost the majority. Also how
     /// long a node may be unable to write before it hands its shards over.
     pub disk_grace: Duration,
-    /// How long a voter may be away after an orderly stop before it is replaced.
+    /// Like [`Self::voter_grace`], after an orderly stop.
     pub stop_grace: Duration,
     /// Delay before the votes of stopping voters are handed over, when the remaining voters are not a majority. A
     /// restarted node needs this time to rejoin.

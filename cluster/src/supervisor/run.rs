@@ -157,6 +157,12 @@ impl Supervisor {
         self.memory.lock().health().impaired()
     }
 
+    /// Returns whether the group has taken this node's vote, although its own log still names it as a voter.
+    #[doc(hidden)]
+    pub fn is_replaced(&self) -> bool {
+        self.proposals.is_replaced()
+    }
+
     /// Replaces [`Rules::restart_grace`].
     #[doc(hidden)]
     pub fn set_restart_grace(&self, grace: Duration) {

@@ -23,6 +23,22 @@ pub struct RaftView {
     pub learners: BTreeMap<RaftId, RaftNode>,
 }
 
+impl RaftView {
+    /// Returns whether gossip shows that the group has taken this node's vote while it was away. The group sends it
+    /// nothing more, so its own log never says so. `map_version` is that of this log: a peer with an older map may
+    /// belong to the group from before a recovery.
+    pub(super) fn is_replaced(&self, peers: &PeersView, map_version: u64) -> bool {
+        let current = peers.values().filter(|peer| peer.alive() && peer.map_version >= map_version);
+        let newest =
+            current.filter_map(|peer| peer.electorate.as_ref()).max_by_key(|known| known.since);
+        self.voters.contains_key(&self.id)
+            && newest.is_some_and(|newest| {
+                newest.since > self.electorate.since
+                    && newest.sets.iter().all(|voters| !voters.contains(&self.id))
+            })
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerView {
     /// Grows with each start of the node.

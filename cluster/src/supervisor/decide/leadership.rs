@@ -13,10 +13,16 @@ pub(in crate::supervisor) enum Fitness {
     Deaf,
     /// The heartbeats of most voters are late. They time out one by one, so the first death may be a sign of deafness too.
     Unsure,
+    /// Another node has its vote. Elections would only raise its term, and depose the leader that next adds it.
+    Replaced,
 }
 
 pub(in crate::supervisor) fn fitness(situation: &Situation) -> Fitness {
-    let Situation { raft, peers, memory, .. } = *situation;
+    let Situation { map, raft, peers, memory, .. } = *situation;
+    // A former leader learns of its successor from the answers to its heartbeats.
+    if !raft.leads && raft.is_replaced(peers, map.version()) {
+        return Fitness::Replaced;
+    }
     // During a change, the old and the new voters are listed together, so their majority means nothing.
     let Some(me) = raft.voters.get(&raft.id).filter(|_| !raft.changing) else {
         return Fitness::Fit;
@@ -42,4 +48,12 @@ pub(in crate::supervisor) fn fitness(situation: &Situation) -> Fitness {
     } else {
         Fitness::Fit
     }
+}
+
+/// Returns whether this node's own disk hangs. Each action would then wait for its timeout, and the gaps between the
+/// observations would look like pauses, in which the node cannot find that it is impaired.
+pub(super) fn has_hung_disk(situation: &Situation) -> bool {
+    let Situation { raft, memory, .. } = situation;
+    let own = raft.voters.get(&raft.id).and_then(|me| memory.reports().holdings.get(&me.name));
+    own.is_some_and(|report| report.has_hung_disk)
 }

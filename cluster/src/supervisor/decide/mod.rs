@@ -54,9 +54,9 @@ pub struct Situation<'a> {
 }
 
 /// Returns the actions to take, most urgent first, with at most one change of the Raft group. Returns none if this node
-/// does not lead.
+/// does not lead, or cannot write its log.
 pub fn decide(situation: &Situation) -> Vec<Action> {
-    if !situation.raft.leads {
+    if !situation.raft.leads || leadership::has_hung_disk(situation) {
         return Vec::new();
     }
     let joins = ownership::joins(situation);

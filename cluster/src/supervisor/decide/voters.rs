@@ -4,6 +4,9 @@
 //! could stop at the loss of one more voter, so a replacement gets its vote in the same change that removes the old
 //! voter's.
 //!
+//! The vote of a dead or impaired node moves when its copies do, if another node can take it. The group then survives
+//! the next loss as soon as the shards do.
+//!
 //! Voters that stop in an orderly way keep their votes, because they usually come back. If the remaining voters would
 //! not be a majority, the stopping voters wait until they are replaced or removed.
 //!
@@ -15,7 +18,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::{Action, Situation};
+use super::{Action, Situation, returns};
 use crate::consensus::{RaftId, RaftNode};
 use crate::gossip::Liveness;
 use crate::name::NodeName;
@@ -61,6 +64,9 @@ impl<'a> VoterState<'a> {
             lost.extend(&departure.voters);
             is_late = lasts >= situation.rules.departure_grace + situation.rules.successor_grace
                 && lost.len() < raft.voters.len();
+        }
+        if !is_late {
+            lost.extend(replaceable(situation, &lost));
         }
         let is_urgent = !lost.is_empty();
         let ready = raft.learners.iter().filter(|(id, learner)| {
@@ -219,7 +225,7 @@ impl<'a> VoterState<'a> {
     }
 
     /// Returns a node outside the group that could vote, from the zone with the fewest voters. Nodes that were dead
-    /// recently come last.
+    /// recently, or may be unable to store the log, come last.
     fn candidate(&self) -> Option<(RaftId, RaftNode)> {
         let raft = self.situation.raft;
         let is_in = |id: &RaftId| raft.voters.contains_key(id) || raft.learners.contains_key(id);
@@ -236,10 +242,14 @@ impl<'a> VoterState<'a> {
             let id = peer.raft_id.filter(|id| !is_in(id))?;
             can_vote(self.situation, name, peer, is_urgent).then_some((id, name, peer))
         });
-        let returned = |name: &NodeName| has_just_returned(self.situation, name);
+        let memory = self.situation.memory;
+        let doubts = |name: &NodeName| {
+            let may_fail = !memory.reports().can_write(name) || memory.health().is_suspect(name);
+            (may_fail, has_just_returned(self.situation, name))
+        };
         let zone_voters = |peer: &PeerView| zones.get(&peer.zone).copied().unwrap_or(0);
         let best = candidates
-            .min_by_key(|(_, name, peer)| (returned(name), zone_voters(peer), (*name).clone()));
+            .min_by_key(|(_, name, peer)| (doubts(name), zone_voters(peer), (*name).clone()));
         best.map(|(id, name, peer)| {
             (id, RaftNode { name: name.clone(), address: peer.grpc.clone() })
         })
@@ -300,8 +310,26 @@ fn can_vote(situation: &Situation, name: &NodeName, peer: &PeerView, is_urgent: 
         && (is_urgent || !has_just_returned(situation, name))
 }
 
-/// Returns whether a voter is to be replaced. The grace period is short if its disk is gone, and long if the node is
-/// only silent, so that restarted pods keep their votes.
+/// Returns the voters besides `lost` whose copies go to other nodes, as far as there are successors, so that the group
+/// does not shrink. Dead ones come first, since an impaired one may still vote. An impaired leader first yields.
+fn replaceable(situation: &Situation, lost: &BTreeSet<RaftId>) -> Vec<RaftId> {
+    let Situation { raft, peers, memory, .. } = *situation;
+    let mut absent = Vec::from_iter(raft.voters.iter().filter(|(id, voter)| {
+        **id != raft.id
+            && !lost.contains(id)
+            && memory.is_out(&voter.name)
+            && !returns::is_restarting(situation, &voter.name)
+    }));
+    absent.sort_by_key(|(_, voter)| !memory.is_dead(&voter.name));
+    let successors = peers.iter().filter(|(name, peer)| {
+        peer.raft_id.is_some_and(|id| !raft.voters.contains_key(&id))
+            && can_vote(situation, name, peer, true)
+    });
+    absent.into_iter().zip(successors.skip(lost.len())).map(|((id, _), _)| *id).collect()
+}
+
+/// Returns whether a voter is to be replaced, even if the group must shrink for that. The grace period is short if its
+/// disk is gone, and long if the node is only silent.
 fn is_lost(situation: &Situation, id: RaftId, name: &NodeName) -> bool {
     let peer = situation.peers.get(name);
     let has_other_disk =

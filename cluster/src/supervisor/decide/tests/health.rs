@@ -131,3 +131,35 @@ fn an_impaired_node_leads_while_the_others_are_no_majority() {
     disks.run(secs(13));
     assert_eq!(disks.fitness(), Fitness::Deaf);
 }
+
+#[test]
+fn a_node_whose_disk_hangs_loses_its_shards_and_its_vote() {
+    let mut disks = Disks::new(4, 24, 2);
+    for (hangs, lasts) in [(true, 8), (false, 1), (true, 8)] {
+        disks.report(1).has_hung_disk = hangs;
+        assert_eq!(disks.run(secs(lasts)), 0);
+    }
+    disks.run(secs(5));
+    assert_eq!(disks.impaired(), [(name(1), Impairment::Disk)]);
+    assert_eq!((disks.held(1), disks.world.voters()), (0, vec![100, 102, 103]));
+}
+
+#[test]
+fn a_leader_whose_disk_hangs_yields_unless_all_disks_do() {
+    for (hung, fitness) in [(1, Fitness::Impaired), (3, Fitness::Fit)] {
+        let mut disks = Disks::new(3, 24, 2);
+        (0..hung).for_each(|node| disks.report(node).has_hung_disk = true);
+        assert_eq!((disks.run(secs(30)), disks.fitness()), (0, fitness));
+    }
+}
+
+#[test]
+fn a_dead_and_an_impaired_voter_do_not_leave_all_votes_to_one_disk() {
+    for (nodes, voters) in [(3, [100, 101, 102]), (4, [100, 101, 103])] {
+        let mut disks = Disks::checked(nodes, 1);
+        disks.world.silence(2);
+        disks.report(1).reaches_database = false;
+        disks.run(secs(60));
+        assert_eq!(disks.world.voters(), voters);
+    }
+}

@@ -58,6 +58,7 @@ fn a_rolling_restart_ends_with_the_placement_that_it_began_with() {
                 disks.start(number);
                 assert!(disks.is_green(), "{case}");
                 assert_eq!(disks.placement(), before, "{case}");
+                assert_eq!(disks.world.voters(), [100, 101, 102], "{case}");
             }
             assert_eq!(disks.run(secs(100)), 0, "{case}");
             assert!(copies == 1 || disks.downloads == 0, "{case}: {}", disks.downloads);

@@ -1,4 +1,6 @@
+use super::super::{Fitness, fitness};
 use super::*;
+use crate::consensus::Electorate;
 
 fn votes(add: &[u64], remove: &[u64]) -> Action {
     let ids = |ids: &[u64]| ids.iter().copied().map(RaftId).collect();
@@ -103,9 +105,8 @@ fn votes_move_between_zones_only_while_all_voters_are_steady() {
     let mut world = in_zones("aab");
     world.silence(2);
     world.run(secs(15));
-    add_in_zones(&mut world, "c");
-    assert_eq!(changes(&world.run(secs(100))), [] as [&Action; 0]);
     world.hear(2);
+    add_in_zones(&mut world, "c");
     assert_eq!(changes(&world.run(secs(25))), [] as [&Action; 0]);
     assert_eq!(changes(&world.run(secs(10))), [&votes(&[103], &[101])]);
 }
@@ -123,21 +124,44 @@ fn a_zone_gets_its_vote_back_after_an_outage() {
 }
 
 #[test]
-fn a_dead_voter_is_replaced_after_a_grace_period_by_a_learner() {
+fn the_vote_of_a_dead_node_moves_when_its_copies_do() {
+    for (copies, waited) in [(1, 9), (2, 19)] {
+        let mut disks = disks::Disks::new(5, 24, copies);
+        for (dead, voters) in [(1, [100, 102, 103]), (2, [100, 103, 104])] {
+            disks.world.silence(dead);
+            disks.run(secs(waited));
+            assert!(disks.held(dead) > 0 && disks.world.voters().contains(&(100 + dead)));
+            disks.run(secs(4));
+            assert_eq!((disks.held(dead), disks.world.voters()), (0, voters.to_vec()));
+        }
+        disks.world.hear(1);
+        disks.run(secs(60));
+        assert_eq!(disks.world.voters(), [100, 103, 104]);
+    }
+}
+
+#[test]
+fn a_voter_learns_from_gossip_that_it_was_replaced() {
+    let electorate = |since, ids: [u64; 3]| Electorate {
+        since,
+        sets: vec![ids.map(RaftId).into()],
+        is_settled: true,
+    };
     let mut world = TestCluster::settled(4, 8);
-    assert_eq!(world.voters(), [100, 101, 102]);
-    world.silence(1);
-    // A restarted pod or machine may come back within this time.
-    world.run(secs(300));
-    assert_eq!(world.voters(), [100, 101, 102]);
-    let actions = world.run(secs(20));
-    assert_eq!(
-        actions,
-        [Action::AddLearner { id: RaftId(103), member: member(3) }, votes(&[103], &[101]),]
-    );
-    // The returned node is not needed: there are enough voters.
-    world.hear(1);
-    assert_eq!(world.run(secs(600)), []);
+    (world.raft.leads, world.raft.electorate) = (false, electorate(5, [100, 101, 102]));
+    let current = world.map.version();
+    for (gossiped, map_version, expected) in [
+        (electorate(9, [101, 102, 103]), current, Fitness::Replaced),
+        (electorate(9, [100, 102, 103]), current, Fitness::Fit),
+        (electorate(2, [101, 102, 103]), current, Fitness::Fit),
+        // The peer belongs to the group from before a recovery.
+        (electorate(9, [101, 102, 103]), current - 1, Fitness::Fit),
+    ] {
+        let peer = world.peers.get_mut(&name(3)).unwrap();
+        (peer.electorate, peer.map_version) = (Some(gossiped), map_version);
+        let TestCluster { map, peers, raft, memory, rules, now, .. } = &world;
+        assert_eq!(fitness(&Situation { map, peers, raft, memory, rules, now: *now }), expected);
+    }
 }
 
 #[test]
@@ -155,7 +179,7 @@ fn two_lost_voters_with_one_replacement_leave_no_even_number() {
     let changes = actions.iter().filter(|action| matches!(action, Action::ChangeVoters { .. }));
     // One lost voter is replaced. The other keeps its vote, because no node can replace it.
     let changes: Vec<&Action> = changes.collect();
-    assert_eq!(changes, [&votes(&others[..1], &lost[1..])], "{actions:?}");
+    assert_eq!(changes, [&votes(&others[..1], &lost[..1])], "{actions:?}");
 }
 
 #[test]
@@ -169,9 +193,10 @@ fn a_dead_voter_without_replacement_stays() {
 #[test]
 fn a_node_with_a_new_disk_votes_soon_if_no_other_can() {
     for (nodes, next) in [(3, 201), (4, 103)] {
-        let mut world = TestCluster::settled(nodes, 8);
+        let mut world = TestCluster::settled(nodes, 0);
+        world.rules.copies = 2;
         world.silence(1);
-        world.run(secs(60));
+        world.run(secs(15));
         world.hear(1);
         world.peers.get_mut(&name(1)).unwrap().raft_id = Some(RaftId(201));
         let actions = world.run(secs(7));
@@ -237,8 +262,9 @@ fn silent_voters_are_removed_first() {
     let mut world = TestCluster::settled(7, 0);
     let voters = world.voters();
     let silent = voters.iter().copied().find(|id| *id != 100).unwrap();
+    world.rules.copies = 2;
     world.silence(silent - 100);
-    world.run(secs(20));
+    world.run(secs(12));
     assert_eq!(world.voters(), voters);
     for number in (101..107).filter(|id| !voters.contains(id)).map(|id| id - 100) {
         world.peers.remove(&name(number));
