@@ -10,6 +10,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use parking_lot::Mutex;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{WebPkiServerVerifier, verify_server_name};
@@ -48,6 +50,20 @@ fn read_config(file: Option<&Path>, folder: Option<&Path>) -> Result<ClientConfi
 
 pub(crate) fn of_system() -> Vec<CertificateDer<'static>> {
     loaded(rustls_native_certs::load_native_certs())
+}
+
+/// Returns the system's usable certificates as PEM, for a library that takes no TLS configuration.
+#[doc(hidden)]
+pub fn system_pem() -> String {
+    let mut pem = String::new();
+    for certificate in of_system() {
+        if RootCertStore::empty().add(certificate.clone()).is_ok() {
+            pem.push_str("-----BEGIN CERTIFICATE-----\n");
+            STANDARD.encode_string(&certificate, &mut pem);
+            pem.push_str("\n-----END CERTIFICATE-----\n");
+        }
+    }
+    pem
 }
 
 /// Reads the certificates in a file and in a folder. Those that cannot be read are logged.

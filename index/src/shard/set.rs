@@ -108,6 +108,16 @@ impl ShardSet {
         shard_number(id, self.count)
     }
 
+    /// Returns the first id from `first` on that is in the shard of `other`, if there are `count` shards.
+    #[doc(hidden)]
+    pub fn id_beside(other: RepositoryId, first: RepositoryId, count: u32) -> RepositoryId {
+        let (mut id, count) = (first, count.max(1));
+        while shard_number(id, count) != shard_number(other, count) {
+            id = RepositoryId(Uuid::from_u128(id.0.as_u128().wrapping_add(1)));
+        }
+        id
+    }
+
     /// Returns an id for a new repository, whose shard follows from the tenant and the last part of its name or URL.
     /// Forks usually keep that part, so they get the same shard, which can [store their contents once](crate::Sharing).
     pub fn new_id(&self, tenant: &str, name: &str) -> RepositoryId {
