@@ -1,4 +1,4 @@
-//! The fields that name the pull request or the submodule of a result.
+//! The fields that name the pull request, the submodule or the dependencies of a result.
 //!
 //! The server writes them at the start of a result's JSON, so that reading other results needs no second pass.
 
@@ -7,6 +7,8 @@ use std::ops::{Deref, DerefMut};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::copies::Copies;
+use crate::dependencies::Dependency;
 use crate::search::SearchResult;
 
 /// The start of a result that has no [`Origin`].
@@ -54,7 +56,7 @@ impl Submodule {
     }
 }
 
-/// The pull request or the submodule that has a result.
+/// The pull request or the submodule that has a result, and the packages that it lists.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = ResultOrigin)]
@@ -66,14 +68,25 @@ pub struct Origin {
     /// Set if the file was found as a part of another repository. `commit` is then the pinned commit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub submodule: Option<Submodule>,
+    /// The files that are folded into this result, with `Prefer: copies=fold`.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copies: Option<Copies>,
+    /// The matching packages by line, for `type:dependency`. A line has several if branches lock different versions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub dependencies: Vec<Dependency>,
 }
 
 impl Origin {
     /// Returns whether a result in the JSON of an answer has one of these fields.
     #[doc(hidden)]
     pub fn occurs_in(answer: &[u8]) -> bool {
-        std::str::from_utf8(answer)
-            .is_ok_and(|text| text.contains("\"pullRequest\":") || text.contains("\"submodule\":"))
+        std::str::from_utf8(answer).is_ok_and(|text| {
+            text.contains("\"pullRequest\":")
+                || text.contains("\"submodule\":")
+                || text.contains("\"copies\":")
+                || text.contains("\"dependencies\":")
+        })
     }
 
     /// Reads these fields from the JSON of a result, as the server has written it.
@@ -97,6 +110,18 @@ pub struct FoundResult {
 }
 
 impl FoundResult {
+    /// Describes the matching dependencies of a line, if it has any.
+    #[doc(hidden)]
+    pub fn dependencies_in(&self, line: u64) -> Option<String> {
+        let all = &self.origin.dependencies;
+        let rest = all.iter().skip(all.partition_point(|one| u64::from(one.line) < line));
+        let mut found = Vec::from_iter(
+            rest.take_while(|one| u64::from(one.line) == line).map(Dependency::to_string),
+        );
+        found.dedup();
+        (!found.is_empty()).then(|| found.join("; "))
+    }
+
     /// Reads a result as the server has written it. This is faster than deserialising the type.
     pub fn from_json(result: &[u8]) -> serde_json::Result<Self> {
         Ok(Self { origin: Origin::from_json(result)?, result: serde_json::from_slice(result)? })

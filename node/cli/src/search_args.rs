@@ -44,7 +44,8 @@ pub struct SearchArgs {
     #[arg(short, long, conflicts_with = "json")]
     pub count: bool,
     /// Print the number of matches for each repo, folder, lang or owner, for each value of a group (1, 2, …; 0 is the
-    /// whole match), or of a structural pattern's variable (X for $X).
+    /// whole match), or of a structural pattern's variable (X for $X). With `type:dependency`, also for each version
+    /// or package.
     #[arg(long, value_name = "WHAT", conflicts_with_all = [
         "files_with_matches", "count", "vimgrep", "facets", "explain", "context", "cursor", "question", "only_matching",
         "null", "after_context", "before_context",

@@ -78,6 +78,11 @@ impl View {
         match self {
             // A passage is shown whole, including lines that have no word of the question.
             _ if section == Section::Related => Some(rows::matches(result, u64::MAX)),
+            Self::Matches { context, .. } | Self::Enclosing(context)
+                if !result.origin.dependencies.is_empty() =>
+            {
+                Some(rows::dependencies(result, *context))
+            }
             Self::Matches { context, .. } => Some(rows::matches(result, *context)),
             Self::Enclosing(context) => {
                 let matches = rows::matches(result, *context);
@@ -170,20 +175,21 @@ pub async fn write(
 ) -> Result<Listing, Failure> {
     let from = from.unwrap_or_default();
     let context = match results.content {
-        Content::Lines(context) => context,
+        Content::Lines(context) | Content::Folded(context) => context,
         Content::None => 0,
     };
     let mut digest = Digest::default().with(&[results.query.text(), &context.to_string()]);
     let mut is_checked = from == Cursor::default();
     let mut sources = Sources::default();
     let (mut versions, mut described) = (Versions::default(), Described::default());
-    let (mut count, mut owners, mut rest) = (0, Vec::new(), None);
+    let (mut count, mut files, mut owners, mut rest) = (0, 0, Vec::new(), None);
     let prefix = known_prefix(&results.query).filter(|_| !matches!(view, View::Paths));
     let (has_words, mut has_passage) = (phrase_of_words(&results.query).is_some(), false);
     // With `patterntype:question`, every passage is shown whole.
     let is_brief = Intent::from(&results.query) != Intent::Question;
     while let Some((result, section)) = results.next(api, &mut answer).await? {
-        let (position, before) = (count, digest);
+        let (position, files_before, before) = (count, files, digest);
+        files += 1 + result.origin.copies.as_ref().map_or(0, |copies| copies.count.value);
         count += 1;
         let commit = result.change.as_ref().map(|_| &*result.commit);
         let object = commit.or(result.object.as_deref()).unwrap_or_default();
@@ -237,6 +243,7 @@ pub async fn write(
             }
         }
         if view.names_scopes(section, position, results.few)
+            && result.origin.dependencies.is_empty()
             && rows.iter().any(|row| row.line.is_some())
             && let Some(source) = sources.read(api, &result, &mut answer).await
         {
@@ -272,10 +279,11 @@ pub async fn write(
             Section::Related => " (related, not exact)",
         });
         described.add(&result, &mut title);
+        rows.extend(copies_of(&result, &mut answer));
         if let Some(rows) = answer.add(Group { title, rows }, skipped) {
             let shown = match from.is_for_one_file {
                 true => "The file has more matches".to_owned(),
-                false => format!("{position} of {} results so far", total(results.total)),
+                false => format!("{files_before} of {} results so far", total(results.total)),
             };
             rest = Some((shown, cursor(rows, from.is_for_one_file)));
             break;
@@ -289,6 +297,14 @@ pub async fn write(
     } else {
         Err(outdated())
     }
+}
+
+fn copies_of(result: &FoundResult, answer: &mut Answer) -> Option<Row> {
+    let copies = result.origin.copies.as_ref()?;
+    answer.note("copies have the same matching lines; `copies: \"all\"` shows each".to_owned());
+    Some(Row::plain(
+        copies.described(&|file| one_line(&format!("{}:{}", file.repository, file.path))),
+    ))
 }
 
 /// Gives a commit the start of its message, unless lines of it match.

@@ -16,10 +16,11 @@ fn simplified(query: &Query) -> Option<Node> {
     query.tree().ok().map(|tree| simplify(tree.root.clone()))
 }
 
-/// Whether each result of a query is a file of a repository.
+/// Whether each result of a query is a file of a repository, found by its text.
 pub fn lists_files(query: &Query) -> bool {
     query.about() == About::Code
         && query.history_kind().is_none()
+        && !query.searches_dependencies()
         && query.options().is_some_and(|options| {
             options.result_type == ResultType::File && options.select.is_none()
         })

@@ -2,6 +2,7 @@
 
 use aeterna_node_api::change_lines::short_commit;
 use aeterna_node_api::changes::Change;
+use aeterna_node_api::origin::FoundResult;
 use aeterna_node_api::search::{Chunk, ForgePage, Position, Range, ResultType, SearchResult};
 
 use super::answer::{Group, Row};
@@ -49,6 +50,17 @@ pub fn matches(result: &SearchResult, context: impl Into<Context>) -> Group<Vec<
         });
         Group { title: title(result), rows: rows.collect() }
     })
+}
+
+/// Like [`matches()`], with the package and its version after each line.
+pub fn dependencies(result: &FoundResult, context: Context) -> Group<Vec<Row>> {
+    let mut group = matches(result, context);
+    for row in &mut group.rows {
+        if let Some(found) = row.line.and_then(|line| result.dependencies_in(line.into())) {
+            row.text += &format!(" [{}]", short_line(&found));
+        }
+    }
+    group
 }
 
 /// Returns a file's changed lines as `-LINE:text` and `+LINE:text`, or the lines of a commit's message. The rows

@@ -71,39 +71,42 @@ const AFTER_DEFINITIONS: Argument = Argument {
     description: "Add these too",
     kind: Kind::Choice(&["references", IMPLEMENTATIONS]),
 };
+const COPIES: Argument =
+    Argument { name: "copies", description: "Unfold", kind: Kind::Choice(&["all"]) };
 const TOKENS: Argument = Argument {
     name: "tokens",
-    description: "Limit, default 4000",
+    description: "Default 4000",
     kind: Kind::Number(MIN_TOKENS, MAX_TOKENS),
 };
-const CURSOR: Argument = text("cursor", "From a cut answer");
+const CURSOR: Argument = text("cursor", "To continue");
 const REVISION: Argument = text("revision", "Branch, tag or commit");
 const FILE: Argument = required("file", "`owner/name:path`");
-const LINES: Argument = text("lines", "Such as 40-80");
+const LINES: Argument = text("lines", "E.g. 40-80");
 const AT: Argument = text("at", "`owner/name:path:LINE` with the name: follows imports and types");
-const FILTER: Argument = text("filter", "Such as `repo:owner/name lang:go`");
+const FILTER: Argument = text("filter", "E.g. `repo:owner/name lang:go`");
 
 pub const TOOLS: [ToolSpec; 8] = [
     ToolSpec {
         task: Task::Search,
         name: "search",
-        description: "Search all indexed git repositories. Prints `LINE:text` below `owner/name:path`, best \
+        description: "Search all indexed repositories. Prints `LINE:text` below `owner/name:path`, best \
                 files first; `in NAME FIRST-LAST` is the enclosing function. \
                 Words are case-insensitive substrings, all in one file; if lines have them as a phrase, only those are \
                 shown (`a AND b` avoids that). Also: `\"exact phrase\"`, `/regex/` (`/` inside needs no escape), \
                 `-excluded`, `a OR b`, `(…)`. Filters: `repo:` (`owner/name` or any part of a name), `set:NAME`, \
-                `path:src/**/*.rs`, `lang:go`, `-is:test`, `case:yes`, `type:path` (file names), `type:issue`, `rev:` (any commit or date; default: indexed branches and tags), \
+                `path:src/**/*.rs`, `lang:go`, `-is:test`, `case:yes`, `type:path` (file names), `type:issue`, `type:dependency pkg@<2`, `rev:` (any commit or date; default: indexed branches and tags), \
                 `submodules:yes`, `in:code`, `in:comment`, `patterntype:ast f($A, $$$)`, `file:has.owner(@team)`. \
                 History: `type:diff` (`added:`, `removed:`), `type:commit`, with `author:`, `after:`. \
                 Open pull requests: `pr:open`, `pr:7` (`added:`). \
-                Paste a log message or stack trace to get its lines, or ask in English for passages (`patterntype:question`: more). \
-                These are marked `(related…)`; other results are exact. An answer of any tool is complete unless it has a cursor or a note \
+                Paste a log line or trace to get its lines, or ask in English for passages (`patterntype:question`: more). \
+                These are marked `(related…)`; other results are exact. Any tool's answer is complete unless it has a cursor or a note \
                 `incomplete`",
         arguments: &[
-            required("query", "What to search for"),
+            required("query", "The query"),
             CONTEXT,
             BEFORE,
             AFTER_SEARCH,
+            COPIES,
             TOKENS,
             CURSOR,
         ],
@@ -130,7 +133,7 @@ pub const TOOLS: [ToolSpec; 8] = [
         name: "definitions",
         description: "Print whole definitions of functions, types and constants, or their implementations",
         arguments: &[
-            required("name", "Such as `Parser::next, MAX_DEPTH`"),
+            required("name", "E.g. `Parser::next, MAX_DEPTH`"),
             AT,
             REVISION,
             FILTER,
@@ -161,8 +164,8 @@ pub const TOOLS: [ToolSpec; 8] = [
         description: "Count all matches",
         arguments: &[
             required("query", "As for search"),
-            required("by", "repo, folder, lang, owner, group number, $A, week or month"),
-            text("since", "Such as 2025-01"),
+            required("by", "repo, folder, lang, owner, version, group number, $A, week or month"),
+            text("since", "E.g. 2025-01"),
         ],
     },
     ToolSpec {
@@ -172,7 +175,7 @@ pub const TOOLS: [ToolSpec; 8] = [
         arguments: &[
             text("path", "`owner/name`, or `owner/name:path` for a part"),
             REVISION,
-            text("base", "Older revision, such as main~3"),
+            text("base", "Older revision, e.g. main~3"),
             TOKENS,
             CURSOR,
         ],
@@ -295,6 +298,11 @@ impl Arguments {
     pub fn then(&self) -> Option<Task> {
         let name = self.text(AFTER_SEARCH.name)?;
         TOOLS.iter().find(|tool| tool.name == name).map(|tool| tool.task)
+    }
+
+    /// `then` reads the code around the matching lines, in which copies may differ.
+    pub fn folds_copies(&self) -> bool {
+        self.text(COPIES.name).is_none() && self.then().is_none()
     }
 
     pub fn wants_implementations(&self) -> bool {

@@ -1,8 +1,9 @@
 //! Advice for searches without results: the results of the query as other search tools would interpret it, and alerts
-//! about qualifiers that match nothing. [`offers`] adds commits and other spellings.
+//! about qualifiers that match nothing. [`offers`] adds commits and other spellings, and [`flags`] the definition of a flag.
 
 mod branches;
 mod filters;
+mod flags;
 mod offers;
 mod owners;
 mod unindexed;
@@ -43,12 +44,23 @@ pub fn advise(search: Search<'_>, answer: &mut SearchAnswer) {
     let advisor = Advisor::after(search);
     advisor.name_unknown_branches(answer);
     let typed = request.query();
+    answer.alerts.extend(typed.as_dependency_search().map(|query| {
+        let message =
+            "this was searched as text; manifests and lock files write versions in other ways";
+        SearchNotice {
+            rewrite: Some(query.to_string()),
+            ..alert("other-query", message.to_owned())
+        }
+    }));
     let word = (is_empty || typed.may_have_commit_id()).then(|| typed.only_word()).flatten();
     if let Some(word) = &word {
         advisor.offer_commit(word, is_empty, answer);
     }
     if is_empty && answer.corrected.is_none() {
         advisor.correct(answer);
+    }
+    if answer.corrected.is_none() {
+        advisor.offer_flag(answer);
     }
     if is_empty && answer.corrected.is_none() {
         advisor.explain(answer);

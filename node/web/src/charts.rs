@@ -21,6 +21,7 @@ const EXPORTED_VALUES: usize = 100_000;
 const TIME: &str = "time";
 const ATTRIBUTES: [(&str, &str); 4] =
     [("repo", "Repository"), ("folder", "Folder"), ("lang", "Language"), ("owner", "Owner")];
+const OF_DEPENDENCIES: [(&str, &str); 2] = [("version", "Version"), ("package", "Package")];
 /// Number of groups or variables that get a tab.
 const MAX_CAPTURES: usize = 6;
 /// Maximum number of requests for one trend, each of about two seconds.
@@ -229,10 +230,13 @@ pub async fn page(
     uri: Uri,
     Parameters(mut given): Parameters<ChartParameters>,
 ) -> Result<Response, Problem> {
-    let attributes = ATTRIBUTES.map(|(by, name)| (by.to_owned(), name.to_owned()));
+    let owned = |(by, name): (&str, &str)| (by.to_owned(), name.to_owned());
     let mut ways = captures(&given.q);
-    ways.extend(attributes);
     let query = new_query(given.q.as_str());
+    if query.searches_dependencies() {
+        ways = OF_DEPENDENCIES.map(owned).into();
+    }
+    ways.extend(ATTRIBUTES.map(owned));
     if !query.searches_pull_requests() && query.submodules() != Some(true) {
         ways.push((TIME.to_owned(), "Over time".to_owned()));
     }

@@ -26,6 +26,8 @@ const MAX_BYTES: usize = 16 << 20;
 const COLUMNS: [&str; 7] = ["repository", "path", "branch", "language", "line", "text", "url"];
 const COLUMNS_OF_HISTORY: [&str; 10] =
     ["repository", "commit", "date", "author", "subject", "path", "change", "line", "text", "url"];
+const COLUMNS_OF_DEPENDENCIES: [&str; 9] =
+    ["repository", "path", "branch", "line", "ecosystem", "package", "version", "notes", "url"];
 /// The columns that follow the others if the query has `pr:`.
 const COLUMNS_OF_PULL_REQUESTS: [&str; 4] = ["pr", "pr_title", "pr_author", "pr_url"];
 /// Spreadsheets evaluate a cell as a formula if it starts with one of these characters. Some also accept the full-width
@@ -51,11 +53,15 @@ pub async fn csv(
     }
     let server = public_url(&visitor.state, &headers, "/")?;
     let query = new_query(q);
-    let columns: &[&str] =
-        if query.history_kind().is_some() { &COLUMNS_OF_HISTORY } else { &COLUMNS };
+    let columns: &[&str] = match query.history_kind() {
+        Some(_) => &COLUMNS_OF_HISTORY,
+        None if query.searches_dependencies() => &COLUMNS_OF_DEPENDENCIES,
+        None => &COLUMNS,
+    };
     let further: &[&str] =
         if query.searches_pull_requests() { &COLUMNS_OF_PULL_REQUESTS } else { &[] };
     let mut table = Table::new(server.as_str().trim_end_matches('/'), &[columns, further].concat());
+    table.lists_dependencies = query.searches_dependencies();
     let request = request(&visitor, Purpose::Export, &query, SearchParameters::default())?;
     let rows = request.limits.documents.min(MAX_ROWS);
     let request = request.at_most(rows).with_page_size(rows).with_mode(SearchMode::Exact);
@@ -95,6 +101,7 @@ struct Table {
     columns: usize,
     rows: usize,
     is_full: bool,
+    lists_dependencies: bool,
     /// Number of files whose matches exceed the search's limit per file.
     cut_files: usize,
 }
@@ -104,7 +111,15 @@ impl Table {
         let mut text = String::from(BYTE_ORDER_MARK);
         write_row(columns, &mut text);
         let columns = columns.len();
-        Self { server: server.to_owned(), text, columns, rows: 0, is_full: false, cut_files: 0 }
+        Self {
+            server: server.to_owned(),
+            text,
+            columns,
+            rows: 0,
+            is_full: false,
+            lists_dependencies: false,
+            cut_files: 0,
+        }
     }
 
     fn add(&mut self, result: &FoundResult) {
@@ -120,6 +135,21 @@ impl Table {
             (None, ResultType::Repository) => self.url(&links::repository(&result.repository)),
             (None, _) => self.url(&links::file_of(result)),
         };
+        if self.lists_dependencies {
+            for one in &result.origin.dependencies {
+                let (line, notes) = (one.line.to_string(), one.notes().join(", "));
+                let url = format!("{url}#L{line}");
+                let cells = [&line, &one.ecosystem, &one.package, &one.version, &notes, &url];
+                self.row(
+                    result,
+                    &[&[repository, &path, branch][..], &cells.map(String::as_str)].concat(),
+                );
+            }
+            if result.origin.dependencies.is_empty() {
+                self.row(result, &[repository, &path, branch, "", "", "", "", "", &url]);
+            }
+            return;
+        }
         let language = result.language.as_deref().unwrap_or_default();
         let mut lines: Vec<(u32, &str)> = result.chunks.iter().flat_map(matching_lines).collect();
         if lines.is_empty() {

@@ -97,7 +97,10 @@ const OF_PULL_REQUESTS: &[(Qualifier, &str)] = &[
 
 /// The values of qualifiers that have a fixed set.
 const VALUES: &[(Qualifier, &[&str])] = &[
-    (Qualifier::Type, &["file", "path", "repo", "symbol", "diff", "commit", "issue", "pr", "wiki"]),
+    (
+        Qualifier::Type,
+        &["file", "path", "repo", "symbol", "diff", "commit", "issue", "pr", "wiki", "dependency"],
+    ),
     (Qualifier::State, &["open", "closed", "merged", "draft"]),
     (Qualifier::Select, &["repo", "file", "content", "symbol", "symbol.function", "symbol.class"]),
     (Qualifier::Is, &["test", "vendored", "generated", "archived", "fork", "public", "private"]),
@@ -173,7 +176,11 @@ pub async fn suggest(
         None => qualifiers(QUALIFIERS, word),
     };
     // Names are suggested only for the first word; later, the list would cover the results while a sentence is typed.
-    if is_first && name.is_none() && !query.searches_pull_requests() {
+    if is_first
+        && name.is_none()
+        && !query.searches_pull_requests()
+        && !query.searches_dependencies()
+    {
         found.extend(names.of_plain_word(word).await?);
     }
     found.truncate(MAX_SUGGESTIONS);

@@ -1,5 +1,6 @@
 //! Results as text: for people on a terminal, and for programs behind a pipe.
 
+mod copies;
 mod history;
 
 use std::collections::HashSet;
@@ -298,7 +299,7 @@ impl<W: Write> Printer<W> {
             }
             for line in &lines {
                 self.numbered(line)?;
-                self.text(line, chunk.cut)?;
+                self.text(result, line, chunk.cut)?;
                 written += line.matched.len() as u64;
             }
         }
@@ -331,7 +332,7 @@ impl<W: Write> Printer<W> {
                     self.out.write_all(separator(&line))?;
                 }
                 self.numbered(&line)?;
-                self.text(&line, chunk.cut)?;
+                self.text(result, &line, chunk.cut)?;
             }
         }
         Ok(())
@@ -364,7 +365,7 @@ impl<W: Write> Printer<W> {
                 is_bare = false;
                 paint(&mut self.out, PATH, self.colors, &path)?;
                 write!(self.out, ":{number}:{}:", before + first as usize)?;
-                self.text(line, false)?;
+                self.text(result, line, false)?;
             }
         }
         if is_bare {
@@ -388,7 +389,8 @@ impl<W: Write> Printer<W> {
         self.out.write_all(separator(line))
     }
 
-    fn text(&mut self, line: &Line, cut: bool) -> io::Result<()> {
+    /// Writes a line, and after a tab the dependencies that it declares, whose versions may stand elsewhere.
+    fn text(&mut self, result: &FoundResult, line: &Line, cut: bool) -> io::Result<()> {
         let mut at = 0;
         for (start, end) in &line.matched {
             self.escaped(&line.text[at..*start], None)?;
@@ -398,6 +400,12 @@ impl<W: Write> Printer<W> {
         self.escaped(&line.text[at..], None)?;
         if cut && self.safe {
             paint(&mut self.out, DIM, self.colors, " […]".as_bytes())?;
+        }
+        if let Some(found) =
+            result.dependencies_in(line.number).filter(|_| !self.lines.only_matching)
+        {
+            self.out.write_all(b"\t")?;
+            paint(&mut self.out, SOURCE, self.colors, printable(found.as_bytes()).as_bytes())?;
         }
         self.out.write_all(b"\n")
     }

@@ -29,7 +29,7 @@ pub struct Line {
     pub link: String,
     pub code: Html,
     pub is_match: bool,
-    /// The kind of definition whose name matches in this line.
+    /// The kind of definition whose name matches in this line, or the dependencies that it declares.
     pub defines: Option<String>,
     pub is_cut: bool,
     /// Higher for a line that shows better why its file was found.

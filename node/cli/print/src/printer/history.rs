@@ -30,7 +30,7 @@ impl<W: Write> Printer<W> {
                     lines(chunk, chunk.content.as_bytes()).iter().filter(|line| line.number > 1)
                 {
                     self.out.write_all(b"    ")?;
-                    self.text(line, chunk.cut)?;
+                    self.text(result, line, chunk.cut)?;
                 }
             }
             return Ok(());
@@ -79,7 +79,7 @@ impl<W: Write> Printer<W> {
                 let number = format!("{}{}", kind.sign(), line.number);
                 paint(&mut self.out, style, self.colors, number.as_bytes())?;
                 self.out.write_all(separator(line))?;
-                self.text(line, chunk.cut)?;
+                self.text(result, line, chunk.cut)?;
             }
         }
         Ok(())
