@@ -104,12 +104,12 @@ pub mod trigram;
 
 /// Detects languages, and recognizes vendored and generated files, documentation and tests.
 pub mod languages {
-    #[doc(hidden)]
-    pub use aeterna_syntax::languages::further_languages;
     pub use aeterna_syntax::languages::{
         Language, LanguageType, detect, is_documentation, is_example, is_generated, is_test,
         is_vendored,
     };
+    #[doc(hidden)]
+    pub use aeterna_syntax::languages::{further_languages, is_build_output};
 
     pub use crate::attributes::{Attributes, PathAttributes};
 }

@@ -492,6 +492,14 @@ pub(super) fn states_language(code: u8) -> bool {
     code >= 3_u8.pow(4)
 }
 
+pub(super) fn states_vendored(code: u8) -> bool {
+    !(code / 3_u8.pow(3)).is_multiple_of(3)
+}
+
+pub(super) fn states_generated(code: u8) -> bool {
+    !(code / 3_u8.pow(2)).is_multiple_of(3)
+}
+
 pub(super) fn describe(document: &NewDocument, text: &[u8]) -> StoredFacts {
     if let Some(known) = document.known {
         return known;

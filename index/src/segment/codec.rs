@@ -38,13 +38,7 @@ impl Encoder {
     /// Writes ascending numbers as the distance and length of each run. Documents are sorted by path, so those of one
     /// kind are often adjacent.
     pub(super) fn set(&mut self, members: &[u32]) {
-        let (mut bytes, mut end) = (Vec::new(), 0);
-        for run in members.chunk_by(|a, b| a + 1 == *b) {
-            write_varint(&mut bytes, run[0] - end);
-            write_varint(&mut bytes, run.len() as u32);
-            end = run[0] + run.len() as u32;
-        }
-        self.bytes(&bytes);
+        self.bytes(&encoded_set(members));
     }
 
     pub(super) fn sets(&mut self, sets: &[(u32, Vec<u32>)]) {
@@ -93,6 +87,17 @@ impl<'a> Decoder<'a> {
     pub(super) fn sets(&mut self) -> Option<Vec<(u32, &'a [u8])>> {
         self.list(|decoder| Some((decoder.number()?, decoder.bytes()?)))
     }
+}
+
+/// The members must ascend.
+pub(super) fn encoded_set(members: &[u32]) -> Vec<u8> {
+    let (mut bytes, mut end) = (Vec::new(), 0);
+    for run in members.chunk_by(|a, b| a + 1 == *b) {
+        write_varint(&mut bytes, run[0] - end);
+        write_varint(&mut bytes, run.len() as u32);
+        end = run[0] + run.len() as u32;
+    }
+    bytes
 }
 
 /// Returns the runs of an encoded set.

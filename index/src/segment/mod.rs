@@ -21,6 +21,7 @@ mod mailmaps;
 mod outline;
 mod overflow;
 mod paged;
+mod path_flags;
 mod path_sets;
 pub(crate) mod postings;
 pub(crate) mod prefetch;
@@ -92,6 +93,8 @@ pub(crate) struct Segment {
     unit_documents: OnceLock<Box<[u8]>>,
     language_sets: OnceLock<Box<[u8]>>,
     path_sets: OnceLock<path_sets::PathSets>,
+    /// Replaces the sets of the summary if the flags follow earlier rules.
+    corrected_flags: OnceLock<summary::ByFlags>,
     document_hashes: OnceLock<Vec<u32>>,
     sketch: OnceLock<Sketch>,
     tickets: OnceLock<Tickets>,
@@ -136,6 +139,7 @@ impl Segment {
             unit_documents: OnceLock::new(),
             language_sets: OnceLock::new(),
             path_sets: OnceLock::new(),
+            corrected_flags: OnceLock::new(),
             document_hashes: OnceLock::new(),
             sketch: OnceLock::new(),
             tickets: OnceLock::new(),

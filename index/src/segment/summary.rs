@@ -12,6 +12,9 @@ use crate::Mailmap;
 use crate::bits::Bits;
 use crate::document::OmitReason;
 
+/// Encoded sets of documents, by their flags.
+pub(super) type ByFlags = Vec<(u8, Box<[u8]>)>;
+
 pub(super) struct Summary {
     /// First document of each repository, and the end of the last.
     pub(super) repository_starts: Vec<u32>,
@@ -20,8 +23,7 @@ pub(super) struct Summary {
     /// Ranges of units of the blobs that were cut in the middle of a line.
     pub(super) cut: Vec<(u32, u32)>,
     pub(super) owners: UnitOwners,
-    /// Encoded sets of documents, by their flags.
-    pub(super) by_flags: Vec<(u8, Box<[u8]>)>,
+    pub(super) by_flags: ByFlags,
     pub(super) base_priors: Vec<(u8, Bits)>,
     pub(super) omitted: Vec<(OmitReason, Bits)>,
     /// Encoded set of the documents with an empty text.
@@ -78,7 +80,7 @@ impl Summary {
             decoder.numbers().filter(|starts| starts.len() == meta.repositories.len() + 1)?;
         let (block_starts, cut) = (decoder.numbers()?, decoder.pairs()?);
         let owners = UnitOwners::decode(decoder)?;
-        let by_flags: Vec<(u8, Box<[u8]>)> =
+        let by_flags: ByFlags =
             decoder.sets()?.into_iter().map(|(flags, set)| (flags as u8, set.into())).collect();
         let priors: BTreeSet<u8> = by_flags.iter().map(|(flags, _)| base_prior(*flags)).collect();
         let with_prior = |prior: u8| {

@@ -103,6 +103,10 @@ pub(crate) struct Meta {
     /// The [`READING`] version with which files were read.
     #[serde(default)]
     pub(crate) reading: u32,
+    /// Version of the [rules](super::path_flags) that the flags of all documents follow. Earlier releases drop the field
+    /// when they rewrite a segment.
+    #[serde(default)]
+    pub(crate) path_rules: u32,
     #[serde(default, skip_serializing_if = "Layout::is_code")]
     pub(crate) layout: Layout,
     /// Whether the units were compressed quickly, and are still to be [recompressed](super::recompress).

@@ -207,12 +207,6 @@ impl<'a> View<'a> {
         union([&*self.summary.empty], self.documents.len())
     }
 
-    /// Returns the documents that have a [`flag`](super::tables::flag).
-    pub(crate) fn documents_with_flag(&self, flag: u8) -> Bits {
-        let sets = self.summary.by_flags.iter().filter(|(flags, _)| flags & flag != 0);
-        union(sets.map(|(_, set)| &**set), self.documents.len())
-    }
-
     pub(crate) fn documents_in_languages(&self, keep: impl Fn(Language) -> bool) -> Bits {
         let sets = self.language_sets().filter(|(language, _)| language.is_some_and(&keep));
         union(sets.map(|(_, set)| set), self.documents.len())

@@ -9,6 +9,7 @@ use super::cuts::Cut;
 use super::derived::Tables;
 use super::file::SectionWriter;
 use super::grams::{Collector, RUN_UNITS};
+use super::path_flags::{PATH_RULES, current_flags};
 use super::postings::{RunFile, little_endian};
 use super::sieve_join::{BlockSieve, SieveWriter};
 use super::tables::{
@@ -218,6 +219,7 @@ impl OpenSegment {
             own_contents,
             own_units: true,
             reading: READING,
+            path_rules: PATH_RULES,
             layout,
             is_quick,
         };
@@ -306,6 +308,7 @@ pub(super) fn document_tables(
     let mut collector = Collector::new();
     let mut runs = RunFile::create(segment.parent().unwrap_or(Path::new(".")))?;
     let mut blocks = 0;
+    meta.path_rules = PATH_RULES;
     for (index, document) in documents.iter().enumerate() {
         if meta.repositories.last() != Some(&document.repository) {
             meta.repositories.push(document.repository);
@@ -314,6 +317,7 @@ pub(super) fn document_tables(
         records.push(Document {
             repository: meta.repositories.len() as u32 - 1,
             path_end: paths.len() as u32,
+            flags: current_flags(meta.layout, &document.record, document.path),
             ..document.record
         });
         collector.add(match meta.layout {

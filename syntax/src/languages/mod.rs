@@ -12,12 +12,16 @@ mod overlap;
 mod paths;
 mod shebang;
 mod table;
+mod vendored;
 
 pub use detect::detect;
 pub use generated::is_generated;
 #[doc(hidden)]
 pub use overlap::further_languages;
-pub use paths::{is_documentation, is_example, is_test, is_vendored};
+pub use paths::{is_documentation, is_example, is_test};
+#[doc(hidden)]
+pub use vendored::is_build_output;
+pub use vendored::is_vendored;
 
 use table::{Entry, TABLE};
 

@@ -1,4 +1,4 @@
-//! Recognizes vendored files, documentation, examples and tests by path.
+//! Recognizes documentation, examples and tests by path.
 
 use std::sync::LazyLock;
 
@@ -6,8 +6,6 @@ use regex::bytes::{Regex, RegexBuilder};
 
 use super::base_name;
 
-static VENDORED: LazyLock<Option<Regex>> =
-    LazyLock::new(|| any_of(include_str!("data/vendor.txt")));
 static DOCUMENTATION: LazyLock<Option<Regex>> =
     LazyLock::new(|| any_of(include_str!("data/documentation.txt")));
 
@@ -23,12 +21,6 @@ fn any_of(patterns: &str) -> Option<Regex> {
 
 fn matches(regex: &Option<Regex>, path: &[u8]) -> bool {
     regex.as_ref().is_some_and(|regex| regex.is_match(path))
-}
-
-/// Returns whether `path` is vendored, by linguist's `vendor.yml`.
-#[must_use]
-pub fn is_vendored(path: &[u8]) -> bool {
-    matches(&VENDORED, path)
 }
 
 /// Returns whether `path` is documentation, by linguist's `documentation.yml`.
@@ -198,25 +190,7 @@ mod tests {
 
     #[test]
     fn the_built_in_patterns_compile() {
-        assert!(VENDORED.is_some());
         assert!(DOCUMENTATION.is_some());
-    }
-
-    #[test]
-    fn vendored() {
-        for path in [
-            "node_modules/x/index.js",
-            "a/vendor/b.go",
-            "jquery-3.1.0.min.js",
-            "third_party/z.c",
-            "types/index.d.ts",
-            "configure",
-        ] {
-            assert!(is_vendored(path.as_bytes()), "{path}");
-        }
-        for path in ["src/main.rs", "invendor/a.c", "lib/jquerylike.rs"] {
-            assert!(!is_vendored(path.as_bytes()), "{path}");
-        }
     }
 
     #[test]

@@ -98,8 +98,8 @@ impl Finder<'_, '_> {
                 self.query.of_files(self.view, files)
             }
             Filter::Test => self.query.of_files(self.view, self.view.path_sets()?.tests.clone()),
-            Filter::Vendored => self.with_flag(flag::VENDORED),
-            Filter::Generated => self.with_flag(flag::GENERATED),
+            Filter::Vendored => self.with_flag(flag::VENDORED)?,
+            Filter::Generated => self.with_flag(flag::GENERATED)?,
             Filter::Author(part) => return self.by_author(part),
             Filter::Updated(range) if self.query.history.is_some() => {
                 self.view.commits().documents(|commit| range.contains(i64::from(commit.seconds)))
@@ -151,8 +151,8 @@ impl Finder<'_, '_> {
         self.view.documents_in_languages(|one| wanted.is_some_and(|wanted| wanted.includes(one)))
     }
 
-    fn with_flag(&self, flag: u8) -> Bits {
-        self.query.of_files(self.view, self.view.documents_with_flag(flag))
+    fn with_flag(&self, flag: u8) -> Result<Bits, IndexError> {
+        Ok(self.query.of_files(self.view, self.view.documents_with_flag(flag)?))
     }
 
     fn of_revisions(&self, keep: impl Fn(Option<&str>, &str) -> bool) -> Bits {

@@ -48,15 +48,18 @@ pub(super) fn term_weights(
 }
 
 /// Returns the signals for the kind of a document. A question about tests or documentation does not lower them.
+/// Without its path, the stored flags count.
 pub(super) fn kind_signals(
     question: &Question,
     segment: &SegmentCandidates,
     document: u32,
+    path: Option<&[u8]>,
 ) -> Signals {
     let document = segment.view.documents.get(document);
     let language = segment.loaded.segment.languages.get(usize::from(document.language));
     let language = language.copied().flatten().map(|language| language.language_type());
-    let has = |flag: u8| document.flags & flag != 0;
+    let flags = path.map_or(document.flags, |path| segment.view.flags_of(&document, path));
+    let has = |flag: u8| flags & flag != 0;
     let is_prose = has(flag::DOCUMENTATION) || language == Some(LanguageType::Prose);
     Signals {
         test: f32::from(has(flag::TEST) && !question.wants_tests),
@@ -104,8 +107,8 @@ impl<'a> Scorer<'a> {
     /// Returns the result for a document, or `None` if neither its text nor its path has a term.
     pub(super) fn score(&self, segment: &SegmentCandidates, reading: &Reading) -> Option<Verified> {
         let document = reading.candidate.document;
-        let mut signals = kind_signals(self.question, segment, document);
         let path = segment.view.path(document);
+        let mut signals = kind_signals(self.question, segment, document, Some(path));
         // "How does tokio park threads" asks for files in that repository, and not for those named after it.
         let (mut path_weights, mut weights) = (self.path_weights.clone(), self.weights.clone());
         for term in members(terms_of_repository(self.question, segment, document)) {

@@ -336,7 +336,7 @@ impl Estimator<'_> {
             + PARAMETERS.estimated_repository * in_repository
             + PARAMETERS.estimated_definition * weight(defining)
             + PARAMETERS.estimated_named * names.map(|(name, _)| name.weight).sum::<f32>()
-            + kind_signals(self.question, segment, candidate.document).score();
+            + kind_signals(self.question, segment, candidate.document, None).score();
         let bytes = (blob.length as usize).min(MAX_PIECES.min(blob.pieces as usize) * UNIT_BYTES);
         Entry { candidate, estimate, bytes }
     }

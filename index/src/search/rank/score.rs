@@ -129,7 +129,12 @@ impl Verifier<'_> {
         score += self.joined(&scored)?;
         score += self.proximity();
         score += weights.count * (1.0 + verified.count as f32).ln().min(5.0);
-        let is_test = document.flags & flag::TEST != 0;
+        let mut flags = candidates.view.flags_of(&document, path.written);
+        // Like a copy, a file of declarations repeats the names that another file defines.
+        if path.written.ends_with(b".d.ts") {
+            flags |= flag::VENDORED;
+        }
+        let is_test = flags & flag::TEST != 0;
         let is_example = !is_test && is_example(path.written);
         if (is_test || is_example) && !query.atoms.iter().any(asks_for_tests) {
             score *= TEST_OR_EXAMPLE;
@@ -142,7 +147,7 @@ impl Verifier<'_> {
             (flag::TEST, weights.test),
             (flag::DOCUMENTATION, weights.documentation),
         ] {
-            if document.flags & bit != 0 {
+            if flags & bit != 0 {
                 score += weight;
             }
         }

@@ -10,8 +10,9 @@ use crate::document::{
 };
 use crate::options::{NoProgress, ShardOptions};
 use crate::segment::View;
+use crate::segment::build::attribute_code;
 use crate::segment::recompress::recompress;
-use crate::segment::tables::flag;
+use crate::segment::tables::{encode, flag};
 use crate::shard::{Maintenance, ShardSet};
 
 const FILES: u32 = 1_200;
@@ -142,7 +143,7 @@ fn assert_agrees_with_tables(view: &View) {
     let is_empty = |blob: Blob| blob.pieces == 0 && blob.omitted == 0;
     assert_eq!(view.empty_documents(), scan(&|_, one| is_empty(blob(one))));
     let vendored = scan(&|_, one| one.flags & flag::VENDORED != 0);
-    assert_eq!(view.documents_with_flag(flag::VENDORED), vendored);
+    assert_eq!(view.documents_with_flag(flag::VENDORED).unwrap(), vendored);
     let tests = scan(&|one, _| view.path(one).starts_with(b"tests/"));
     assert_eq!(view.path_sets().unwrap().tests, tests);
     assert_eq!(segment.base_priors(view).last(), Some(&(12, scan(&|_, one| one.flags == 0))));
@@ -174,6 +175,38 @@ fn assert_agrees_with_tables(view: &View) {
         segment.mailmaps().unwrap().iter().map(|file| (file.0, view.path(file.1))).collect();
     assert_eq!(mailmaps, [(id(1), &b".mailmap"[..]), (id(2), &b".mailmap"[..])]);
     view.check().unwrap();
+}
+
+#[test]
+fn flags_of_earlier_rules_are_corrected_unless_the_repository_sets_them() {
+    let folder = tempfile::tempdir().unwrap();
+    let stored = Segment::open(&index(&folder.path().join("index"))).unwrap();
+    let mut wanted = stored.view().unwrap().documents_with_flag(flag::VENDORED).unwrap();
+    let mut documents = Vec::from_iter(stored.tables().unwrap().documents.iter());
+    documents.iter_mut().for_each(|document| document.flags ^= flag::VENDORED);
+    documents[0].attributes = attribute_code(&FileEntry {
+        path: Vec::new(),
+        content: ContentId::from_bytes(&[7; 20]).unwrap(),
+        kind: crate::FileKind::File,
+        attributes: PathAttributes { vendored: Some(true), ..PathAttributes::default() },
+    });
+    assert!(!wanted.contains(0));
+    wanted.insert(0);
+
+    let path = folder.path().join("earlier");
+    let mut writer = SectionWriter::create(&path).unwrap();
+    let meta = Meta { path_rules: 0, ..stored.meta.clone() };
+    for number in stored.file.numbers().filter(|number| *number < section::SUMMARY) {
+        let bytes = match number {
+            section::DOCUMENTS => encode(&documents),
+            section::META => meta.encode(&path).unwrap(),
+            _ => stored.file.section(number).unwrap().to_vec(),
+        };
+        writer.section(number, &bytes).unwrap();
+    }
+    writer.finish().unwrap();
+    let earlier = Segment::open(&path).unwrap();
+    assert_eq!(earlier.paged_view().unwrap().documents_with_flag(flag::VENDORED).unwrap(), wanted);
 }
 
 #[test]
