@@ -1,0 +1,248 @@
+//! Literal coordinates in Gradle's scripts, in Groovy or Kotlin.
+
+use std::collections::HashMap;
+
+use super::gradle::coordinates;
+use crate::listing::{Listing, Role};
+use crate::reader::Related;
+use crate::{Unread, paths, tree};
+
+/// The limit on the named arguments of one dependency.
+const MAX_ARGUMENTS: usize = 8;
+
+#[derive(Clone, Copy, PartialEq)]
+enum Token<'a> {
+    Word(&'a str),
+    Literal(&'a str),
+    Mark(char),
+}
+
+use Token::{Literal, Mark, Word};
+
+fn is_word_char(c: char) -> bool {
+    c.is_ascii_alphanumeric() || c == '_'
+}
+
+fn tokens(text: &str) -> Result<Vec<Token<'_>>, Unread> {
+    let mut tokens = Vec::new();
+    let mut rest = text.trim_start();
+    while let Some(first) = rest.chars().next() {
+        let unclosed = |what| Unread::invalid_at(what, text, tree::offset(text, rest));
+        let (token, tail) = if rest.starts_with("//") {
+            (None, rest.split_once('\n').map_or("", |parts| parts.1))
+        } else if let Some(comment) = rest.strip_prefix("/*") {
+            (None, comment.split_once("*/").ok_or_else(|| unclosed("comment"))?.1)
+        } else if let Some(quotes @ ("\"\"\"" | "'''")) = rest.get(..3) {
+            let (literal, tail) = rest[3..].split_once(quotes).ok_or_else(|| unclosed("string"))?;
+            (Some(Literal(literal)), tail)
+        } else if matches!(first, '"' | '\'') {
+            let (literal, tail) = rest[1..].split_at(literal_length(&rest[1..], first));
+            tokens.push(Literal(literal));
+            // A string without an end counts as the start of an expression.
+            tail.strip_prefix(first).map_or((Some(Mark('+')), tail), |tail| (None, tail))
+        } else if is_word_char(first) {
+            let (word, tail) = rest.split_at(rest.find(|c| !is_word_char(c)).unwrap_or(rest.len()));
+            (Some(Word(word)), tail)
+        } else {
+            (Some(Mark(first)), &rest[first.len_utf8()..])
+        };
+        tokens.extend(token);
+        if tokens.len() > tree::MAX_NODES as usize {
+            return Err(Unread::TooLarge);
+        }
+        rest = tail.trim_start();
+    }
+    Ok(tokens)
+}
+
+/// A string ends with its line at the latest, because the quote may be part of a `/pattern/`.
+fn literal_length(text: &str, quote: char) -> usize {
+    let (mut escaped, mut in_expression) = (false, false);
+    for (at, c) in text.char_indices() {
+        match c {
+            '\n' | '\r' => return at,
+            _ if escaped => escaped = false,
+            '\\' => escaped = true,
+            '{' if quote == '"' && text[..at].ends_with('$') => in_expression = true,
+            '}' => in_expression = false,
+            _ if c == quote && !in_expression => return at,
+            _ => {}
+        }
+    }
+    text.len()
+}
+
+/// The string at the start of `tokens`, unless it is only a part of an expression.
+fn whole_literal<'a>(tokens: &[Token<'a>]) -> Option<&'a str> {
+    match tokens {
+        [Literal(_), Mark('+' | '.' | '=' | '?'), ..] => None,
+        [Literal(text), ..] => Some(text),
+        _ => None,
+    }
+}
+
+/// The assigned variables. One that is computed, or has several values, has `None`.
+struct Variables(HashMap<String, Option<String>>);
+
+impl Variables {
+    fn of_script(tokens: &[Token<'_>]) -> Self {
+        let mut variables = HashMap::new();
+        for at in 0..tokens.len() {
+            let ([Word(name), Mark('='), value @ ..]
+            | [Word(name), Mark(':'), Word("String"), Mark('='), value @ ..]
+            | [Literal(name), Mark(']'), Mark('='), value @ ..]
+            | [Word("set"), Mark('('), Literal(name), Mark(','), value @ ..]
+            | [Word(name), Word("by"), Word("extra"), Mark('('), value @ ..]) = &tokens[at..]
+            else {
+                continue;
+            };
+            let value = whole_literal(value).map(str::to_owned);
+            let known = variables.entry((*name).to_owned()).or_insert_with(|| value.clone());
+            if *known != value {
+                *known = None;
+            }
+        }
+        Self(variables)
+    }
+
+    fn of_properties(text: &str) -> Self {
+        let pairs = text.lines().filter_map(|line| line.split_once(['=', ':']));
+        Self(pairs.map(|pair| (pair.0.trim().to_owned(), Some(pair.1.trim().to_owned()))).collect())
+    }
+
+    /// Looks in this script, and then in the properties and build scripts of the enclosing projects.
+    fn value(&self, name: &str, path: &str, related: &mut Related<'_>) -> Option<String> {
+        let script: fn(&str) -> Option<Self> = |text| Some(Self::of_script(&tokens(text).ok()?));
+        let sources = [
+            ("build.gradle", script),
+            ("build.gradle.kts", script),
+            ("gradle.properties", |text| Some(Self::of_properties(text))),
+        ];
+        self.0.get(name).cloned().or_else(|| {
+            paths::ancestors(path).find_map(|folder| {
+                sources.iter().find_map(|source| {
+                    related.load(folder, source.0, source.1)?.0.get(name).cloned()
+                })
+            })
+        })?
+    }
+}
+
+struct Dependency<'a> {
+    package: String,
+    /// The string that has the artifact's name.
+    place: &'a str,
+    /// A literal, or a word that names a variable.
+    version: Option<Token<'a>>,
+}
+
+fn is_configuration(function: &str) -> bool {
+    let function = function.to_ascii_lowercase();
+    let endings = [
+        "implementation",
+        "api",
+        "only",
+        "compile",
+        "runtime",
+        "classpath",
+        "processor",
+        "platform",
+        "kapt",
+        "ksp",
+    ];
+    endings.iter().any(|ending| function.ends_with(ending))
+}
+
+fn version_argument<'a>(tokens: &[Token<'a>]) -> Option<Token<'a>> {
+    match tokens {
+        [_, Mark('+' | '.' | '(' | '[' | '?'), ..] => None,
+        _ => tokens.first().copied(),
+    }
+}
+
+/// The dependency that begins at the first token, which is an argument of `function`.
+fn dependency<'a>(function: &str, tokens: &[Token<'a>]) -> Option<Dependency<'a>> {
+    match *tokens {
+        [Literal(place), ..] if place.contains(':') => {
+            let (package, version) = coordinates(place)?;
+            let plausible = is_configuration(function)
+                || package
+                    .split_once(':')
+                    .is_some_and(|parts| parts.0.contains('.') || parts.0 == parts.1)
+                || version
+                    .is_some_and(|text| text.starts_with(|c: char| c.is_ascii_digit() || c == '$'));
+            let version = whole_literal(tokens).and(version).map(Literal);
+            plausible.then(|| Dependency { package: package.to_owned(), place, version })
+        }
+        [Literal(group), Mark(','), Literal(place), ref rest @ ..]
+            if is_configuration(function) =>
+        {
+            let version = rest.strip_prefix(&[Mark(',')]).and_then(version_argument);
+            Some(Dependency { package: format!("{group}:{place}"), place, version })
+        }
+        [Literal(_), Mark(','), Literal(group), Mark(','), Literal(place), ref rest @ ..]
+            if function == "library" =>
+        {
+            let call = [Mark(')'), Mark('.'), Word("version"), Mark('(')];
+            let version = rest.strip_prefix(&call).and_then(version_argument);
+            Some(Dependency { package: format!("{group}:{place}"), place, version })
+        }
+        [Word("group" | "name" | "version"), Mark(':' | '='), ..] => named_arguments(tokens),
+        _ => None,
+    }
+}
+
+fn named_arguments<'a>(mut tokens: &[Token<'a>]) -> Option<Dependency<'a>> {
+    let (mut group, mut name, mut version) = (None, None, None);
+    for _ in 0..MAX_ARGUMENTS {
+        let [Word(key), Mark(':' | '='), value @ ..] = tokens else { break };
+        match *key {
+            "group" => group = whole_literal(value).or(Some("${group}")),
+            "name" => name = whole_literal(value),
+            "version" => version = version_argument(value),
+            _ => {}
+        }
+        let [_, Mark(','), rest @ ..] = value else { break };
+        tokens = rest;
+    }
+    Some(Dependency { package: format!("{}:{}", group?, name?), place: name?, version })
+}
+
+pub(super) fn manifest(
+    path: &str,
+    text: &str,
+    related: &mut Related<'_>,
+    out: &mut Listing<'_>,
+) -> Result<(), Unread> {
+    out.is_root = true;
+    let tokens = tokens(text)?;
+    let variables = Variables::of_script(&tokens);
+    // A lock file covers one project, and not the plugins of its build.
+    let is_one_project = paths::file_name(path).starts_with("build.gradle")
+        && !tokens.iter().any(|token| matches!(token, Word("subprojects" | "allprojects")));
+    let mut last = None;
+    for position in 0..tokens.len() {
+        let function = match tokens[..position] {
+            [.., Word(name) | Literal(name), Mark('(')] | [.., Word(name)] => name,
+            _ => "",
+        };
+        let Some(found) = dependency(function, &tokens[position..]) else { continue };
+        let at = tree::offset(text, found.place);
+        if last.replace(at) == Some(at) || function == "exclude" || !out.wants(&found.package) {
+            continue;
+        }
+        let version = match found.version {
+            Some(Word(name)) => variables.value(name, path, related),
+            Some(Literal(version)) => match version.strip_prefix('$') {
+                Some(name) => variables.value(name.trim_matches(['{', '}']), path, related),
+                None => Some(version.to_owned()),
+            },
+            Some(Mark(_)) | None => None,
+        };
+        let direct = is_configuration(function).then_some(true);
+        let is_locked = direct.is_some() && is_one_project && function != "classpath";
+        let role = if is_locked { Role::Required } else { Role::Final { direct } };
+        out.require(&found.package, at, version.as_deref(), role);
+    }
+    Ok(())
+}

@@ -1,0 +1,114 @@
+//! The readers of the formats. Each fills a [`Listing`] from a file's text.
+
+mod cargo;
+mod go;
+mod gradle;
+mod gradle_script;
+mod maven;
+mod npm;
+mod pnpm;
+mod python;
+mod yarn;
+
+pub(crate) use yarn::is_member as is_yarn_member;
+
+use crate::listing::Listing;
+use crate::paths::{self, Format};
+use crate::reader::{Related, decode};
+use crate::{Declared, Ecosystem, Kind, Question, Unread, tree};
+
+pub(crate) fn read<'q>(
+    format: Format,
+    path: &str,
+    content: &[u8],
+    question: Option<&'q Question>,
+    related: &mut Related<'_>,
+) -> Result<Listing<'q>, Unread> {
+    let mut listing = match format.kind() {
+        Kind::Manifest(ecosystem) | Kind::Lock(ecosystem) => Listing::new(question, ecosystem),
+        Kind::Unsupported(tool) => return Err(Unread::Unsupported(tool)),
+    };
+    let text = &*decode(content)?;
+    let mut markers = memchr::memmem::find_iter(text.as_bytes(), "<<<<<<< ");
+    if markers.any(|at| at == 0 || text[..at].ends_with('\n')) {
+        return Err(Unread::Damaged("unresolved merge conflict".into()));
+    }
+    let out = &mut listing;
+    match format {
+        Format::PackageJson => npm::manifest(path, text, related, out),
+        Format::NpmLock => npm::lock(text, out),
+        Format::YarnLock => yarn::lock(text, out),
+        Format::PnpmLock => pnpm::lock(text, out),
+        Format::PnpmWorkspace => pnpm::workspace(text, out),
+        Format::GoMod => go::manifest(text, out),
+        Format::Requirements => python::requirements(path, text, out),
+        Format::Pyproject => python::pyproject(text, out),
+        Format::PythonLock => python::lock(text, out),
+        Format::CargoToml => cargo::manifest(path, text, related, out),
+        Format::CargoLock => cargo::lock(text, out),
+        Format::Pom => maven::manifest(path, text, related, out),
+        Format::GradleScript => gradle_script::manifest(path, text, related, out),
+        Format::GradleCatalog => gradle::catalog(text, out),
+        Format::GradleLock => gradle::lock(text, out),
+        Format::Unsupported(tool) => Err(Unread::Unsupported(tool)),
+    }?;
+    if listing.overflowed() { Err(Unread::TooLarge) } else { Ok(listing) }
+}
+
+/// The package that a `go.mod`, `package.json`, `Cargo.toml`, `pyproject.toml`, `setup.cfg`,
+/// `setup.py` or `pom.xml` describes.
+pub fn declared(path: &str, content: &[u8]) -> Option<Declared> {
+    let text = &*decode(content).ok()?;
+    let mut library = None;
+    let (ecosystem, package) = match paths::file_name(path) {
+        "go.mod" => (Ecosystem::Go, go::module(text)?.to_owned()),
+        "package.json" => {
+            let root = tree::json(text, |_, key| key != "name").ok()?;
+            (Ecosystem::Npm, root.field("name")?.to_owned())
+        }
+        "Cargo.toml" => {
+            let root = tree::toml(text).ok()?;
+            library = root.get("lib").field("name").map(str::to_owned);
+            (Ecosystem::Cargo, root.get("package").field("name")?.to_owned())
+        }
+        "pyproject.toml" => {
+            let root = tree::toml(text).ok()?;
+            let tables = [root.get("project"), root.get("tool").get("poetry")];
+            (Ecosystem::Python, tables.iter().find_map(|table| table.field("name"))?.to_owned())
+        }
+        "setup.cfg" => (Ecosystem::Python, python::name_in_setup_cfg(text)?.to_owned()),
+        "setup.py" => (Ecosystem::Python, python::name_in_setup_py(text)?.to_owned()),
+        "pom.xml" => (Ecosystem::Maven, maven::name(text)?),
+        _ => return None,
+    };
+    (!package.is_empty()).then_some(Declared { ecosystem, package, library })
+}
+
+/// Fails if a member with one of these keys is not a table.
+fn expect_tables(text: &str, node: &tree::Node<'_>, keys: &[&str]) -> Result<(), Unread> {
+    for member in node.children.iter().filter(|member| keys.contains(&&*member.key)) {
+        if member.text().is_some() || member.children.iter().any(|child| child.key.is_empty()) {
+            return Err(Unread::invalid_at("table of dependencies", text, member.at));
+        }
+    }
+    Ok(())
+}
+
+/// The `[[package]]` tables of a lock file, each with its name.
+fn locked_packages<'n>(
+    text: &str,
+    root: &'n tree::Node<'n>,
+) -> Result<Vec<(&'n str, &'n tree::Node<'n>)>, Unread> {
+    if !["package", "distribution", "version", "metadata", "root"].iter().any(|key| root.has(key)) {
+        return Err(unknown_layout());
+    }
+    let named = |package: &'n tree::Node<'n>| match package.field("name") {
+        Some(name) => Ok((name, package)),
+        None => Err(Unread::invalid_at("package", text, package.at)),
+    };
+    root.within(&["package", "distribution"]).map(named).collect()
+}
+
+fn unknown_layout() -> Unread {
+    Unread::Damaged("not a known version of this lock file".into())
+}

@@ -1,0 +1,132 @@
+//! pnpm's workspace file, and versions 5 to 9 of its lock file.
+
+use std::collections::{HashMap, HashSet};
+
+use super::npm::{self, MAX_FOLDER_BYTES, SECTIONS};
+use crate::listing::{Listing, Owner, Role};
+use crate::reader::Related;
+use crate::tree::{self, Node};
+use crate::version::MAX_VERSION_BYTES;
+use crate::{Unread, paths};
+
+pub(super) fn workspace(text: &str, out: &mut Listing<'_>) -> Result<(), Unread> {
+    out.is_root = true;
+    for root in tree::yaml(text)? {
+        catalogs(&root, out);
+        npm::overrides(root.get("overrides"), out);
+    }
+    Ok(())
+}
+
+fn named_catalogs<'n>(root: &'n Node<'n>) -> impl Iterator<Item = (&'n str, &'n Node<'n>)> {
+    let named = root.get("catalogs").children.iter().map(|catalog| (&*catalog.key, catalog));
+    std::iter::once(("default", root.get("catalog"))).chain(named)
+}
+
+pub(super) fn catalogs(root: &Node<'_>, out: &mut Listing<'_>) {
+    for member in named_catalogs(root).flat_map(|catalog| &catalog.1.children) {
+        npm::require(&member.key, member.at, member.text(), Role::Shared, out);
+    }
+}
+
+/// Requirements by catalog and package.
+struct Catalogs(HashMap<String, HashMap<String, String>>);
+
+/// The requirement that `catalog:NAME` stands for in the manifest at `path`.
+pub(super) fn from_catalog(
+    path: &str,
+    catalog: &str,
+    package: &str,
+    related: &mut Related<'_>,
+) -> Option<String> {
+    let parse = |text: &str| {
+        let mut catalogs = HashMap::new();
+        for (name, catalog) in named_catalogs(tree::yaml(text).ok()?.first()?) {
+            let members = catalog.children.iter();
+            let members = members
+                .filter_map(|member| Some((member.key.to_string(), member.text()?.to_owned())));
+            catalogs.insert(name.to_owned(), members.collect());
+        }
+        Some(Catalogs(catalogs))
+    };
+    let catalogs = paths::ancestors(path)
+        .find_map(|folder| related.load(folder, "pnpm-workspace.yaml", parse))?;
+    let catalog = catalogs.0.get(if catalog.is_empty() { "default" } else { catalog })?;
+    catalog.get(package).filter(|requirement| requirement.len() <= MAX_VERSION_BYTES).cloned()
+}
+
+pub(super) fn lock(text: &str, out: &mut Listing<'_>) -> Result<(), Unread> {
+    for root in tree::yaml(text)? {
+        if !root.has("lockfileVersion") {
+            return Err(super::unknown_layout());
+        }
+        super::expect_tables(text, &root, &["packages", "importers"])?;
+        let direct = importers(&root, out);
+        let mut listed = HashSet::new();
+        for package in &root.get("packages").children {
+            let key = split_key(&package.key);
+            let Some(name) = package.field("name").or(key.map(|key| key.0)) else {
+                if out.concerns(&package.key) {
+                    return Err(Unread::invalid_at("package", text, package.at));
+                }
+                continue;
+            };
+            let is_direct = key.is_some_and(|key| direct.contains_key(&key));
+            let version = package.field("version").or(key.map(|key| key.1));
+            out.lock(
+                name,
+                package.at,
+                version,
+                (is_direct || !package.has("name")).then_some(is_direct),
+            );
+            listed.insert(name);
+        }
+        // A truncated file is still valid YAML.
+        for ((name, version), at) in direct {
+            if !listed.contains(name) && !version.starts_with("link:") {
+                out.lock(name, at, Some(version), Some(true));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Pins the projects' dependencies, and returns their offsets by name and version.
+fn importers<'n>(root: &'n Node<'n>, out: &mut Listing<'_>) -> HashMap<(&'n str, &'n str), usize> {
+    let mut direct = HashMap::new();
+    let projects = root.get("importers").children.iter().chain([root]);
+    for project in projects.filter(|project| project.key.len() <= MAX_FOLDER_BYTES) {
+        let specifiers = project.get("specifiers").index();
+        for member in project.within(&SECTIONS) {
+            let reference = member.text().or(member.field("version")).unwrap_or_default();
+            let version = without_peers(reference);
+            let is_alias = !version.contains(':') && version.contains(['@', '/']);
+            let (name, version) =
+                split_key(reference).filter(|_| is_alias).unwrap_or((&member.key, version));
+            if out.wants(name) {
+                let specifier =
+                    member.field("specifier").or_else(|| specifiers.get(&*member.key)?.text());
+                let folder = if project.key == "." { "" } else { &project.key };
+                out.pin(Owner::Folder(folder.to_owned()), specifier, Some(version));
+                direct.insert((name, version), member.at);
+            }
+        }
+    }
+    direct
+}
+
+/// Splits `/name/1.0.0_peer@2` (version 5), `/name@1.0.0(peer@2)` (6) or `name@1.0.0` (9).
+fn split_key(key: &str) -> Option<(&str, &str)> {
+    let key = key.strip_prefix('/').unwrap_or(key);
+    let scope = if key.starts_with('@') { key.find('/')? + 1 } else { 0 };
+    let end = scope + key[scope..].find(['@', '/'])?;
+    let version = &key[end + 1..];
+    let is_version =
+        key[end..].starts_with('@') || version.starts_with(|c: char| c.is_ascii_digit());
+    is_version.then(|| (&key[..end], without_peers(version)))
+}
+
+fn without_peers(version: &str) -> &str {
+    let is_number = version.starts_with(|c: char| c.is_ascii_digit());
+    version.split(|c| c == '(' || c == '_' && is_number).next().unwrap_or(version)
+}
