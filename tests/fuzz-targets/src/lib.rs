@@ -10,6 +10,7 @@
 
 pub mod codec;
 pub mod gossip;
+pub mod manifests;
 pub mod plan_sound;
 pub mod query_parse;
 
@@ -66,6 +67,11 @@ mod tests {
     #[test]
     fn the_corpus_of_gossip_passes() {
         replay("gossip", gossip::run);
+    }
+
+    #[test]
+    fn the_corpus_of_manifests_passes() {
+        replay("manifests", manifests::run);
     }
 
     #[test]

@@ -21,8 +21,9 @@ const INPUT_DEADLINE_SECONDS: u32 = 20;
 const MEMORY_LIMIT: u32 = 2048;
 
 /// Folders with code that the targets run.
-const FUZZED: [&str; 9] = [
+const FUZZED: [&str; 10] = [
     "backoff",
+    "dependencies",
     "files",
     "query",
     "syntax",
