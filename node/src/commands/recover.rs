@@ -7,7 +7,7 @@ use aeterna_node_api::cluster::{RecoverPlan, RecoverRequest};
 use aeterna_node_cli::client::Client;
 use aeterna_node_cli::terminal::printable;
 use aeterna_node_cli::{CommandError, Exit};
-use aeterna_node_service::cluster::recover::{MapSource, PreparedRecovery};
+use aeterna_node_service::cluster::recover::{MapSource, PlanError, PreparedRecovery};
 use aeterna_node_service::config;
 use reqwest::Method;
 
@@ -22,10 +22,9 @@ pub async fn run(args: &ClusterRecoverArgs) -> Result<Exit, CommandError> {
     for warning in &loaded.warnings {
         eprintln!("warning: {warning}");
     }
-    let failed = |error: aeterna_node_service::cluster::recover::RecoverError| {
-        CommandError::Other(format!("cannot recover the cluster: {error}"))
-    };
-    let recovering = PreparedRecovery::prepare(&loaded.config).await.map_err(failed)?;
+    let failed =
+        |error: PlanError| CommandError::Other(format!("cannot recover the cluster: {error}"));
+    let recovering = PreparedRecovery::plan(&loaded.config).await.map_err(failed)?;
     let shown = io::stdout().write_all(describe_recovery(&recovering).as_bytes());
     let agreed = match shown {
         Ok(()) if args.dry_run => Ok(false),
@@ -34,7 +33,7 @@ pub async fn run(args: &ClusterRecoverArgs) -> Result<Exit, CommandError> {
     };
     match agreed {
         Ok(true) => {
-            recovering.carry_out().await.map_err(failed)?;
+            recovering.carry_out().await.map_err(|error| failed(error.into()))?;
             println!("Done. Start this node, then the others, which will join the new group.");
             Ok(Exit::Success)
         }

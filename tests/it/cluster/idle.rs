@@ -15,6 +15,8 @@ fn requests(cluster: &Cluster) -> u64 {
         let lines = metrics
             .lines()
             .filter(|line| line.starts_with("code_search_cold_storage_operations_total{"));
+        // Voters look for the roll call of a recovery.
+        let lines = lines.filter(|line| !line.contains("\"head\""));
         lines.map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()).sum()
     };
     (0..cluster.nodes.len()).map(of).sum()

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use aeterna_testkit::cluster::storage_settings;
 use serde_json::Value;
 
 use super::{SOON, found, repositories};
@@ -223,4 +224,30 @@ fn voters_that_run_with_empty_disks_can_be_named_as_lost() {
     assert!(cluster.log(0).contains("the Raft group was recovered"), "{}", cluster.log(0));
     drop(cluster);
     is_whole_again(folder.path().to_owned(), &before);
+}
+
+#[test]
+fn a_copy_is_not_recovered_on_the_database_or_bucket_of_an_idle_cluster() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("original");
+    let original = Cluster::start_in(path.clone(), 1, &[]);
+    original.settled(0, 1);
+    let [provider, bucket, database] = &storage_settings(&path)[..] else {
+        panic!("three settings")
+    };
+    // Each copy has its own key and network. The first node has the name of the original's.
+    let mut in_use = Vec::new();
+    for (node, shared, store) in [(0, bucket, "this cold storage"), (1, database, "this database")]
+    {
+        let copy = Cluster::prepare(folder.path().join(node.to_string()), 2, &[provider, shared]);
+        let mut command = copy.command_of(node, &["cluster", "recover", "--yes"]);
+        in_use.push((copy, store, std::thread::spawn(move || run(&mut command))));
+    }
+    for (_copy, store, refused) in in_use {
+        let refused = refused.join().unwrap();
+        assert_eq!(refused.code, 2, "{refused:?}");
+        assert!(refused.stderr.contains(&format!("(node-1) use {store}")), "{refused:?}");
+    }
+    assert!(!path.join("cold/recoveries").exists());
+    assert!(!path.join("cold/roll-call/open.json").exists());
 }

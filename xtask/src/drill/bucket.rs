@@ -71,6 +71,12 @@ impl BucketBackups {
         self.run(Command::new(&self.script).arg("restore"))
     }
 
+    pub(super) fn restore_into(&self, bucket: &str) -> Result<()> {
+        let mut command = Command::new(&self.script);
+        self.prepare(&mut command);
+        children::output(command.arg("restore").env("BUCKET", format!("bucket:{bucket}"))).map(drop)
+    }
+
     /// Sets the script's environment variables for a command.
     pub(super) fn prepare(&self, command: &mut Command) {
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));

@@ -9,6 +9,7 @@ use anyhow::{Context, Result, bail};
 use serde_json::{Value, json};
 
 use crate::children;
+use crate::cluster::node::Node;
 use crate::cluster::world::World;
 use crate::http::Client;
 use crate::upgrade::repositories::{Repositories, eventually, search};
@@ -94,7 +95,7 @@ impl Contents {
         added.describe(lost_at, |name| {
             let is_found = finds(client(world), name)?;
             if !is_found {
-                remove(world, name)?;
+                remove(client(world), name)?;
             }
             Ok(is_found)
         })
@@ -103,7 +104,7 @@ impl Contents {
     /// Removes a permanent repository, and deletes its git remote.
     pub(super) fn remove_one(&self, world: &World) -> Result<()> {
         let name = &self.repositories.permanent()[0].name;
-        remove(world, name)?;
+        remove(client(world), name)?;
         eventually(&format!("{name} is still found"), || {
             let found = search(client(world), Repositories::PERMANENT_QUERY)?;
             Ok(found.files.len() + 1 == self.repositories.permanent().len())
@@ -113,17 +114,17 @@ impl Contents {
 
     /// Waits until every node finds all permanent repositories.
     pub(super) fn search(&self, world: &World) -> Result<()> {
-        let wanted = self.repositories.permanent_files();
-        for node in world.running() {
-            let mut last = String::new();
-            eventually(&format!("{} does not find everything", node.name), || {
-                let found = search(node.client(), Repositories::PERMANENT_QUERY)?;
-                last = format!("found are {:?}, and left out is {}", found.files, found.skipped);
-                Ok(found.is_complete && found.files == wanted)
-            })
-            .with_context(|| last)?;
-        }
-        Ok(())
+        world.running().try_for_each(|node| self.search_on(node))
+    }
+
+    pub(super) fn search_on(&self, node: &Node) -> Result<()> {
+        let (wanted, mut last) = (self.repositories.permanent_files(), String::new());
+        eventually(&format!("{} does not find everything", node.name), || {
+            let found = search(node.client(), Repositories::PERMANENT_QUERY)?;
+            last = format!("found are {:?}, and left out is {}", found.files, found.skipped);
+            Ok(found.is_complete && found.files == wanted)
+        })
+        .with_context(|| last)
     }
 
     /// Waits until every node answers completely, and checks that the permanent repositories and credentials are
@@ -184,8 +185,8 @@ fn path(name: &str) -> String {
     format!("/api/v1/repos/{}", name.replace('/', "%2F"))
 }
 
-fn remove(world: &World, name: &str) -> Result<()> {
-    let removed = client(world).delete(&path(name))?;
+pub(super) fn remove(client: &Client, name: &str) -> Result<()> {
+    let removed = client.delete(&path(name))?;
     if !matches!(removed.status, 204 | 404) {
         bail!("{name} is not removed: {}", String::from_utf8_lossy(&removed.body));
     }

@@ -69,6 +69,11 @@ impl DatabaseBackups {
         self.run(&["restore"])
     }
 
+    /// Restores into the empty data folder of another server, which must not add to the archive.
+    pub(super) fn restore_copy(&self, data: &Path) -> Result<()> {
+        self.run(&["restore", "--archive-mode=off", &format!("--pg1-path={}", data.display())])
+    }
+
     /// Restores the data folder to a point in time, such as `2026-12-21 08:00:00+00`.
     pub(super) fn restore_to(&self, time: &str) -> Result<()> {
         let target = format!("--target={time}");

@@ -5,6 +5,7 @@ mod bucket;
 mod contents;
 mod database;
 mod rehearsal;
+mod staging;
 
 use std::fs;
 use std::path::PathBuf;
@@ -82,6 +83,10 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     section.done();
 
     let mut drill = Drill { world, contents, database, bucket, folder };
+    let section = children::section("a staging copy beside the running cluster");
+    drill.copy_beside(&program)?;
+    section.done();
+
     let losses: [(&str, Scenario); 4] = [
         ("database", Drill::lose_database),
         ("bucket", Drill::lose_bucket),

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use aeterna_cluster::consensus::{Consensus, ConsensusConfig};
-use aeterna_cluster::gossip::{Facts, GossipConfig, Membership};
+use aeterna_cluster::gossip::{Facts, GossipConfig, Holdings, Membership};
 use aeterna_cluster::health::{Checks, check_interval};
 use aeterna_cluster::name::ShardId;
 use aeterna_cluster::peers::{self, Guard, Peers, PeersConfig, system_clock};
@@ -20,10 +20,12 @@ use aeterna_proto::node_server::Node;
 use aeterna_repo::RepoManager;
 use aeterna_repo::catalog::NodeStatus;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 use tonic::transport::server::TcpIncoming;
 
 use super::busy::Busy;
 use super::certificates::{self, NodeCertificates};
+use super::disk_owner::DiskOwner;
 use super::facts::{PUBLISH_INTERVAL, holdings};
 use super::hedging::Hedging;
 use super::host::Host;
@@ -32,7 +34,8 @@ use super::parts::place_by;
 use super::unreachable::Unreachable;
 use super::uploads::UploadsService;
 use super::{
-    Calls, Cluster, GOSSIP_EVERY, GOSSIP_GRACE, Opening, RAFT_FOLDER, StartError, saved_map, start,
+    Calls, Cluster, GOSSIP_EVERY, GOSSIP_GRACE, Opening, RAFT_FOLDER, StartError, disk_probe,
+    isolation, saved_map, start,
 };
 use crate::config::Config;
 use crate::stop::Stop;
@@ -74,32 +77,17 @@ impl Opening {
             let peers = Arc::downgrade(&peers);
             tokio::spawn(certificates::follow(certificates, peers, config));
         }
-        let consensus = ConsensusConfig {
-            incarnation: self.claimed.incarnation,
-            ..ConsensusConfig::new(
-                self.folder.join(RAFT_FOLDER),
-                id,
-                self.shards(),
-                self.name.clone(),
-                grpc.to_string(),
-            )
-        };
-        let consensus = Arc::new(Consensus::open(consensus, Arc::clone(&peers) as _).await?);
-        if self.claimed.is_founder {
-            consensus.initialize().await?;
-        }
         let reached_at = self.address(config, http.ip()).unwrap_or(http.ip());
-        let facts = Facts {
+        let mut facts = Facts {
             http: SocketAddr::new(reached_at, http.port()).to_string(),
             grpc: grpc.to_string(),
-            raft_id: consensus.raft_id().0,
             version: env!("CARGO_PKG_VERSION").to_owned(),
             zone: config.cluster_zone.0.clone(),
             capacity: u32::try_from(config.cluster_capacity).unwrap_or(u32::MAX),
             ..Facts::default()
         };
         let heartbeat_timeout = Duration::from_secs(config.heartbeat_timeout_seconds);
-        let generation = start::generation(&self.folder)?;
+        let generation = self.generation(&manager).await?;
         let gossip_config = GossipConfig {
             cluster: id,
             name: self.name.clone(),
@@ -113,8 +101,8 @@ impl Opening {
             grace: GOSSIP_GRACE.max(heartbeat_timeout * 3),
         };
         let report = holdings(&manager);
-        let membership = Membership::start_reporting(gossip_config, facts.clone(), &report).await?;
-        let membership = Arc::new(membership);
+        let (consensus, membership) =
+            self.take_part(config, gossip_config, &mut facts, &report, &peers).await?;
         let adapter: Arc<dyn MembershipApi> =
             GossipAdapter::with_ages(&membership, config.disk_high_percent * 10, false);
         let router = Router::new(
@@ -197,12 +185,67 @@ impl Opening {
             checks,
             check_interval: check_interval(heartbeat_timeout),
             is_marked: false.into(),
+            probe_files: disk_probe::files(config),
+            is_disk_hung: false.into(),
+            last_contact: Instant::now().into(),
+            isolation_limit: isolation::limit(heartbeat_timeout),
             oldest_upload: Default::default(),
             summary: Default::default(),
             timeline: Default::default(),
             peer_timeout: Duration::from_millis(config.peer_timeout_ms),
         });
         Ok((cluster, Calls { listener: self.listener, certificates }))
+    }
+
+    /// A clock that was once ahead has left a high generation in the gossip. The node's row tells a new disk of it.
+    async fn generation(&self, manager: &RepoManager) -> Result<u64, StartError> {
+        let rows = manager.catalog().nodes().await.unwrap_or_default();
+        let own = rows.iter().find(|row| row.shard_id == self.name.as_str());
+        start::generation_after(
+            &self.folder,
+            own.and_then(|row| u64::try_from(row.generation).ok()),
+        )
+    }
+
+    /// Starts the Raft group's member and the gossip, and adds the Raft id to `facts`. On a disk that may be a copy, gossip
+    /// starts first, because the copy of a leader's log would lead at once.
+    async fn take_part(
+        &self,
+        config: &Config,
+        gossip: GossipConfig,
+        facts: &mut Facts,
+        report: &Holdings,
+        peers: &Arc<Peers>,
+    ) -> Result<(Arc<Consensus>, Arc<Membership>), StartError> {
+        let mut started = None;
+        if let Some(former) = DiskOwner::read(&self.folder).filter(|owner| owner.name != self.name)
+        {
+            let membership =
+                Membership::start_reporting(gossip.clone(), facts.clone(), report).await?;
+            former.check_gone(&membership, &config.data).await?;
+            started = Some(membership);
+        }
+        let consensus = ConsensusConfig {
+            incarnation: self.claimed.incarnation,
+            ..ConsensusConfig::new(
+                self.folder.join(RAFT_FOLDER),
+                self.id(),
+                self.shards(),
+                self.name.clone(),
+                facts.grpc.clone(),
+            )
+        };
+        let consensus = Arc::new(Consensus::open(consensus, Arc::clone(peers) as _).await?);
+        if self.claimed.is_founder {
+            consensus.initialize().await?;
+        }
+        facts.raft_id = consensus.raft_id().0;
+        DiskOwner { name: self.name.clone(), raft_id: facts.raft_id }.save(&self.folder);
+        let membership = match started {
+            Some(membership) => membership,
+            None => Membership::start_reporting(gossip, facts.clone(), report).await?,
+        };
+        Ok((consensus, Arc::new(membership)))
     }
 
     /// Returns the address at which other nodes reach a listener.
@@ -250,6 +293,7 @@ impl Cluster {
     pub fn run(self: &Arc<Self>, stop: Stop) {
         let (cluster, other) = (Arc::clone(self), stop.clone());
         let running = tokio::spawn(async move {
+            let _probe = AbortOnDropHandle::new(tokio::spawn(Arc::clone(&cluster).probe_disk()));
             tokio::select! {
                 reason = cluster.wait_for_failure() => {
                     // Components are expected to fail during a shutdown.
@@ -273,9 +317,11 @@ impl Cluster {
                 () = cluster.run_map_saver() => {}
                 () = cluster.run_checks() => {}
                 () = cluster.track_exclusions() => {}
+                () = cluster.track_contact() => {}
                 () = cluster.record_events() => {}
                 () = cluster.ask_owners() => {}
                 () = cluster.track_backups() => {}
+                () = cluster.answer_roll_calls() => {}
                 () = cluster.repair_for_new_holders() => {}
                 () = stop.drained.cancelled() => {}
             }
@@ -341,6 +387,7 @@ impl Cluster {
             let incomplete = before.union(&replicas).filter(|shard| !holdings.has_copy(**shard));
             holdings.incomplete_copies = incomplete.copied().collect();
             self.checks.report(&mut holdings);
+            holdings.has_hung_disk = self.has_hung_disk();
             let oldest_upload = held.iter().filter_map(|held| held.upload_waits_ms).max();
             *self.oldest_upload.lock() = Duration::from_millis(oldest_upload.unwrap_or(0));
             self.membership.update_holdings(&holdings).await;

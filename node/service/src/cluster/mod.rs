@@ -7,12 +7,15 @@ mod backups;
 mod busy;
 mod certificates;
 mod changes;
+mod disk_owner;
+mod disk_probe;
 mod error;
 mod exclusion;
 mod facts;
 mod health;
 mod hedging;
 mod host;
+mod isolation;
 mod join;
 pub mod metrics;
 mod operations;
@@ -27,6 +30,7 @@ mod status;
 mod timeline;
 mod unreachable;
 mod uploads;
+mod witnesses;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -195,6 +199,11 @@ pub struct Cluster {
     check_interval: Duration,
     /// Whether a leader has lately marked this node as dead or impaired.
     is_marked: AtomicBool,
+    probe_files: Vec<PathBuf>,
+    is_disk_hung: AtomicBool,
+    /// When this node last had the database or a leader.
+    last_contact: Mutex<Instant>,
+    isolation_limit: Duration,
     /// The longest wait of an upload, as of the last gossiped facts.
     oldest_upload: Mutex<Duration>,
     summary: status::SummaryCache,

@@ -4,7 +4,7 @@
 //! The new group starts with the newest shard map available, from this disk's log or from a running
 //! node. If there is no map, no shard has an owner. Cold storage records which node recovers the
 //! group, so that two survivors cannot both recover it. Cold storage and the catalog provide the
-//! lowest safe epochs.
+//! lowest safe epochs, and must show no running node that gossip has missed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_cluster::consensus::{DiskContents, RaftDisk, RaftId, RaftNode};
-use aeterna_cluster::gossip::{Facts, GossipConfig, Membership};
+use aeterna_cluster::gossip::{Facts, GossipConfig, Membership, Peer};
 use aeterna_cluster::name::{Epoch, NodeName, ShardId};
 use aeterna_cluster::peers::{Peers, PeersConfig, system_clock};
 use aeterna_cluster::shard_map::{Command, ShardMap};
@@ -22,12 +22,15 @@ use aeterna_cluster::supervisor::{PeerApi, Proposed};
 use aeterna_files::write_durably;
 use aeterna_node_api::json;
 use aeterna_repo::catalog::Catalog;
-use aeterna_repo::cold_storage::{ClusterClaim, ColdLimits, ColdStorage, Recovery};
+use aeterna_repo::cold_storage::{ClusterClaim, ColdLimits, ColdStorage, Recovery, RunningNode};
 use futures_util::future::join_all;
 use time::OffsetDateTime;
 
 use super::start::{self, SavedIdentity, StartError};
-use super::{Cluster, FOLDER, GOSSIP_EVERY, GOSSIP_GRACE, RAFT_FOLDER, restore_guard};
+#[doc(hidden)]
+pub use super::witnesses::PlanError;
+use super::witnesses::Witnesses;
+use super::{Cluster, FOLDER, GOSSIP_EVERY, GOSSIP_GRACE, RAFT_FOLDER, registry, restore_guard};
 use crate::config::Config;
 
 /// How long to gossip in search of running nodes.
@@ -59,7 +62,7 @@ pub enum RecoverError {
         "{by} has already recovered the group (recovery {number}): start this node as usual, and it joins"
     )]
     Done { by: String, number: u32 },
-    #[error("cannot read the epochs of shards from the catalog: {0}")]
+    #[error("cannot read the catalog: {0}")]
     Catalog(#[from] aeterna_repo::catalog::CatalogError),
 }
 
@@ -108,8 +111,17 @@ pub struct PreparedRecovery {
 impl PreparedRecovery {
     /// Checks whether recovery is necessary and possible, without changing anything.
     pub async fn prepare(config: &Config) -> Result<Self, RecoverError> {
+        Self::plan(config).await.map_err(|error| match error {
+            PlanError::Other(error) => error,
+            refusal => StartError::Recover(refusal.to_string()).into(),
+        })
+    }
+
+    /// Like [`Self::prepare`], with the refusals that [`RecoverError`] cannot express.
+    #[doc(hidden)]
+    pub async fn plan(config: &Config) -> Result<Self, PlanError> {
         if config.cluster_join.0.is_empty() {
-            return Err(RecoverError::Alone);
+            return Err(RecoverError::Alone.into());
         }
         let name = start::name(config)?;
         let cold = ColdStorage::open_shared(&start::cold_config(config)?, ColdLimits::default())?;
@@ -138,7 +150,7 @@ impl PreparedRecovery {
         cold: &ColdStorage,
         claim: &ClusterClaim,
         folder: &std::path::Path,
-    ) -> Result<Findings, RecoverError> {
+    ) -> Result<Findings, PlanError> {
         let token = start::token(folder)?;
         let remains = disk.contents(claim.cluster, claim.shards).await?;
         let incarnation = remains.as_ref().map_or(0, |remains| remains.incarnation);
@@ -149,13 +161,22 @@ impl PreparedRecovery {
         // This disk began a recovery earlier, and a crash interrupted it.
         let begun = match later {
             Some(other) if other.founder != token && has_past => {
-                return Err(RecoverError::Done { by: other.founder_name, number });
+                return Err(RecoverError::Done { by: other.founder_name, number }.into());
             }
             later => later.filter(|later| later.founder == token),
         };
-        let around = RunningNodes::inspect(config, &name, claim).await?;
-        around.check(remains.as_ref())?;
-        let epochs = epochs(config, cold).await?;
+        let (connections, events) = CATALOG;
+        let catalog = Catalog::open(&config.database(), connections, events).await?;
+        let surveyed = async {
+            let witnesses = Witnesses::watch(&catalog, cold).await?;
+            let found =
+                RunningNodes::find(config, &name, claim, remains.as_ref(), &witnesses).await;
+            witnesses.end().await;
+            Ok::<_, PlanError>((found?, epochs(&catalog, cold).await?))
+        };
+        let surveyed = surveyed.await;
+        catalog.close().await;
+        let (around, epochs) = surveyed?;
         let (source, known) = around.newest_map(remains.as_ref(), claim);
         let is_claimed = begun.is_some();
         let mine = begun.unwrap_or_else(|| Recovery {
@@ -245,15 +266,11 @@ impl Findings {
 
 /// Returns the highest epoch of each shard in cold storage and the catalog.
 async fn epochs(
-    config: &Config,
+    catalog: &Catalog,
     cold: &ColdStorage,
 ) -> Result<BTreeMap<ShardId, Epoch>, RecoverError> {
-    let (connections, events) = CATALOG;
-    let catalog = Catalog::open(&config.database(), connections, events).await?;
-    let in_catalog = catalog.epochs().await;
-    catalog.close().await;
     let mut epochs: BTreeMap<ShardId, Epoch> = BTreeMap::new();
-    for (shard, epoch) in in_catalog?.into_iter().chain(cold.highest_epochs().await?) {
+    for (shard, epoch) in catalog.epochs().await?.into_iter().chain(cold.highest_epochs().await?) {
         let highest = epochs.entry(ShardId(shard)).or_default();
         *highest = (*highest).max(Epoch(epoch));
     }
@@ -262,6 +279,7 @@ async fn epochs(
 
 struct NodeResponse {
     raft_id: RaftId,
+    generation: u64,
     map: Option<ShardMap>,
     /// Whether the node is a leader that a majority follows.
     leads: bool,
@@ -272,6 +290,28 @@ struct RunningNodes {
 }
 
 impl RunningNodes {
+    /// Fails unless the old group needs a recovery, and every node that shows a sign of life has answered.
+    async fn find(
+        config: &Config,
+        name: &NodeName,
+        claim: &ClusterClaim,
+        remains: Option<&DiskContents>,
+        witnesses: &Witnesses<'_>,
+    ) -> Result<Self, PlanError> {
+        tokio::time::sleep(registry::WRITE_EVERY).await;
+        // Gossip under the name of a running node would make that node stop.
+        witnesses.rule_out(|node| node.name == name.as_str()).await?;
+        let around = Self::inspect(config, name, claim).await?;
+        around.check(remains)?;
+        witnesses.rule_out(|node| !around.contains(node)).await?;
+        Ok(around)
+    }
+
+    fn contains(&self, node: &RunningNode) -> bool {
+        let mut all = self.answered.iter();
+        all.any(|(name, one)| name.as_str() == node.name && one.generation == node.generation)
+    }
+
     /// Gossips for a few seconds, then calls every node that was found.
     async fn inspect(
         config: &Config,
@@ -319,7 +359,7 @@ impl RunningNodes {
         let others = gossiped.iter().filter(|(other, peer)| *other != name && !peer.gone());
         let asked = others.map(async |(other, peer)| {
             let node = RaftNode { name: other.clone(), address: peer.facts.grpc.clone() };
-            let answered = query_node(&peers, &node, RaftId(peer.facts.raft_id)).await;
+            let answered = query_node(&peers, &node, peer).await;
             answered.map(|answered| (other.clone(), answered))
         });
         Ok(Self { answered: join_all(asked).await.into_iter().flatten().collect() })
@@ -367,7 +407,7 @@ impl RunningNodes {
 
 /// Requests a node's map, and finds out whether the node leads by proposing a command that changes nothing. A leader
 /// answers that proposal only after a majority has agreed.
-async fn query_node(peers: &Arc<Peers>, node: &RaftNode, raft_id: RaftId) -> Option<NodeResponse> {
+async fn query_node(peers: &Arc<Peers>, node: &RaftNode, peer: &Peer) -> Option<NodeResponse> {
     let map = match peers.pull_map(node, 0, ANSWER_TIMEOUT).await {
         Ok(map) => map,
         Err(error) => {
@@ -377,7 +417,9 @@ async fn query_node(peers: &Arc<Peers>, node: &RaftNode, raft_id: RaftId) -> Opt
     };
     let nothing = Command::AbortMove { shard: ShardId(u32::MAX), seen: Epoch::default() };
     let proposed = peers.propose(node, &nothing, ANSWER_TIMEOUT).await;
-    Some(NodeResponse { raft_id, map, leads: matches!(proposed, Ok(Proposed::Applied(_))) })
+    let (raft_id, generation) = (RaftId(peer.facts.raft_id), peer.generation);
+    let leads = matches!(proposed, Ok(Proposed::Applied(_)));
+    Some(NodeResponse { raft_id, generation, map, leads })
 }
 
 /// File with the request of an operator to recover the group at the next start.
@@ -496,7 +538,7 @@ pub async fn recover_if_requested(config: &Config) -> Result<(), RecoverError> {
             return Err(StartError::File { path, source }.into());
         }
     };
-    match PreparedRecovery::prepare(config).await {
+    match PreparedRecovery::plan(config).await {
         Ok(found) => {
             let is_lost = |name: &&NodeName| lost.iter().any(|lost| lost == name.as_str());
             let back = found.running.difference(&found.without_vote).find(is_lost).cloned();
@@ -511,14 +553,10 @@ pub async fn recover_if_requested(config: &Config) -> Result<(), RecoverError> {
                 );
             }
         }
-        Err(
-            error @ (RecoverError::Works { .. }
-            | RecoverError::Majority { .. }
-            | RecoverError::Done { .. }
-            | RecoverError::Alone
-            | RecoverError::NoCluster),
-        ) => tracing::warn!(%error, "the Raft group is not recovered"),
-        Err(error) => return Err(error),
+        Err(PlanError::Other(error @ (RecoverError::Start(_) | RecoverError::Catalog(_)))) => {
+            return Err(error);
+        }
+        Err(error) => tracing::warn!(%error, "the Raft group is not recovered"),
     }
     std::fs::remove_file(&path).map_err(|source| StartError::File { path, source }.into())
 }

@@ -1,5 +1,5 @@
 //! The table of nodes in the catalog, for operators and their tools. The cluster itself reads only
-//! the marks of [`super::exclusion`].
+//! the marks of [`super::exclusion`], and a recovery the heartbeats.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use super::Cluster;
 /// Time limit for a write while the node drains: an unavailable database must not delay the
 /// shutdown.
 const WRITE_DEADLINE: Duration = Duration::from_secs(2);
-const WRITE_EVERY: Duration = Duration::from_secs(5);
+pub(super) const WRITE_EVERY: Duration = Duration::from_secs(5);
 
 impl Cluster {
     /// Updates this node's row regularly; the leader also updates the rows of dead nodes. While
