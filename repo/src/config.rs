@@ -16,6 +16,9 @@ pub use aeterna_repo_model::DatabaseUrl;
 pub use aeterna_repo_model::git::GitConfig;
 
 pub(crate) const UPKEEP_INTERVAL: Duration = Duration::from_secs(24 * 3600);
+/// The hour allows for a difference between the clocks of the node and the store.
+pub(crate) const GARBAGE_GRACE: Duration =
+    UPKEEP_INTERVAL.saturating_sub(Duration::from_secs(3600));
 
 #[derive(Clone, Debug)]
 pub struct ManagerConfig {
@@ -67,7 +70,7 @@ pub struct ClusterShards {
     pub upload_retry_longest: Duration,
     /// Interval of a shard's upkeep, which erases removed text, repairs cold storage and collects its garbage.
     pub garbage_every: Duration,
-    /// Minimum time for which superseded objects are kept, as another node may still be restoring them.
+    /// Minimum time for which unneeded objects are kept: another node may still be restoring them, or a removal may be a mistake.
     pub garbage_grace: Duration,
     /// Interval at which the disk is checked again for mirrors of removed and archived repositories.
     pub mirrors_every: Duration,
@@ -97,8 +100,7 @@ impl ClusterShards {
             upload_retry: Duration::from_secs(1),
             upload_retry_longest: Duration::from_secs(60),
             garbage_every: UPKEEP_INTERVAL,
-            // The hour allows for a difference between the clocks of the node and the store.
-            garbage_grace: UPKEEP_INTERVAL - Duration::from_secs(3600),
+            garbage_grace: GARBAGE_GRACE,
             mirrors_every: Duration::from_secs(6 * 3600),
             follow_every: Duration::from_millis(defaults::FOLLOW_EVERY_MS),
             list_every: Duration::from_secs(30),

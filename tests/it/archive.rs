@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use aeterna_testkit::Random;
 use serde_json::Value;
+use sqlx::{Connection, SqliteConnection};
 
 use crate::harness::{
     Cluster, Git, GitHost, Reply, Request, SETTLED, Server, ServerOptions, escape, run,
@@ -30,6 +31,18 @@ fn bundles(cold: &Path) -> Vec<PathBuf> {
         }
     }
     found
+}
+
+/// Returns whether the catalog in a folder lets the upkeep delete every archive of the cold storage beside it.
+fn are_all_retired(folder: &Path) -> bool {
+    let url = format!("sqlite://{}", folder.join("catalog.db").display());
+    let retired: Vec<String> = tokio::runtime::Runtime::new().unwrap().block_on(async {
+        let mut catalog = SqliteConnection::connect(&url).await.unwrap();
+        let folders = sqlx::query_scalar("SELECT folder FROM codesearch_retired");
+        folders.fetch_all(&mut catalog).await.unwrap()
+    });
+    let cold = folder.join("cold");
+    bundles(&cold).iter().all(|bundle| retired.iter().any(|one| bundle.starts_with(cold.join(one))))
 }
 
 /// Returns the message of the alert about archived repositories.
@@ -207,8 +220,7 @@ fn every_node_reports_an_archived_repository_and_another_owner_restores_it() {
     assert_eq!(restored.code, 0, "{restored:?}\n{}", cluster.log(other));
     let answer = cluster.search(other, "needle", "").json();
     assert_eq!(answer["results"].as_array().unwrap().len(), 1, "{answer}");
-    // The archive is removed once cold storage has the mirror again.
-    cluster.wait_until("rid of the archive", || bundles(&cold).is_empty());
+    cluster.wait_until("the archive is retired", || are_all_retired(cold.parent().unwrap()));
 }
 
 /// A repository, and the state that the last acknowledged request asked for.
@@ -309,12 +321,12 @@ fn the_last_archive_or_restore_request_survives_a_kill() {
         assert_eq!(synced.code, 0, "{synced:?}");
     }
     assert_eq!(server.paths("needle").len(), 3);
-    // Removing an archived repository also removes it from cold storage.
+    // Removing an archived repository also retires its archive.
     let archived = server.cli(&["repo", "archive", &subjects[0].name, "--wait"]);
     assert_eq!(archived.code, 0, "{archived:?}");
     assert_eq!(server.cli(&["repo", "rm", &subjects[0].name]).code, 0);
     let until = Instant::now() + SETTLED;
-    while !bundles(&data.path().join("cold")).is_empty() {
+    while !are_all_retired(data.path()) {
         assert!(Instant::now() < until, "archives leak");
         std::thread::sleep(Duration::from_millis(50));
     }

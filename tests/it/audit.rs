@@ -3,8 +3,9 @@
 use serde_json::{Value, json};
 use sqlx::{AssertSqlSafe, Connection, Executor, SqliteConnection};
 
-use crate::access::{ADMINISTRATOR, Guarded, signed};
-use crate::harness::{Git, Ran};
+use crate::access::{ADMINISTRATOR, Guarded, signed, token_file};
+use crate::archive_history::{execute, until};
+use crate::harness::{Git, Ran, Server, ServerOptions, run};
 
 const SECRET: &str = "s3cret-of-a-test";
 
@@ -155,4 +156,39 @@ fn a_changed_record_is_named() {
 
     // Without permission, the answer reveals nothing about the log.
     assert_eq!(guarded.cli("aet_0_0", &["audit", "verify"]).code, 1);
+}
+
+#[test]
+fn records_outlast_a_jump_of_the_clock_until_it_is_confirmed() {
+    let folder = tempfile::tempdir().unwrap();
+    let options = ServerOptions::set(&[&token_file(folder.path())]);
+    let mut first = Server::start_with(&options);
+    let data = first.data().to_owned();
+    let start = || Server::start_in(&data, &options);
+    let cli = |server: &Server, arguments: &[&str]| {
+        run(server.command(arguments).env("AETERNA_TOKEN", ADMINISTRATOR)).stdout
+    };
+    for principal in ["ann", "bob"] {
+        cli(&first, &["token", "create", "t", "--principal", principal, "--role", "developer"]);
+    }
+    assert_eq!(first.stop(), 0);
+    // The server last ran in 2001, and its first record had expired by then.
+    execute(
+        &data,
+        "REPLACE INTO codesearch_clock VALUES (1, 1000000000000, 1000000000000, 0); \
+         UPDATE codesearch_audit SET at = IIF(sequence = 1, 0, 1000000000000)",
+    );
+    let mut server = start();
+    until(|| {
+        ["expired audit records", "jumped ahead"].iter().all(|text| first.log().contains(text))
+    });
+    assert!(cli(&server, &["audit", "export"]).contains("bob"));
+    assert_eq!(server.stop(), 0);
+
+    execute(
+        &data,
+        "UPDATE codesearch_clock SET trusted_at = read_at; UPDATE codesearch_audit SET at = 0",
+    );
+    let server = start();
+    until(|| cli(&server, &["audit", "verify"]).contains("is empty: all records up to"));
 }

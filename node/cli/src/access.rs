@@ -277,6 +277,19 @@ async fn replace(client: &Client, request: &PolicyRequest, json: bool) -> Result
     Ok(())
 }
 
+fn verified_text(verified: &AuditVerified) -> String {
+    let AuditVerified { first, last, hash } = verified;
+    let records = match (*first, *last) {
+        (_, 0) => return "the audit log has no records yet".to_owned(),
+        _ if first > last => {
+            format!("the audit log is empty: all records up to {last} have expired")
+        }
+        (1, _) => format!("records 1 to {last} are intact"),
+        _ => format!("records {first} to {last} are intact, and earlier ones have expired"),
+    };
+    format!("{records}; the last one's hash is {hash}")
+}
+
 pub async fn audit(args: &AuditArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     match &args.command {
@@ -294,13 +307,7 @@ pub async fn audit(args: &AuditArgs) -> Result<Exit, CommandError> {
             };
             match args.json {
                 true => print_json(&verified)?,
-                false => writeln!(
-                    io::stdout(),
-                    "records {} to {} are intact; the last one's hash is {}",
-                    verified.first,
-                    verified.last,
-                    verified.hash
-                )?,
+                false => writeln!(io::stdout(), "{}", verified_text(&verified))?,
             }
         }
         AuditCommand::Export => {

@@ -4,8 +4,8 @@
 use std::collections::HashMap;
 
 use aeterna_forge::{ForgeError, Kind};
-use aeterna_repo::catalog::{Connection, ForgeProblem, TrackedRepository};
-use time::{Duration, OffsetDateTime};
+use aeterna_repo::catalog::{Clock, Connection, ForgeProblem, TrackedRepository, millis, time_of};
+use time::Duration;
 
 use super::scan::RepositoryStatus;
 
@@ -30,10 +30,6 @@ fn missing_since(known: &TrackedRepository) -> Option<i64> {
     known.problem.as_ref().and_then(|problem| problem.missing_since)
 }
 
-fn now() -> i64 {
-    OffsetDateTime::now_utc().unix_timestamp() * 1000
-}
-
 impl<'a> MissingRepositories<'a> {
     pub(super) fn count(known: &HashMap<String, TrackedRepository>) -> usize {
         known.values().filter(|one| is_private(one)).count()
@@ -45,9 +41,8 @@ impl<'a> MissingRepositories<'a> {
 
     /// Returns whether to ask the forge about a repository that is missing from its list.
     /// Repositories in their [`GRACE_PERIOD`] are skipped.
-    pub(super) fn is_due(known: &TrackedRepository) -> bool {
-        let stays =
-            |since| now() - since < i64::try_from(GRACE_PERIOD.whole_milliseconds()).unwrap_or(0);
+    pub(super) fn is_due(known: &TrackedRepository, clock: Clock) -> bool {
+        let stays = |since| clock.trusted() - time_of(since) < GRACE_PERIOD;
         known.connected.wanted && !missing_since(known).is_some_and(stays)
     }
 
@@ -55,7 +50,10 @@ impl<'a> MissingRepositories<'a> {
         self.all.push(known);
     }
 
-    pub(super) fn into_statuses(self) -> Vec<(Option<TrackedRepository>, RepositoryStatus)> {
+    pub(super) fn into_statuses(
+        self,
+        clock: Clock,
+    ) -> Vec<(Option<TrackedRepository>, RepositoryStatus)> {
         let private = self.all.iter().filter(|one| is_private(one)).count();
         // A connection of kind `list` is a file that people edit, so its missing entries are deliberate removals.
         let is_suspicious = self.connection.kind != Kind::List.as_str()
@@ -67,7 +65,7 @@ impl<'a> MissingRepositories<'a> {
                 true => RepositoryStatus::unconfirmed(
                     connection,
                     &known.connected,
-                    lost_access_problem(),
+                    lost_access_problem(clock),
                 ),
                 false => RepositoryStatus::gone(connection, &known.connected),
             };
@@ -96,11 +94,11 @@ pub(super) fn of_hidden_list(
         .collect()
 }
 
-fn lost_access_problem() -> ForgeProblem {
+fn lost_access_problem(clock: Clock) -> ForgeProblem {
     let reason = format!(
         "the forge answers 404 for it and for most other private repositories: the credential may have lost its access. \
          It stays for {} days, unless `aeterna repo rm` removes it",
         GRACE_PERIOD.whole_days()
     );
-    ForgeProblem { reason, missing_since: Some(now()) }
+    ForgeProblem { reason, missing_since: Some(millis(clock.now())) }
 }

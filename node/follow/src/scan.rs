@@ -294,9 +294,11 @@ impl<'a> Scan<'a> {
             MissingRepositories::new(self.connection, MissingRepositories::count(&known));
         let mut noted_at = Instant::now();
         self.list(&mut known, &mut noted_at).await?;
+        let clock = self.forges.manager.catalog().clock().await.map_err(ManagerError::from)?;
+        known.retain(|_, one| MissingRepositories::is_due(one, clock));
         // A missing entry does not prove a removal, as lists may be incomplete for a moment. Ask
         // the forge about each missing repository.
-        for known in known.into_values().filter(MissingRepositories::is_due).take(MAX_CONFIRMED) {
+        for known in known.into_values().take(MAX_CONFIRMED) {
             let id = known.connected.forge_id.clone();
             let confirmed = self.confirm(address, Some(&known), &id).await;
             match confirmed.map_err(|error| self.of_forge(error))? {
@@ -306,7 +308,7 @@ impl<'a> Scan<'a> {
             self.store().await?;
             self.note_progress(&mut noted_at).await?;
         }
-        self.unstored.lock().extend(missing.into_statuses());
+        self.unstored.lock().extend(missing.into_statuses(clock));
         self.store().await?;
         for due in self.readings.plan(self.forges).await? {
             self.readings.repeat(&due).await.map_err(|error| self.of_forge(error))?;

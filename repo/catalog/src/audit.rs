@@ -13,7 +13,7 @@ use super::partitions::AUDIT;
 use super::rows::from_row;
 use super::tokens::MAX_CLOCK_SKEW;
 use super::usage::day_of;
-use super::{Catalog, CatalogError, in_transaction, millis, now, on, read, time_of};
+use super::{Catalog, CatalogError, in_transaction, millis, on, read, time_of};
 
 /// Number of records deleted per transaction. Appends wait for that transaction.
 const EXPIRY_BATCH: i64 = 2_000;
@@ -419,6 +419,7 @@ impl Catalog {
         before: OffsetDateTime,
     ) -> Result<(), CatalogError> {
         let failed = || CatalogError::database("expiring audit records");
+        let now = self.database_now().await?;
         loop {
             let rows: Result<Vec<(i64, i64, String)>, _> = on!(self, pool => sqlx::query_as(
                 "SELECT sequence, at, hash FROM codesearch_audit WHERE tenant = $1 \
@@ -429,7 +430,7 @@ impl Catalog {
             .fetch_all(pool)
             .await);
             let rows = rows.map_err(failed())?;
-            let Some((sequence, hash)) = newest_expired(rows, millis(before), now()) else {
+            let Some((sequence, hash)) = newest_expired(rows, millis(before), now) else {
                 return Ok(());
             };
             in_transaction!(self, "expiring audit records", tx => {

@@ -29,9 +29,8 @@ impl Catalog {
     ) -> Result<Delivery, CatalogError> {
         let failed = || CatalogError::database("reserving a message of a forge");
         let expired = on!(self, pool => sqlx::query(
-            "DELETE FROM codesearch_deliveries WHERE expires_at <= $1",
+            self.timed("DELETE FROM codesearch_deliveries WHERE expires_at <= $now"),
         )
-        .bind(now())
         .execute(pool)
         .await
         .map(drop));

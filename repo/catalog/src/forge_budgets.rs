@@ -177,8 +177,8 @@ impl Catalog {
                 .await
                 .map_err(failed())?;
             if state.is_empty() {
-                sqlx::query("DELETE FROM codesearch_forge_budgets WHERE updated_at < $1")
-                    .bind(now() - UNUSED)
+                sqlx::query(self.timed("DELETE FROM codesearch_forge_budgets WHERE updated_at < $now - $1"))
+                    .bind(UNUSED)
                     .execute(&mut *tx)
                     .await
                     .map_err(failed())?;

@@ -44,6 +44,7 @@ pub mod alerts;
 mod archives;
 mod audit;
 mod availability;
+mod clock;
 mod clone_urls;
 mod compat;
 mod connected_status;
@@ -99,6 +100,7 @@ mod requests;
 #[doc(hidden)]
 pub mod resolver;
 mod restrictions;
+mod retired;
 mod revisions;
 mod rewinds;
 mod rows;
@@ -178,11 +180,13 @@ use self::rewinds::Rewinds;
 // For the manager only.
 #[doc(hidden)]
 pub use self::{
+    clock::Clock,
     fair_order::{FairOrder, JobSource},
     jobs::host_in,
     leases::LeasedEpochs,
     paging::PageFilter,
     polls::PollTarget,
+    retired::Retired,
     shards::Changes,
     usage::today,
 };

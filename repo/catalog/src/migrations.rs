@@ -91,6 +91,7 @@ migrations! {
     "20270107000002_readings",
     "20270108000050_url_checks",
     "20270108000051_changes_of_url_checks",
+    "20270109000001_clock_and_retired",
 }
 
 /// The table in which `sqlx migrate run` records migrations too. Nodes ignore unknown entries in it, so that nodes of
@@ -137,6 +138,11 @@ pub(super) async fn apply<C: Migrate>(
 
 pub(super) fn is_missing_table(error: &MigrateError) -> bool {
     has_code(error, "42P01")
+}
+
+/// Matches `lock_not_available` and `deadlock_detected`.
+pub(super) fn is_locked(error: &MigrateError) -> bool {
+    has_code(error, "55P03") || has_code(error, "40P01")
 }
 
 /// Adds advice to an error that PostgreSQL gives to a role with too few privileges.

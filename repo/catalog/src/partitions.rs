@@ -10,7 +10,7 @@ use sqlx::{AssertSqlSafe, Error, Executor, Postgres};
 use time::{Date, OffsetDateTime};
 
 use super::postgres::Connections;
-use super::usage::{DAY_MILLIS, today};
+use super::usage::DAY_MILLIS;
 use super::{Catalog, CatalogError, Pool, time_of};
 
 pub(super) const EVENTS: &str = "codesearch_events";
@@ -37,10 +37,11 @@ impl Catalog {
         if !self.may_change_partitions().await? {
             return Ok(());
         }
+        let today = self.database_now().await? / DAY_MILLIS;
         for table in [EVENTS, AUDIT, USAGE] {
             let make = |existing: &[Partition]| {
                 let last = existing.iter().filter_map(|(_, end)| *end).max();
-                missing(last, today()).map(|month| make(table, month)).collect()
+                missing(last, today).map(|month| make(table, month)).collect()
             };
             self.change_partitions(table, make).await?;
         }

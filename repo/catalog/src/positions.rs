@@ -100,11 +100,10 @@ impl Catalog {
     }
 
     pub async fn delete_old_positions(&self) -> Result<(), CatalogError> {
-        let deleted = on!(self, pool => sqlx::query(
-            "DELETE FROM codesearch_positions WHERE expires_at <= $1 OR expires_at <= \
-             (SELECT expires_at FROM codesearch_positions ORDER BY expires_at DESC LIMIT 1 OFFSET $2)",
-        )
-        .bind(now())
+        let deleted = on!(self, pool => sqlx::query(self.timed(
+            "DELETE FROM codesearch_positions WHERE expires_at <= $now OR expires_at <= \
+             (SELECT expires_at FROM codesearch_positions ORDER BY expires_at DESC LIMIT 1 OFFSET $1)",
+        ))
         .bind(MAX_PAGES)
         .execute(pool)
         .await

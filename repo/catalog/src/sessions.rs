@@ -33,9 +33,8 @@ impl Catalog {
         session: &StoredSession,
     ) -> Result<(), CatalogError> {
         let expired = on!(self, pool => sqlx::query(
-            "DELETE FROM codesearch_sessions WHERE expires_at <= $1",
+            self.timed("DELETE FROM codesearch_sessions WHERE expires_at <= $now"),
         )
-        .bind(now())
         .execute(pool)
         .await
         .map(drop));

@@ -10,20 +10,19 @@ use uuid::Uuid;
 
 use super::{Catalog, CatalogError, now, on, time_of};
 
-/// Time for which the upkeep looks for late uploads of a removed repository.
+/// Time for which the upkeep looks for late uploads of a removed repository, after it has deleted its git data.
 const REMOVAL_MILLIS: i64 = 7 * 24 * 3600 * 1000;
 
 #[boxed]
 impl Catalog {
     #[doc(hidden)]
     pub async fn record_removal(&self, shard: u32, id: RepositoryId) -> Result<(), CatalogError> {
-        let set = on!(self, pool => sqlx::query(
-            "INSERT INTO codesearch_removals (shard, repository_id, removed_at) VALUES ($1, $2, $3) \
+        let set = on!(self, pool => sqlx::query(self.timed(
+            "INSERT INTO codesearch_removals (shard, repository_id, removed_at) VALUES ($1, $2, $now) \
              ON CONFLICT DO NOTHING",
-        )
+        ))
         .bind(i64::from(shard))
         .bind(id.0)
-        .bind(now())
         .execute(pool)
         .await
         .map(drop));
@@ -58,10 +57,10 @@ impl Catalog {
     #[doc(hidden)]
     pub async fn expire_removals(&self, shard: u32) -> Result<(), CatalogError> {
         let deleted = on!(self, pool => sqlx::query(
-            "DELETE FROM codesearch_removals WHERE shard = $1 AND removed_at < $2",
+            self.timed("DELETE FROM codesearch_removals WHERE shard = $1 AND removed_at < $now - $2"),
         )
         .bind(i64::from(shard))
-        .bind(now() - REMOVAL_MILLIS)
+        .bind(REMOVAL_MILLIS)
         .execute(pool)
         .await
         .map(drop));

@@ -90,7 +90,8 @@ impl Catalog {
     /// Records that a node runs today, and deletes the counts of days before `first`.
     #[doc(hidden)]
     pub async fn expire_usage(&self, first: i64) -> Result<(), CatalogError> {
-        self.add_usage(today(), &[((USAGE_OF_NODES.to_owned(), None), UsageCounts::default())])
+        let today = day_of(self.database_now().await?);
+        self.add_usage(today, &[((USAGE_OF_NODES.to_owned(), None), UsageCounts::default())])
             .await?;
         let statement = match self.may_change_partitions().await? {
             false => "DELETE FROM codesearch_usage WHERE day < $1",

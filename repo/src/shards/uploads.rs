@@ -181,6 +181,7 @@ pub(crate) async fn repair_and_collect(
     backend: &impl ShardBackend,
     shards: &Shards,
     shard: u32,
+    grace: Duration,
 ) -> Result<(), ManagerError> {
     let config = &shards.config;
     let held = shards.held(shard).ok_or(IndexError::NotHeld { shard })?;
@@ -190,12 +191,11 @@ pub(crate) async fn repair_and_collect(
         let repaired = repair(backend, shards, &held, fence).await;
         handle_result(backend, shards, &held, &repaired);
         let stored = repaired?;
-        let Some(newest) = fence.content.clone() else { return Ok(()) };
         config.cold.check_fence(fence).await?;
+        let Some(newest) = fence.content.clone() else { return Ok(()) };
         (stored, newest)
     };
-    let collected =
-        config.cold.collect_among(stored, (&newest, held.epoch), config.garbage_grace).await?;
+    let collected = config.cold.collect_among(stored, (&newest, held.epoch), grace).await?;
     tracing::debug!(shard, ?collected, "garbage collected");
     Ok(())
 }

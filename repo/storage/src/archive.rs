@@ -14,7 +14,7 @@ use super::verify::size_mismatch;
 use super::{AuditProblem, ColdError, ColdStorage, Depth, Verification, layout};
 
 /// Name of an archive's manifest, which is written last.
-const ARCHIVE_MANIFEST: &str = "archive.json";
+pub(crate) const ARCHIVE_MANIFEST: &str = "archive.json";
 const MAX_MANIFEST_BYTES: u64 = 1 << 20;
 pub const BUNDLE: &str = ".bundle";
 
@@ -146,17 +146,25 @@ impl ColdStorage {
         Ok((count, verified))
     }
 
-    /// Removes all archives of a repository, except for the one with the bundle `but`.
+    /// Lists the folders of a repository's archives, also of incomplete ones, oldest first.
     #[doc(hidden)]
-    pub async fn remove_archives(&self, id: Uuid, but: &str) -> Result<(), ColdError> {
-        let kept = (!but.is_empty()).then(|| format!("{}/", folder_of(but)));
-        let all = self.calls.list(&format!("{}/{id}", layout::ARCHIVES), None).await?;
-        for (key, _) in all {
-            if !kept.as_ref().is_some_and(|kept| key.starts_with(kept)) {
-                self.calls.delete(&key).await?;
+    pub async fn archive_folders(&self, id: Uuid) -> Result<Vec<String>, ColdError> {
+        let all = self.calls.list(&layout::archives_folder(id), None).await?;
+        let mut folders = Vec::from_iter(all.iter().map(|(key, _)| folder_of(key).to_owned()));
+        folders.dedup();
+        Ok(folders)
+    }
+
+    /// Returns the key of the bundle of a repository's newest complete archive.
+    #[doc(hidden)]
+    pub async fn newest_archive(&self, id: Uuid) -> Result<Option<String>, ColdError> {
+        let all = self.calls.list(&layout::archives_folder(id), None).await?;
+        for (key, _) in all.into_iter().rev() {
+            if key.ends_with(BUNDLE) && self.has_archive(&key).await? {
+                return Ok(Some(key));
             }
         }
-        Ok(())
+        Ok(None)
     }
 }
 

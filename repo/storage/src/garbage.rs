@@ -9,6 +9,7 @@ use futures_util::{StreamExt, TryStreamExt};
 use object_store::ObjectMeta;
 use uuid::Uuid;
 
+use super::archive::ARCHIVE_MANIFEST;
 use super::layout::{self, ManifestScope, Position};
 use super::{ColdError, ColdManifest, ColdStorage, ShardFence, StoredFiles};
 
@@ -57,13 +58,21 @@ impl ColdStorage {
     #[doc(hidden)]
     pub async fn collect_removed(&self, id: Uuid) -> Result<(), ColdError> {
         for folder in [layout::MIRRORS, layout::ARCHIVES] {
-            let folder = format!("{folder}/{id}");
-            self.pace_upkeep(1).await;
-            self.calls.remove_unfinished(&folder, Duration::ZERO).await;
-            let keys = self.stored_in(&folder).await?.0.into_keys().collect();
-            self.delete_paced(keys).await?;
+            self.collect_folder(&format!("{folder}/{id}")).await?;
         }
         Ok(())
+    }
+
+    /// Removes a mirror or archives. Manifests go first, so that the rest of an interrupted removal passes for neither.
+    #[doc(hidden)]
+    pub async fn collect_folder(&self, folder: &str) -> Result<(), ColdError> {
+        self.pace_upkeep(1).await;
+        self.calls.remove_unfinished(folder, Duration::ZERO).await;
+        let keys = self.stored_in(folder).await?.0.into_keys();
+        let (manifests, files): (Vec<String>, Vec<String>) =
+            keys.partition(|key| key.contains("/manifests/") || key.ends_with(ARCHIVE_MANIFEST));
+        self.delete_paced(manifests).await?;
+        self.delete_paced(files).await
     }
 
     /// Waits until the budget of the upkeep allows more requests.

@@ -7,7 +7,7 @@ use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
 use super::archive::folder_of;
-use super::layout::{ARCHIVES, CLAIM, CREDENTIALS, MIRRORS, SHARDS};
+use super::layout::{ARCHIVES, CLAIM, CREDENTIALS, MIRRORS, SHARDS, archives_folder};
 use super::upload::{LocalFile, ResumeState};
 use super::{ColdError, ColdStorage};
 
@@ -53,7 +53,7 @@ impl ColdStorage {
         }
         if let Some(archives) = archives {
             for id in self.repositories_except(ARCHIVES, archives).await? {
-                self.remove_archives(id, "").await?;
+                self.collect_folder(&archives_folder(id)).await?;
             }
         }
         Ok(())

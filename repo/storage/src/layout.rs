@@ -4,6 +4,8 @@
 //! cluster.json                                            claim of the cluster
 //! probe-{random id}                                       written and removed at the first start
 //! recoveries/{number:08x}.json                            claims to found a new Raft group
+//! roll-call/open.json                                     a recovery asks which nodes use this store
+//! roll-call/{id of the call}.{generation}.{node}          an answer
 //! credentials/{number:016x}.sealed                        encrypted credentials of git remotes
 //! shards/0003/manifests/{epoch:016x}-{sequence:016x}.json content of the shard at one moment
 //! shards/0003/files/{epoch:016x}/{name}.{hash:.16}        a file, which never changes
@@ -24,6 +26,10 @@ use uuid::Uuid;
 pub(crate) const CLAIM: &str = "cluster.json";
 
 pub(crate) const RECOVERIES: &str = "recoveries";
+
+pub(crate) const ROLL_CALL: &str = "roll-call";
+
+pub(crate) const OPEN_ROLL_CALL: &str = "roll-call/open.json";
 
 pub(crate) const CREDENTIALS: &str = "credentials";
 
@@ -76,6 +82,15 @@ impl From<u32> for ManifestScope {
     fn from(shard: u32) -> Self {
         Self::Shard(shard)
     }
+}
+
+/// Returns the folder with all archives of a repository.
+pub fn archives_folder(id: Uuid) -> String {
+    format!("{ARCHIVES}/{id}")
+}
+
+pub fn is_mirror_folder(folder: &str) -> bool {
+    folder.starts_with(MIRRORS)
 }
 
 pub(crate) fn probe(id: Uuid) -> String {

@@ -72,6 +72,7 @@ mod probe;
 mod range_set;
 mod recovery;
 mod restore;
+mod roll_call;
 mod sparse_file;
 mod sparse_restore;
 mod upload;
@@ -106,8 +107,10 @@ use self::calls::{Calls, Store};
 #[doc(hidden)]
 pub use self::{
     archive::{ArchiveManifest, BUNDLE},
+    layout::{archives_folder, is_mirror_folder},
     losses::StoredFiles,
     restore::{empty_folder, sync_files, sync_folder},
+    roll_call::RunningNode,
     sparse_restore::SparseRestore,
     upload::LocalFile,
 };

@@ -90,11 +90,16 @@ impl ColdStorage {
         self.restore_file(file, into).await
     }
 
+    /// Returns whether the newest upload of a mirror has all its files.
+    #[doc(hidden)]
+    pub async fn has_mirror(&self, id: Uuid) -> Result<bool, ColdError> {
+        let Some(newest) = self.newest_mirror(id).await? else { return Ok(false) };
+        Ok(self.check_files(&newest).await?.has_all(&newest))
+    }
+
+    /// Only for an import, before a cluster has claimed the store. A cluster leaves deletions to its upkeep.
     #[doc(hidden)]
     pub async fn remove_mirror(&self, id: Uuid) -> Result<(), ColdError> {
-        for (key, _) in self.calls.list(&ManifestScope::Mirror(id).to_string(), None).await? {
-            self.calls.delete(&key).await?;
-        }
-        Ok(())
+        self.collect_folder(&ManifestScope::Mirror(id).to_string()).await
     }
 }

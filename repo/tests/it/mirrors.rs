@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
 use aeterna_repo::cold_storage::{ColdFile, Depth, ManifestScope};
-use aeterna_repo::{DEFAULT_TENANT, EventKind, RepoManager, State};
+use aeterna_repo::{EventKind, RepoManager, State};
 use tempfile::TempDir;
 
 use crate::shared::{SharedStorage, activate_all, search, settled};
@@ -206,7 +206,7 @@ async fn a_mirror_whose_bundle_is_lost_is_fetched_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn bundles_follow_rewritten_history_and_removals() {
+async fn bundles_follow_rewritten_history() {
     let shared = SharedStorage::new();
     let a = shared.open("a").await;
     activate_all(&a, 1).await;
@@ -239,24 +239,6 @@ async fn bundles_follow_rewritten_history_and_removals() {
     let b = shared.open("b").await;
     activate_all(&b, 2).await;
     assert_eq!(content(&b, id, "a").await, b"rewritten");
-    b.remove(id).await.unwrap();
-    let place = shared.cold_folder().join(format!("mirrors/{id}"));
-    let is_empty = || {
-        let mut left = vec![place.clone()];
-        while let Some(path) = left.pop() {
-            match fs::read_dir(&path) {
-                Ok(entries) => left.extend(entries.map(|entry| entry.unwrap().path())),
-                Err(_) if path.is_file() => return false,
-                Err(_) => {}
-            }
-        }
-        true
-    };
-    let deadline = Instant::now() + TIMEOUT;
-    while !is_empty() || b.get(DEFAULT_TENANT, id).await.is_ok() {
-        assert!(Instant::now() < deadline);
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
     b.shutdown().await;
 }
 

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use aeterna_repo::ManagerError;
-use time::OffsetDateTime;
 
 use super::Alerts;
 
@@ -23,7 +22,7 @@ pub async fn run(alerts: &Alerts) {
 
 async fn expire(alerts: &Alerts) -> Result<(), ManagerError> {
     let kept = Duration::from_secs(alerts.config.alerts_keep_days * 24 * 3600);
-    let before = OffsetDateTime::now_utc() - kept;
+    let before = alerts.manager.catalog().clock().await?.trusted() - kept;
     while alerts.manager.catalog().expire_alert_events(before).await? > 0 {}
     Ok(())
 }

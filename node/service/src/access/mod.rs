@@ -47,7 +47,6 @@ use aeterna_repo::collection::{
 use aeterna_repo::{RepoManager, Repository};
 use aeterna_repo_send_sync::SendSync;
 use parking_lot::RwLock;
-use time::OffsetDateTime;
 
 use self::accounts::VisibleAccounts;
 pub use self::alert_owners::{Permission, PermissionsUnavailable};
@@ -329,8 +328,12 @@ impl Access {
         let days = self.control.as_ref().map_or(0, |control| control.audit_days);
         let Ok(days @ 1..) = i64::try_from(days) else { return };
         loop {
-            let before = OffsetDateTime::now_utc() - time::Duration::days(days);
-            match self.manager.catalog().expire_audit(before).await {
+            let catalog = self.manager.catalog();
+            let expired = async {
+                let now = catalog.clock().await?.trusted();
+                catalog.expire_audit(now.saturating_sub(time::Duration::days(days))).await
+            };
+            match expired.await {
                 Ok(0) => {}
                 Ok(expired) => tracing::info!(expired, "expired audit records"),
                 Err(error) => tracing::warn!(%error, "cannot expire audit records"),

@@ -10,6 +10,8 @@ pub(super) const COPIED: &[&str] = &[
     "codesearch_events",
     "codesearch_transitions",
     "codesearch_archives",
+    "codesearch_retired",
+    "codesearch_clock",
     "codesearch_pins",
     "codesearch_usage",
     "codesearch_former_names",
@@ -93,6 +95,7 @@ pub(super) const SUMMARY: &[(&str, &str)] = &[
     ("saved searches", "codesearch_saved_items WHERE kind = 'search'"),
     ("sets", "codesearch_saved_items WHERE kind = 'set'"),
     ("alerts", "codesearch_alerts"),
+    ("events of alerts", "codesearch_alert_events"),
     ("SCIP indexes", "codesearch_scip_uploads"),
     ("audit records", "codesearch_audit"),
 ];
@@ -113,7 +116,7 @@ mod tests {
     #[tokio::test]
     async fn an_import_knows_every_table() {
         let folder = tempfile::tempdir().unwrap();
-        let snapshot = Snapshot::open(&folder.path().join("catalog.db")).await;
+        let snapshot = Snapshot::open(&folder.path().join("catalog.db"), 2).await;
         let snapshot = snapshot.expect("add the new table to COPIED or LEFT_BEHIND");
         let pool = &snapshot.pool;
         for (at, table) in COPIED.iter().enumerate() {

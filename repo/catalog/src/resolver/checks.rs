@@ -267,14 +267,13 @@ impl Catalog {
     /// Deletes the due records whose URL no repository has, except for the newest redirects.
     #[doc(hidden)]
     pub async fn remove_unused_url_checks(&self) -> Result<(), CatalogError> {
-        let removed = on!(self, pool => sqlx::query(
-            "DELETE FROM codesearch_url_checks AS u WHERE u.due_at < $1 \
+        let removed = on!(self, pool => sqlx::query(self.timed(
+            "DELETE FROM codesearch_url_checks AS u WHERE u.due_at < $now \
              AND (u.moved_to IS NULL OR u.checked_at <= (SELECT n.checked_at FROM codesearch_url_checks n \
-               WHERE n.moved_to IS NOT NULL ORDER BY n.checked_at DESC LIMIT 1 OFFSET $2)) \
+               WHERE n.moved_to IS NOT NULL ORDER BY n.checked_at DESC LIMIT 1 OFFSET $1)) \
              AND NOT EXISTS (SELECT 1 FROM codesearch_repositories r WHERE r.tenant = u.tenant \
                AND r.url_key = u.url_key AND r.removed_at IS NULL AND r.part = 0)",
-        )
-        .bind(now())
+        ))
         .bind(MAX_SPARE_REDIRECTS)
         .execute(pool)
         .await

@@ -93,7 +93,7 @@ async fn awaits_or_has_archive(catalog: &Catalog, id: RepositoryId) -> Result<bo
     Ok(catalog.archive(id).await?.is_some())
 }
 
-/// A repository's row is written before its data and deleted after it, so
+/// A repository's row is written before its data and deleted after the data is retired, so
 /// data is looked for before and after the catalog is asked.
 async fn find(
     catalog: &Catalog,
@@ -108,10 +108,13 @@ async fn find(
         return Err(CatalogError::Emptied.into());
     }
     let recorded = catalog.repositories_with_archives().await?;
+    let retired = catalog.repositories_with_retired().await?;
     let mut folders = Vec::new();
     for id in ids {
         let is_known = known.contains_key(&id);
-        if is_known && (!archived.contains(&id.0) || recorded.contains(&id)) {
+        if retired.contains(&id)
+            || is_known && (!archived.contains(&id.0) || recorded.contains(&id))
+        {
             continue;
         }
         match cold.git_folders(id.0).await? {

@@ -4,7 +4,7 @@
 //! One upkeep rewrites the files that have removed text, and the next deletes them from cold storage. So the grace
 //! period must be shorter than the interval.
 //!
-//! An upload's grace period begins with its successor. A whole mirror is deleted only if its removal is recorded.
+//! An upload's grace period begins with its successor. That of a whole mirror or archive begins when a job retires it.
 
 mod schedule;
 mod steps;

@@ -31,14 +31,15 @@ pub(crate) async fn run(inner: Arc<Inner>) {
             && !inner.ownership.catalogs().is_empty()
             || looked.is_none_or(|looked| looked.elapsed() >= ARCHIVE_INTERVAL)
         {
-            if let Err(error) = inner.catalog.maintain_partitions(today() - RETENTION_DAYS).await {
-                tracing::warn!(%error, "cannot create or drop partitions");
-            }
             inner.usage.expire_names();
             // A node of a cluster gets its shards after the start.
             let has_shards = !inner.ownership.catalogs().is_empty();
             let archived = async {
-                inner.catalog.expire_usage(today() - RETENTION_DAYS).await?;
+                let first = inner.catalog.clock().await?.trusted_day() - RETENTION_DAYS;
+                if let Err(error) = inner.catalog.maintain_partitions(first).await {
+                    tracing::warn!(%error, "cannot create or drop partitions");
+                }
+                inner.catalog.expire_usage(first).await?;
                 archive_idle(&inner).await
             };
             match archived.await {

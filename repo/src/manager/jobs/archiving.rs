@@ -11,8 +11,9 @@ use crate::catalog::{Archive, Job, JobKind, Record};
 use crate::cold_storage::{ArchiveManifest, BUNDLE};
 use crate::git::{self, BundleContents, GitError, Mirror, remove_folder};
 use crate::manager::mirrors::{
-    MirrorBackup, copy_metadata_files, files_of, is_damaged, refs_with_objects,
+    MirrorBackup, copy_metadata_files, files_of, is_damaged, refs_with_objects, retirement,
 };
+use crate::manager::sources::url_checks::check_before_fetch;
 use crate::manager::state::inner::Inner;
 use crate::manager::visibility::reconciler::Occasion;
 use crate::repository::EventKind;
@@ -34,13 +35,14 @@ pub(super) async fn archive(
     let _lock = inner.lock_mirror(id, cancel).await?;
     restore_mirror(inner, (&record, before), cancel).await?;
     if !inner.config.mirror_path(id).exists() || is_damaged(&inner.config.mirror_path(id)) {
-        fetch(inner, &record, JobKind::Sync, cancel).await?;
+        let checked = check_before_fetch(inner, &record.repository, cancel).await?;
+        fetch(inner, &record, JobKind::Sync, checked, cancel).await?;
     }
     let (bundle, bytes) = store(inner, record, cancel).await?;
     crate::failpoint!("archive-stored");
     let family = inner.catalog.family(id).await?;
     if !inner.ownership.catalog_of(id)?.set_archived(id, (&bundle, bytes)).await? {
-        cold.remove_archives(id.0, "").await?;
+        retirement::retire_archives(inner, id, None).await?;
         // A restore was requested meanwhile, so the repository stays indexed.
         return inner.request(id, JobKind::Sync).await;
     }
@@ -91,14 +93,7 @@ pub(super) async fn clear(inner: &Arc<Inner>, job: &Job) -> Result<(), ManagerEr
     .await?;
     if !archive.is_cleared {
         let bundle = archive.bundle.as_deref().unwrap_or_default();
-        // A database that went back in time may name an archive that a later restore has deleted.
-        if !bundle.is_empty() {
-            inner.archives()?.read_archive(bundle).await?;
-        }
-        if let Some(cluster) = &inner.cluster {
-            cluster.config.cold.remove_mirror(id.0).await?;
-        }
-        inner.archives()?.remove_archives(id.0, bundle).await?;
+        retirement::retire_replaced(inner, id, bundle).await?;
     }
     crate::failpoint!("archive-cleared");
     inner.backlog.maintenance.remove(id);

@@ -61,7 +61,10 @@ pub(super) async fn restore_mirror(
     (record, archive): (&Record, Option<&Archive>),
     cancel: &Arc<AtomicBool>,
 ) -> Result<(), ManagerError> {
+    let is_lost = record.repository.indexed_at.is_some()
+        && !inner.config.mirror_path(record.repository.id).exists();
     if inner.cluster.is_none()
+        && !is_lost
         && archive.is_none()
         && inner.history_archive(record.repository.id).is_none()
     {

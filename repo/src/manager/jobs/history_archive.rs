@@ -71,12 +71,9 @@ async fn store_and_free(
     drop(lock);
     inner.backlog.commit_merges.wake();
     mirrors::wait_until_stored(inner, (id, None), cancel).await?;
-    // Recording again checks the epoch before the deletions, and tells replicas of the upload.
+    // Recording again tells replicas of the upload.
     inner.ownership.catalog_of(id)?.set_history_archived(id, (&bundle, bytes)).await?;
-    if inner.cluster.is_some() {
-        cold.remove_mirror(id.0).await?;
-    }
-    cold.remove_archives(id.0, &bundle).await?;
+    mirrors::retirement::retire_replaced(inner, id, &bundle).await?;
     crate::failpoint!("archive-cleared");
     let message = format!(
         "history archived as {bundle}, {bytes} bytes, in {}; the text stays searchable",
@@ -109,7 +106,7 @@ pub(super) async fn finish_restore(
     .await?;
     inner.usage.touch(&repository.tenant, id);
     inner.schedule_commits(id);
-    // An interrupted job may have deleted a part of the mirror in cold storage.
+    // An interrupted upkeep may have deleted a part of the mirror in cold storage.
     Ok(mirrors::request_full_upload(inner, id)?)
 }
 

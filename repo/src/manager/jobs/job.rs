@@ -13,6 +13,7 @@ use super::sync::SyncJob;
 use super::{archiving, history_archive};
 use crate::catalog::forge_budgets::LIMITED;
 use crate::catalog::{ArchivePhase, Job, JobKind, now};
+use crate::manager::mirrors::retirement;
 use crate::manager::model::types::duration_millis;
 use crate::manager::sources::pull_requests;
 use crate::manager::state::attempts::{self, Attempt, POSTPONED, Refusal, SET_ASIDE, Work};
@@ -133,14 +134,7 @@ async fn remove(inner: &Arc<Inner>, id: RepositoryId) -> Result<(), ManagerError
         Ok(())
     })
     .await?;
-    if inner.catalog.archive(id).await?.is_some() {
-        inner.archives()?.remove_archives(id.0, "").await?;
-    }
-    if let Some(cluster) = &inner.cluster {
-        // Only the shard's owner may remove the stored mirror, so remove the mirror before the catalog entry.
-        cluster.config.cold.remove_mirror(id.0).await?;
-        inner.catalog.record_removal(inner.index.number_of(id), id).await?;
-    }
+    retirement::retire_all(inner, id).await?;
     crate::failpoint!("remove-row");
     inner.ownership.catalog_of(id)?.delete(id).await?;
     inner.backlog.maintenance.remove(id);

@@ -147,17 +147,3 @@ pub(crate) fn files_of(folder: &Path) -> Result<Vec<LocalFile>, ManagerError> {
     }
     Ok(files)
 }
-
-/// Removes the archive of a repository that is searchable again. The next sync retries a failure.
-pub(crate) async fn discard_archive(inner: &Inner, id: RepositoryId) {
-    let discarded = async {
-        if inner.catalog.archive(id).await?.is_some_and(|archive| archive.keeps_text()) {
-            return Ok(());
-        }
-        inner.archives()?.remove_archives(id.0, "").await?;
-        Ok::<(), ManagerError>(inner.ownership.catalog_of(id)?.forget_archive(id).await?)
-    };
-    if let Err(error) = discarded.await {
-        tracing::warn!(repository = %id, %error, "cannot remove the archive of a restored repository");
-    }
-}

@@ -61,7 +61,14 @@ impl MirrorBackup<'_> {
         let reason = match downloaded {
             Err(ManagerError::Cold(error)) if error.is_lost() => error.to_string(),
             Err(ManagerError::Git(error @ GitError::Bundle { .. })) => error.to_string(),
-            downloaded => return downloaded.map(|()| true),
+            Err(error) => return Err(error),
+            Ok(()) => {
+                // The retired mirror in cold storage may have removed text, which the archive lacks.
+                if stored.is_none() && self.inner.cluster.is_some() {
+                    marks::set_needs_full_bundle(&self.inner.config.mirror_path(self.id))?;
+                }
+                return Ok(true);
+            }
         };
         self.inner.mirrors.note(self.id, |notes| notes.lost = position);
         self.event(EventKind::Damaged, &format!("its mirror cannot be restored: {reason}"));
@@ -92,16 +99,32 @@ impl MirrorBackup<'_> {
         let home = self.inner.config.mirror_path(self.id);
         let is_needed = self.inner.ownership.owns_repository(self.id)
             && (!home.exists() || marks::is_damaged(&home));
+        let is_recorded = archive.is_some();
         let bundle = archive.and_then(|archive| archive.bundle).filter(|_| is_needed);
-        let Some(bundle) = history.or(bundle) else { return Ok(None) };
-        match self.wait(self.cold.read_archive(&bundle)) {
-            Err(ManagerError::Cold(error)) if error.is_lost() => {
-                tracing::error!(repository = %id, %error, "the archive of a repository is lost");
-                // A bucket from an older backup has the mirror instead.
-                Ok(stored())
+        if let Some(bundle) = history.or(bundle) {
+            match self.wait(self.cold.read_archive(&bundle)) {
+                Err(ManagerError::Cold(error)) if error.is_lost() => {
+                    tracing::error!(repository = %id, %error, "the archive of a repository is lost");
+                }
+                archived => return Ok(Some((archived?.files, None))),
             }
-            archived => Ok(Some((archived?.files, None))),
+            // A bucket from an older backup has the mirror instead.
+            if newest.is_some() {
+                return Ok(stored());
+            }
+        } else if repository.indexed_at.is_none() {
+            return Ok(None);
         }
+        if !is_needed || home.exists() {
+            return Ok(None);
+        }
+        // A database that went back in time knows nothing of later archives.
+        let Some(bundle) = self.wait(self.cold.newest_archive(id.0))? else { return Ok(None) };
+        if !is_recorded && id == self.id {
+            let catalog = self.inner.ownership.catalog_of(id)?;
+            self.runtime.block_on(catalog.set_history_restored(id, &bundle))?;
+        }
+        Ok(Some((self.wait(self.cold.read_archive(&bundle))?.files, None)))
     }
 
     /// Creates a mirror without objects at `new`, and returns it with the refs that it is to get.

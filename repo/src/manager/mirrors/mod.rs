@@ -19,6 +19,7 @@ mod inventory;
 mod leftovers;
 mod marks;
 mod pass;
+pub(crate) mod retirement;
 mod survey;
 mod upload;
 mod waiting;
@@ -31,14 +32,13 @@ use gix::hash::ObjectId;
 use tokio::runtime::Handle;
 use tracing::field::Empty;
 
-pub(super) use self::backup::{
-    MirrorBackup, copy_metadata_files, discard_archive, files_of, refs_with_objects,
-};
+pub(super) use self::backup::{MirrorBackup, copy_metadata_files, files_of, refs_with_objects};
 pub use self::import::import_mirror;
 pub(super) use self::leftovers::spare_files;
 pub(super) use self::marks::{cursor_path, is_damaged, set_fetched};
 use self::pass::Pass;
 pub(super) use self::pass::verify;
+pub(super) use self::retirement::discard_archive;
 pub(super) use self::waiting::{flush, wait_until_stored};
 use crate::git::{self, GitError, Mirror, ObjectDb};
 use crate::manager::state::inner::Inner;
@@ -69,7 +69,10 @@ fn role(inner: &Inner, id: RepositoryId) -> Option<Role> {
     match held.state() {
         ShardState::Serving => Some(Role::Owner),
         ShardState::HandedOver | ShardState::Releasing => (!is_copy).then_some(Role::Leaving),
-        ShardState::Replica => Some(Role::Replica),
+        ShardState::Replica => match held.with_copy_state(|copy| copy.follows_uploads()) {
+            Some(false) => Some(Role::Successor),
+            Some(true) | None => Some(Role::Replica),
+        },
         ShardState::Restoring { .. } => is_copy.then_some(Role::Successor),
         ShardState::Failed { .. } => None,
     }

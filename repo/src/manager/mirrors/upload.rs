@@ -183,7 +183,9 @@ impl MirrorBackup<'_> {
         // The newest manifest takes a listing and a read.
         self.runtime.block_on(self.cold.pace_upkeep(2));
         if let Some(newest) = self.newest(repository)? {
-            self.wait(self.cold.collect_mirror_garbage(&newest, cluster.config.garbage_grace))?;
+            let lead = self.runtime.block_on(self.inner.catalog.clock_lead())?;
+            let grace = cluster.config.garbage_grace.saturating_add(lead);
+            self.wait(self.cold.collect_mirror_garbage(&newest, grace))?;
         }
         Ok(())
     }

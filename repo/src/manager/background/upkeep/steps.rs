@@ -8,7 +8,9 @@ use tokio::runtime::Handle;
 
 use crate::ManagerError;
 use crate::catalog::JobKind;
+use crate::config::GARBAGE_GRACE;
 use crate::git::{Mirror, ObjectDb, object_id};
+use crate::manager::mirrors::retirement;
 use crate::manager::state::attempts::{Attempt, Work};
 use crate::manager::state::inner::Inner;
 use crate::manager::state::mirror_queue::Outcome;
@@ -91,8 +93,26 @@ impl<'a> Upkeep<'a> {
             return result;
         }
         let result = result.and(self.erase_text());
-        let Some(cluster) = &self.inner.cluster else { return result };
-        result.and(self.wait(self.tend_cold_storage(cluster)).map_err(UpkeepError::from))
+        let Some(cluster) = &self.inner.cluster else {
+            return result.and(self.collect_retired(GARBAGE_GRACE));
+        };
+        // This checks the fence in cold storage, which must hold before git data is deleted.
+        let tended = self.wait(self.tend_cold_storage(cluster)).map_err(UpkeepError::from);
+        result.and(tended.and_then(|()| self.collect_retired(cluster.config.garbage_grace)))
+    }
+
+    fn collect_retired(&self, grace: Duration) -> Result<(), UpkeepError> {
+        let (inner, number, mut result) = (self.inner, self.shard.number(), Ok(()));
+        let Ok(cold) = inner.archives() else { return result };
+        let mut due = self.wait(inner.catalog.due_retired(number, grace))?;
+        due.retain(|retired| inner.index.number_of(retired.repository) == number);
+        for retired in due {
+            self.runtime.block_on(cold.pace_upkeep(CHECK_REQUESTS));
+            if !self.wait(retirement::collect(inner, &retired))? {
+                result = Err(UpkeepError::Mirror(retired.repository));
+            }
+        }
+        result
     }
 
     fn tend_mirrors(&self) -> Result<(), UpkeepError> {
@@ -163,9 +183,10 @@ impl<'a> Upkeep<'a> {
     async fn tend_cold_storage(&self, cluster: &Shards) -> Result<(), ManagerError> {
         let (number, config) = (self.shard.number(), &cluster.config);
         config.cold.pace_upkeep(CHECK_REQUESTS).await;
-        shards::repair_and_collect(self.inner, cluster, number).await?;
-        // A repository that the catalog merely lacks keeps its files: the database may come from an old backup.
         let catalog = &self.inner.catalog;
+        let grace = config.garbage_grace.saturating_add(catalog.clock_lead().await?);
+        shards::repair_and_collect(self.inner, cluster, number, grace).await?;
+        // A repository that the catalog merely lacks keeps its files: the database may come from an old backup.
         for id in catalog.removals(number).await? {
             config.cold.collect_removed(id.0).await?;
         }
