@@ -268,7 +268,7 @@ fn highlight(item: &Item, content: &[u8]) -> Range<usize> {
         }
     }
     let valid = line.utf8_chunks().next().map_or("", |chunk| chunk.valid());
-    let length = valid.find(' ').unwrap_or(valid.len()).max(1);
+    let length = valid.find([' ', '<']).unwrap_or(valid.len()).max(1);
     start..content.len().min(start + length)
 }
 
@@ -301,7 +301,8 @@ fn without_utf16(content: &[u8]) -> Cow<'_, [u8]> {
     }
 }
 
-/// The text after a byte order mark. Each invalid byte becomes a `?`, which keeps the offsets.
+/// The text after a byte order mark. An invalid byte becomes `?` and a lone CR becomes LF, which
+/// keeps the offsets.
 pub(crate) fn decode(content: &[u8]) -> Result<Cow<'_, str>, Unread> {
     if content.len() > MAX_FILE_BYTES {
         return Err(Unread::TooLarge);
@@ -310,12 +311,17 @@ pub(crate) fn decode(content: &[u8]) -> Result<Cow<'_, str>, Unread> {
         return Err(Unread::Damaged("not UTF-8 text".into()));
     }
     let content = without_bom(content);
-    if let Ok(text) = str::from_utf8(content) {
+    let is_lone = |at: usize| content.get(at + 1) != Some(&b'\n');
+    if let Ok(text) = str::from_utf8(content)
+        && !memchr::memchr_iter(b'\r', content).any(is_lone)
+    {
         return Ok(text.into());
     }
     let mut text = String::with_capacity(content.len());
     for chunk in content.utf8_chunks() {
-        text.push_str(chunk.valid());
+        for c in chunk.valid().chars() {
+            text.push(if c == '\r' && is_lone(text.len()) { '\n' } else { c });
+        }
         text.extend(chunk.invalid().iter().map(|_| '?'));
     }
     Ok(text.into())

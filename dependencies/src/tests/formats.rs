@@ -207,6 +207,7 @@ fn other_encodings_are_read_or_reported() {
         Reader::new(&question).find("requirements.txt", content, &mut |_: &str| None)
     };
     assert_eq!(find(b"# \xE9\nab").unwrap()[0].range, 4..6);
+    assert_eq!(find(b"# x\rab\r").unwrap()[0].range, 4..6);
     assert!(find(b"\xFF\xFEa\0b\0").is_err());
 }
 
