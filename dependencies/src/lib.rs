@@ -1,4 +1,4 @@
-//! Reads package manifests and lock files. Nothing is built, run or downloaded.
+//! An internal crate that reads package manifests and lock files, without building or downloading.
 //!
 //! A [`Question`] names a package and, optionally, some of its versions. The index finds the
 //! files that match [`path_pattern`] and [`Question::content_pattern`], and a [`Reader`] returns
@@ -16,8 +16,6 @@
 //!
 //! An entry is left out only if its version is known not to match. A file that names the package
 //! and cannot be read is an error, never an empty answer.
-//!
-//! This crate is internal: its items may change in any release.
 
 mod formats;
 mod listing;

@@ -26,6 +26,8 @@ pub static PAGES: &[Page] = pages![
         "questions"
         "pasted-errors"
         "structure"
+        "advisories"
+        "package-formats"
         "saved-searches"
         "search-alerts"
         "ci"
