@@ -60,6 +60,7 @@ use self::results::{CorpusFacts, Kept, Run, Serving};
 #[command(name = "cargo xtask bench", bin_name = "cargo xtask bench", max_term_width = 100)]
 #[command(args_conflicts_with_subcommands = true)]
 #[command(after_help = "For 100 real repositories, see `cargo xtask bench organisation --help`.\n\
+                        For their lock files, see `cargo xtask bench dependencies --help`.\n\
                         For the rate limits of a large forge, see `cargo xtask bench limits --help`.")]
 struct Options {
     #[command(subcommand)]

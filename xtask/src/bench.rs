@@ -8,6 +8,9 @@ use anyhow::{Context, Result};
 
 use crate::{build, paths, tools};
 
+const SYFT: tools::CondaTool =
+    tools::CondaTool { program: "syft", package: "syft", version: "1.44.0" };
+
 #[derive(clap::Args)]
 pub(crate) struct Options {
     /// Arguments of the benchmark; `cargo xtask bench --help` lists them
@@ -20,6 +23,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     let (mut command, arguments) = match options.arguments.as_slice() {
         [first, rest @ ..] if first == "organisation" => (script("organisation", rest)?, rest),
         [first, rest @ ..] if first == "limits" => (script("limits", rest)?, rest),
+        [first, rest @ ..] if first == "dependencies" => (script("dependencies", rest)?, rest),
         all => (Command::new(build::bench(&paths::workspace()?)?), all),
     };
     let error = command.args(arguments).exec();
@@ -36,6 +40,9 @@ fn script(name: &str, arguments: &[OsString]) -> Result<Command> {
     if !has("--help") && !has("-h") {
         if name == "organisation" {
             command.arg("--ripgrep").arg(tools::ripgrep()?);
+        }
+        if name == "dependencies" && !has("--syft") {
+            command.arg("--syft").arg(tools::conda_tool(&SYFT)?);
         }
         if !has("--aeterna") {
             command.arg("--aeterna").arg(build::release(None)?);
