@@ -4,6 +4,7 @@ mod coverage;
 mod hierarchy;
 mod indexers;
 mod languages;
+mod packages;
 mod pages;
 mod scip;
 

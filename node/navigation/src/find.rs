@@ -4,8 +4,12 @@ use std::sync::Arc;
 
 use aeterna_query::tree::{Node, ResultType, Select};
 use aeterna_repo::Readiness;
-use aeterna_syntax::navigation::{FileId, Files, Kinds, ParsedFile, Paths, Search, distance};
+use aeterna_syntax::languages::is_vendored;
+use aeterna_syntax::navigation::{
+    FileId, Files, Import, Kinds, Manifest, ParsedFile, Paths, Search, distance,
+};
 
+use super::packages::originals;
 use super::terms::{defines, folder_of, has_word, path_matches};
 use super::workspace::{FilePage, FileSearch, HOME, Workspace};
 
@@ -57,13 +61,15 @@ impl Workspace {
         terms.conditions.extend(paths.map(path_matches));
         let find = |scope: Vec<Node>| self.search_once(&terms.and(scope), NEAREST_AMONG);
         let found = find(scope.clone());
+        let is_crowded = search.everywhere && found.next.is_some();
+        let originals = is_crowded.then(|| [&scope[..], &originals()].concat());
         let more = match search.everywhere {
             true => (near.root != HOME).then(|| self.within(HOME)),
             false => folder_of(&near.path)
                 .filter(|_| found.next.is_some())
                 .map(|folder| [scope, vec![folder]].concat()),
         };
-        std::iter::once(found).chain(more.map(find)).collect()
+        std::iter::once(found).chain(originals.into_iter().chain(more).map(find)).collect()
     }
 }
 
@@ -74,7 +80,10 @@ impl Files for Workspace {
             search.matches_path(&file.path) && kind.is_none_or(|kind| search.kinds.contains(kind))
         });
         let mut files: Vec<FileId> = wanted.map(|(file, _)| file).collect();
-        files.sort_by_cached_key(|file| (distance(&search.near.path, &file.path), file.clone()));
+        files.sort_by_cached_key(|file| {
+            let copy = || (is_vendored(file.path.as_bytes()), self.root(file.root).repository.fork);
+            (search.everywhere.then(copy), distance(&search.near.path, &file.path), file.clone())
+        });
         files.dedup();
         files.truncate(search.limit);
         files
@@ -90,5 +99,13 @@ impl Files for Workspace {
 
     fn repository(&self, root: u32) -> String {
         self.root(root).repository.name.clone()
+    }
+
+    fn manifests(&self, import: &Import<'_>, everywhere: bool) -> Vec<Manifest> {
+        self.declaring(import, everywhere)
+    }
+
+    fn choose(&self, import: &Import<'_>, files: &mut Vec<FileId>) -> bool {
+        self.keep_best(import, files)
     }
 }

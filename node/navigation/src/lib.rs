@@ -7,7 +7,7 @@
 //! A lookup uses a SCIP index if one has the file (`exact`), and otherwise the resolver of `aeterna_syntax` (`lookup`).
 //! There is no separate index of names: `workspace` finds and reads files through the API, on behalf of the caller.
 //! `references` examines the files that may use a name, one page at a time, and `implementations` those that may declare a
-//! subtype.
+//! subtype. `packages` finds the repository that declares an imported package.
 //!
 //! # Example
 //!
@@ -20,6 +20,7 @@
 //! ```
 
 mod candidates;
+mod entry_points;
 mod exact;
 mod families;
 mod find;
@@ -27,6 +28,7 @@ mod implementations;
 mod lookup;
 mod mentions;
 mod navigator;
+mod packages;
 mod references;
 mod routes;
 pub mod scip;

@@ -1,5 +1,6 @@
-//! The conditions with which names and files are searched. All of them tell upper from lower case.
+//! The conditions with which names and files are searched. Names in code are compared with their case.
 
+use aeterna_dependencies::Ecosystem;
 use aeterna_query::regex::escaped;
 use aeterna_query::tree::{Case, Filter, Matcher, Node, Pattern, Scope};
 use aeterna_query::{NameMatch, Qualifier, in_slashes};
@@ -63,6 +64,35 @@ pub fn declares_subtype(language: Option<Language>, names: &[String]) -> Node {
         }
     };
     regex(Scope::Content, source)
+}
+
+/// Matches at least the manifests that declare a package with one of these normalized names.
+pub fn declares_package(ecosystem: Ecosystem, names: &[String]) -> Node {
+    let names = any_of(names);
+    let source = match ecosystem {
+        Ecosystem::Go => format!(r#"(?i)module[\s("]+{names}(?:["\s]|\/\/|$)"#),
+        Ecosystem::Npm => format!(r#"(?i)"name"\s*:\s*"{names}""#),
+        _ => {
+            let names = names.replace(['-', '_'], "[-_.]");
+            format!(r#"(?i)name"?\s*[=:]\s*["']?{names}(?:["'\s]|$)"#)
+        }
+    };
+    regex(Scope::Content, source)
+}
+
+fn any_of(texts: &[impl AsRef<str>]) -> String {
+    format!("(?:{})", Vec::from_iter(texts.iter().map(|text| escaped(text.as_ref()))).join("|"))
+}
+
+pub fn file_named(names: &[&str]) -> Node {
+    path_matches(format!(r"(?:^|\/){}$", any_of(names)))
+}
+
+/// Matches the files with these names in the folders that contain a path.
+pub fn file_around(path: &str, names: &[&str]) -> Node {
+    let folders: Vec<&str> = path.match_indices('/').map(|(at, _)| &path[..=at]).collect();
+    let folder = if folders.is_empty() { String::new() } else { any_of(&folders) + "?" };
+    path_matches(format!("^{folder}{}$", any_of(names)))
 }
 
 pub fn path_matches(source: String) -> Node {

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use super::ParsedFile;
+use super::imports::{Import, Manifest};
 use crate::SymbolKind;
+use crate::languages::is_vendored;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct FileId {
@@ -25,6 +27,22 @@ pub trait Files {
 
     /// Returns the name of a repository, such as `owner/name`.
     fn repository(&self, root: u32) -> String;
+
+    /// Returns the manifests that declare an imported package, the best first. They are in the repository of the
+    /// import, or with `everywhere` in the others.
+    #[doc(hidden)]
+    fn manifests(&self, import: &Import<'_>, everywhere: bool) -> Vec<Manifest> {
+        import.manifests_by_word(self, everywhere)
+    }
+
+    /// Of the files in other repositories that fit an import, keeps the best. Returns whether the choice is certain.
+    #[doc(hidden)]
+    fn choose(&self, _import: &Import<'_>, files: &mut Vec<FileId>) -> bool {
+        let is_original = |file: &FileId| !is_vendored(file.path.as_bytes());
+        let has_original = files.iter().any(is_original);
+        files.retain(|file| is_original(file) == has_original);
+        has_original
+    }
 }
 
 /// Conditions that a file must meet. All comparisons are case-sensitive.

@@ -10,6 +10,7 @@
 
 mod builder;
 mod files;
+mod imports;
 mod languages;
 mod model;
 mod parse;
@@ -17,6 +18,8 @@ mod resolver;
 mod supertypes;
 
 pub use files::{FileId, Files, Kinds, Paths, Search, distance};
+#[doc(hidden)]
+pub use imports::{Import, Manifest, manifest_names};
 pub use model::ParsedFile;
 pub use parse::MAX_FILE_BYTES;
 pub use resolver::{Confidence, Definition, Limits, Reference, Resolver, Supertypes, Target};

@@ -117,6 +117,7 @@ cases!(
     kotlin_calls,
     others,
     overloads,
+    packages,
     php,
     php_names,
     private,

@@ -1,11 +1,13 @@
 //! Go. A package is a folder, and `go.mod` says which import path leads to it.
 
+use aeterna_dependencies::Ecosystem;
 use tree_sitter::Node;
 
 use super::{DEFAULT, Reach, Rules};
 use crate::SymbolKind::{self, Constant, Function, Interface, Method, Struct, Type, Variable};
 use crate::navigation::builder::{Builder, MaybeNode};
-use crate::navigation::files::{Paths, ancestors, before, folder, join, last_component};
+use crate::navigation::files::{FileId, Paths, ancestors, before, folder, join, last_component};
+use crate::navigation::imports::{GO_STANDARD, has_host};
 use crate::navigation::model::{
     BindingId, EXTERNAL, Expr, ExprId, INDEX, ITEM, KEY, ScopeKind, Space, UNKNOWN,
 };
@@ -21,6 +23,8 @@ pub(super) static RULES: Rules = Rules {
     is_external_closed: true,
     shares_private: |a, b| a.root == b.root && folder(&a.path) == folder(&b.path),
     package_member,
+    module_name: import_path,
+    originals: Some(originals),
     global,
     ..DEFAULT
 };
@@ -36,64 +40,99 @@ fn global(resolver: &mut Resolver<'_>, from: FileNo, query: Query<'_>) -> Meanin
         .found_or(|| Meaning::External)
 }
 
-/// Returns the folder of the nearest `go.mod`, and the import path that it declares.
-fn module(resolver: &mut Resolver<'_>, file: FileNo) -> Option<(String, String)> {
-    let paths = ancestors(&resolver.id(file).path).map(|it| join(it, "go.mod")).collect();
-    let manifest = resolver.first_of(file, paths)?;
-    Some((
-        folder(&resolver.id(manifest).path).to_owned(),
-        resolver.parsed(manifest).package.clone()?,
-    ))
+/// Returns the path by which a file's package is imported, if a `go.mod` or a `vendor` folder gives it one.
+fn import_path(resolver: &mut Resolver<'_>, file: FileNo) -> Option<String> {
+    let own = format!("/{}", folder(&resolver.id(file).path));
+    if let Some((_, vendored)) = own.rsplit_once("/vendor/") {
+        return Some(vendored.to_owned());
+    }
+    let path = resolver.path_in_package(file, Ecosystem::Go)?;
+    Some(folder(path.strip_prefix(&join(GO_STANDARD, "")).unwrap_or(&path)).to_owned())
 }
 
-fn is_imported_as(resolver: &mut Resolver<'_>, file: FileNo, import: &str) -> bool {
-    let path = resolver.id(file).path.clone();
-    let folder = folder(&path);
-    if path.ends_with("_test.go") {
-        return false;
-    }
-    if before(folder, &join("vendor", import)).is_some() {
-        return true;
-    }
-    match module(resolver, file) {
-        Some((root, name)) => {
-            let inner = folder.get(root.len()..).unwrap_or_default().trim_start_matches('/');
-            let prefix = if name == "std" { "" } else { &name };
-            join(prefix, inner).trim_end_matches('/') == import
-        }
-        None => {
-            let full = join(last_component(&resolver.repository(file)), folder);
-            before(import, full.trim_end_matches('/')).is_some()
-                || import.contains('/') && before(folder, import).is_some()
-        }
-    }
+/// Returns the folder of an imported package, if it belongs to the module in the folder `top`.
+fn folder_in(top: &str, module: &str, import: &str) -> Option<Paths> {
+    let inner = match module {
+        GO_STANDARD => import,
+        _ if module == import => return Some(Paths::Folder(top.to_owned())),
+        _ => import.strip_prefix(module)?.strip_prefix('/')?,
+    };
+    Some(Paths::Folder(join(top, inner)))
 }
 
+fn originals(resolver: &mut Resolver<'_>, from: FileNo, import: &str, name: &str) -> Vec<FileId> {
+    let found = resolver.in_package(from, Ecosystem::Go, import, |it, manifest| {
+        let paths = folder_in(folder(&manifest.file.path), &manifest.package, import)?;
+        let wanted = Wanted { near: Some(&manifest.file), ..Wanted::defining(name, &paths) };
+        Some(it.find(from, wanted).to_vec()).filter(|files| !files.is_empty())
+    });
+    found.unwrap_or_default().0
+}
+
+fn is_importable(resolver: &mut Resolver<'_>, file: FileNo) -> bool {
+    !resolver.id(file).path.ends_with("_test.go")
+}
+
+/// Looks in the file's own module, then in the `vendor` folders around it, and then in the module that is imported.
 fn package_member(
     resolver: &mut Resolver<'_>,
     from: FileNo,
     import: &str,
     query: Query<'_>,
 ) -> Meaning {
-    let own = module(resolver, from).and_then(|(root, name)| {
-        let inner = if name == "std" { import } else { import.strip_prefix(&name)? };
-        Some(Paths::Folder(
-            join(&root, inner.trim_start_matches('/')).trim_end_matches('/').to_owned(),
-        ))
+    let own = resolver.id(from).clone();
+    let in_module = |it: &mut Resolver<'_>, near: &FileId, top: &str, module: &str| {
+        let paths = folder_in(top, module, import)?;
+        let wanted = Wanted { near: Some(near), ..Wanted::defining(query.name, &paths) };
+        Some(it.in_files(from, wanted, query, is_importable)).filter(Meaning::is_found)
+    };
+    let module = resolver.package_of(from, Ecosystem::Go);
+    if let Some((top, name)) = &module
+        && let Some(found) = in_module(resolver, &own, top, name)
+    {
+        return found;
+    }
+    let vendored = join("vendor", import);
+    let paths = Paths::FolderSuffix(vendored.clone());
+    let copy = resolver.in_files(from, Wanted::defining(query.name, &paths), query, |it, file| {
+        let top = before(folder(&it.id(file).path), &vendored);
+        ancestors(&own.path).any(|around| Some(around) == top) && is_importable(it, file)
     });
+    if copy.is_found() {
+        return copy;
+    }
+    let declared = resolver.in_package(from, Ecosystem::Go, import, |it, manifest| {
+        in_module(it, &manifest.file, folder(&manifest.file.path), &manifest.package)
+    });
+    match declared {
+        Some((found, is_sure)) => found.sure_if(is_sure),
+        None if module.is_some() && !has_host(import) => Meaning::External,
+        None => undeclared_member(resolver, from, import, query),
+    }
+}
+
+/// Looks in code without a `go.mod`, and in the copies that others have vendored.
+fn undeclared_member(
+    resolver: &mut Resolver<'_>,
+    from: FileNo,
+    import: &str,
+    query: Query<'_>,
+) -> Meaning {
+    let fits = |it: &mut Resolver<'_>, file: FileNo| {
+        let own = folder(&it.id(file).path).to_owned();
+        let full = join(last_component(&it.repository(file)), &own);
+        let has_name = before(import, full.trim_end_matches('/')).is_some()
+            || import.contains('/') && before(&own, import).is_some();
+        has_name && is_importable(it, file) && import_path(it, file).is_none_or(|it| it == import)
+    };
     let named = Paths::FolderSuffix(last_component(import).to_owned());
     let top = Paths::Folder(String::new());
-    let elsewhere = [(&named, false), (&top, false), (&named, true), (&top, true)];
-    for (paths, everywhere) in own.iter().map(|paths| (paths, false)).chain(elsewhere) {
-        let wanted = Wanted {
-            everywhere,
-            mentions: Some(package_name(import)).filter(|_| everywhere),
-            ..Wanted::defining(query.name, paths)
-        };
-        let meaning =
-            resolver.in_files(from, wanted, query, |it, file| is_imported_as(it, file, import));
+    for (paths, everywhere) in [(&named, false), (&top, false), (&top, true), (&named, true)] {
+        let mentions = Some(package_name(import)).filter(|_| everywhere);
+        let wanted = Wanted { everywhere, mentions, ..Wanted::defining(query.name, paths) };
+        let meaning = resolver.in_files(from, wanted, query, fits);
         if meaning.is_found() {
-            return meaning;
+            return meaning.sure_if(!everywhere);
         }
     }
     Meaning::External

@@ -1,11 +1,14 @@
 //! Reads the scopes, bindings and expressions of Java.
 
+use aeterna_dependencies::Ecosystem;
 use tree_sitter::Node;
 
 use super::{DEFAULT, Members, Rules};
 use crate::SymbolKind::{Class, Enum, EnumMember, Interface, Method};
 use crate::navigation::builder::{Builder, MaybeNode};
+use crate::navigation::files::{Paths, join, last_component};
 use crate::navigation::model::{Expr, ExprId, INDEX, ITEM, ScopeKind, Space, UNKNOWN};
+use crate::navigation::resolver::{FileNo, Meaning, Query, Resolver, Wanted};
 
 pub(super) static RULES: Rules = Rules {
     grammars: &["Java"],
@@ -15,11 +18,40 @@ pub(super) static RULES: Rules = Rules {
     members: Members::Implicit,
     has_namespaces: true,
     has_overloads: true,
+    package_member,
+    module_name,
     ..DEFAULT
 };
 
 const TYPE: Space = Space::TYPE;
 const VALUE: Space = Space::VALUE;
+
+/// An import names no artifact, so manifests only choose among the files that have its package clause.
+pub(super) fn package_member(
+    resolver: &mut Resolver<'_>,
+    from: FileNo,
+    package: &str,
+    query: Query<'_>,
+) -> Meaning {
+    let own = resolver.in_namespace(from, package, query, false);
+    let meaning = resolver.or_else(own, query, |it| {
+        let clause = format!("package {package}");
+        let mentions = Some(&*clause).filter(|_| !package.is_empty());
+        let wanted =
+            Wanted { everywhere: true, mentions, ..Wanted::defining(query.name, &Paths::Any) };
+        let mut files = it.search(from, wanted);
+        files.retain(|&file| it.shared_in(from, &[file], (package, false), query).is_found());
+        let is_sure = it.choose(from, Ecosystem::Maven, package, &mut files);
+        it.shared_in(from, &files, (package, false), query).sure_if(is_sure)
+    });
+    meaning.found_or(|| Meaning::External)
+}
+
+pub(super) fn module_name(resolver: &mut Resolver<'_>, file: FileNo) -> Option<String> {
+    let parsed = resolver.parsed(file);
+    let mut packages = parsed.scopes.iter().filter_map(|it| Some(parsed.name(it.shared_as?)));
+    Some(join(packages.find(|it| !it.is_empty())?, last_component(&resolver.id(file).path)))
+}
 
 fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
     match node.kind() {

@@ -27,6 +27,8 @@ pub(super) static RULES: Rules = Rules {
             Meaning::Unknown
         }
     },
+    package_member: super::java::package_member,
+    module_name: super::java::module_name,
     ..DEFAULT
 };
 
@@ -164,7 +166,9 @@ fn declaration(b: &mut Builder<'_>, node: Node<'_>) {
         // The members of a companion are reached through its class.
         "companion_object" => {
             let this = b.this();
-            b.define(node.field("name"), Some(Object), TYPE, this);
+            if b.define(node.field("name"), Some(Object), TYPE, this).is_none() {
+                name_companion(b);
+            }
             let bases = b.read_each(node.part("delegation_specifiers").parts());
             b.current().bases.extend(bases);
             b.read(node.part("class_body"));
@@ -446,6 +450,15 @@ fn function(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
             }
         }
     })
+}
+
+/// Lets `Companion`, the name of a companion without one, stand for its class.
+fn name_companion(b: &mut Builder<'_>) {
+    let scope = b.file.scope(b.scope);
+    let Some((name, outer)) = scope.name.zip(scope.parent) else { return };
+    let name = b.file.name(name).to_owned();
+    let class = b.within(outer, |b| b.lookup(&name, TYPE, 0));
+    b.alias("Companion", class);
 }
 
 fn has_modifier(node: Node<'_>, modifier: &str) -> bool {

@@ -12,9 +12,9 @@ mod rust;
 mod typescript;
 
 use std::borrow::Cow;
-use std::sync::{Arc, LazyLock, OnceLock};
+use std::sync::{Arc, OnceLock};
 
-use regex::bytes::Regex;
+use aeterna_dependencies::declared;
 use tree_sitter::Node;
 
 use super::builder::Builder;
@@ -38,6 +38,9 @@ const ALL: &[&Rules] = &[
 ];
 
 const JVM_EXTENSIONS: &[&str] = &["java", "kt", "kts"];
+
+/// Takes a vendored file, its module and a name, and returns the library's files that define the name.
+type FindOriginals = fn(&mut Resolver<'_>, FileNo, &str, &str) -> Vec<FileId>;
 
 pub(crate) struct Rules {
     /// The main language of each grammar that these rules read. The prelude is written in the first language.
@@ -74,6 +77,10 @@ pub(crate) struct Rules {
     /// Finds the file of an imported module. If there is no such file, the module is treated as a package.
     pub(crate) import: fn(&mut Resolver<'_>, FileNo, &str) -> Option<FileNo>,
     pub(crate) package_member: fn(&mut Resolver<'_>, FileNo, &str, Query<'_>) -> Meaning,
+    /// Returns a name of a file's module that is the same in every copy of its package.
+    pub(crate) module_name: fn(&mut Resolver<'_>, FileNo) -> Option<String>,
+    /// Without it, the original of a vendored file is searched by its file name.
+    pub(crate) originals: Option<FindOriginals>,
     /// Looks up a name that is not bound in any scope of its file.
     pub(crate) global: fn(&mut Resolver<'_>, FileNo, Query<'_>) -> Meaning,
     /// Looks up a member that was not found in a type or its bases.
@@ -120,6 +127,8 @@ const DEFAULT: Rules = Rules {
     package_member: |resolver, from, name, query| {
         resolver.in_namespace(from, name, query, true).found_or(|| Meaning::External)
     },
+    module_name: |_, _| None,
+    originals: None,
     global: |_, _, _| Meaning::External,
     inherited: None,
 };
@@ -149,16 +158,13 @@ impl Rules {
     }
 }
 
-/// Returns the name that a `go.mod`, `Cargo.toml` or `package.json` gives its package.
+/// Returns the package that a text declares, if it is a manifest.
 pub(super) fn manifest_name(language: Language, content: &[u8]) -> Option<String> {
-    static PATTERNS: LazyLock<[(&str, Option<Regex>); 3]> = LazyLock::new(|| {
-        [
-            ("Go Module", r#"(?m-u)^module\s+"?([^\s"]+)"#),
-            ("TOML", r#"(?m-u)^\[package\]\s*\n(?:(?:[^\[\n].*)?\n)*?name\s*=\s*"([^"]+)""#),
-            ("JSON", r#"(?-u)\A[^{]*\{[^{]*?"name"\s*:\s*"([^"]+)""#),
-        ]
-        .map(|(language, pattern)| (language, Regex::new(pattern).ok()))
-    });
-    let (_, pattern) = PATTERNS.iter().find(|(name, _)| *name == language.name())?;
-    String::from_utf8(pattern.as_ref()?.captures(content)?.get(1)?.as_bytes().to_vec()).ok()
+    let paths: &[&str] = match language.name() {
+        "Go Module" => &["go.mod"],
+        "JSON" => &["package.json"],
+        "TOML" => &["Cargo.toml", "pyproject.toml"],
+        _ => &[],
+    };
+    paths.iter().find_map(|path| declared(path, content)).map(|it| it.package)
 }

@@ -1,11 +1,13 @@
 //! Python. A variable is defined by its first assignment, and a field by the first one to `self.name`.
 
+use aeterna_dependencies::Ecosystem;
 use tree_sitter::Node;
 
 use super::{DEFAULT, Members, Rules};
 use crate::SymbolKind::{Class, Function};
+use crate::languages::is_vendored;
 use crate::navigation::builder::{Builder, MaybeNode};
-use crate::navigation::files::{FileId, Paths, ancestors, before, join, last_component};
+use crate::navigation::files::{FileId, Paths, ancestors, before, folder, join, last_component};
 use crate::navigation::model::{
     EXTERNAL, ExprId, INDEX, ITEM, ROOT, Role, ScopeKind, Space, UNKNOWN,
 };
@@ -20,11 +22,16 @@ pub(super) static RULES: Rules = Rules {
     constructor: Some("__init__"),
     import,
     package_member,
+    module_name,
     ..DEFAULT
 };
 
 const ANY: Space = Space::ANY;
 const PACKAGE_FILE: &str = "__init__.py";
+/// The folders of a project from which its modules are imported.
+const SOURCE_FOLDERS: [&str; 5] = ["", "src", "lib", "Lib", "python"];
+/// Limit on the modules of other repositories that are read for an import that no manifest names.
+const MAX_UNDECLARED: usize = 8;
 
 fn import(resolver: &mut Resolver<'_>, from: FileNo, module: &str) -> Option<FileNo> {
     let name = module.trim_start_matches('.');
@@ -38,21 +45,51 @@ fn import(resolver: &mut Resolver<'_>, from: FileNo, module: &str) -> Option<Fil
     }
     let ends = files_of(&path);
     let paths = Paths::Suffix(ends.clone());
-    [false, true].into_iter().find_map(|everywhere| {
-        resolver.find(from, Wanted { everywhere, ..Wanted::at(&paths) }).iter().find_map(
-            |id: &FileId| {
-                let top = ends.iter().find_map(|end| before(&id.path, end))?;
-                let is_usual = matches!(last_component(top), "" | "src" | "lib" | "Lib" | "python");
-                let is_near = !everywhere
-                    && (name.contains('.')
-                        || id.path.ends_with(PACKAGE_FILE)
-                        || own.starts_with(top));
-                let file = resolver.load(Some(id).filter(|_| is_usual || is_near)?)?;
-                // Reject a module inside a package: importing it would need the package's name.
-                resolver.first_of(file, vec![join(top, PACKAGE_FILE)]).is_none().then_some(file)
-            },
-        )
-    })
+    let importable = |resolver: &mut Resolver<'_>, id: &FileId| {
+        let top = ends.iter().find_map(|end| before(&id.path, end))?;
+        let is_near = id.root == resolver.id(from).root
+            && (name.contains('.') || id.path.ends_with(PACKAGE_FILE) || own.starts_with(top));
+        let is_usual = SOURCE_FOLDERS.contains(&last_component(top));
+        let file = resolver.load(Some(id).filter(|_| is_usual || is_near)?)?;
+        // Reject a module inside a package: importing it would need the package's name.
+        resolver.first_of(file, vec![join(top, PACKAGE_FILE)]).is_none().then_some(file)
+    };
+    let near = resolver.find(from, Wanted::at(&paths));
+    if let Some(file) = near.iter().find_map(|id| importable(resolver, id)) {
+        return Some(file);
+    }
+    let others = resolver.find(from, Wanted { everywhere: true, ..Wanted::at(&paths) });
+    if near.is_empty() && others.is_empty() {
+        return None;
+    }
+    let declared = resolver.in_package(from, Ecosystem::Python, name, |it, manifest| {
+        let usual = SOURCE_FOLDERS.map(|source| join(source, &path));
+        let entries = manifest.entries.iter().chain(&usual);
+        let files = entries.flat_map(|entry| files_of(&join(folder(&manifest.file.path), entry)));
+        it.first_near(from, &manifest.file, files.collect())
+    });
+    let (file, is_sure) = declared.or_else(|| {
+        let files = others.iter().filter_map(|id| importable(resolver, id));
+        let mut files: Vec<_> = files.take(MAX_UNDECLARED).collect();
+        let is_sure = resolver.choose(from, Ecosystem::Python, name, &mut files);
+        Some((*files.first()?, is_sure))
+    })?;
+    if !is_sure {
+        resolver.note_guess();
+    }
+    Some(file)
+}
+
+/// Returns a file's path from its outermost package on. A folder such as `_vendor` does not count as a package.
+fn module_name(resolver: &mut Resolver<'_>, file: FileNo) -> Option<String> {
+    let path = resolver.id(file).path.clone();
+    let markers = Paths::Exact(ancestors(&path).map(|it| join(it, PACKAGE_FILE)).collect());
+    let markers = resolver.find(file, Wanted::at(&markers));
+    let top = ancestors(&path).find(|top| {
+        is_vendored(join(last_component(top), PACKAGE_FILE).as_bytes())
+            || markers.iter().all(|id| folder(&id.path) != *top)
+    })?;
+    Some(path[top.len()..].trim_start_matches('/').to_owned())
 }
 
 /// Finds a module in a package. An empty `package` means the package that `from`, an `__init__.py`, defines.

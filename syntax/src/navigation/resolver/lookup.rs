@@ -94,7 +94,7 @@ impl Meaning {
         }
     }
 
-    pub(super) fn sure_if(self, is_sure: bool) -> Self {
+    pub(crate) fn sure_if(self, is_sure: bool) -> Self {
         if is_sure { self } else { self.doubted() }
     }
 
@@ -242,7 +242,7 @@ impl Resolver<'_> {
     }
 
     /// Returns `first` if it is final, and otherwise combines it with the result of the lookup `next`.
-    pub(super) fn or_else(
+    pub(crate) fn or_else(
         &mut self,
         first: Meaning,
         query: Query<'_>,

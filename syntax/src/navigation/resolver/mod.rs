@@ -6,6 +6,7 @@ mod infer;
 mod lookup;
 mod namespaces;
 mod overloads;
+mod packages;
 mod plain_c;
 mod value;
 mod workspace;
@@ -16,12 +17,14 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use super::files::{FileId, Files, Paths, distance, extension, is_for_other_platform};
+use super::imports::Manifest;
 use super::languages::Members;
 use super::model::{Expr, ExprId, ParsedFile, Role, ScopeId, ScopeKind, Space};
 use crate::SymbolKind;
 use crate::languages::is_test;
 pub use hierarchy::Supertypes;
 pub(super) use lookup::{Meaning, Query};
+use packages::ImportKey;
 pub(super) use value::{FileNo, Place, Value};
 use workspace::{Loaded, SearchKey};
 pub(super) use workspace::{MAX_CANDIDATES, Wanted};
@@ -119,6 +122,7 @@ pub struct Resolver<'a> {
     loaded: Vec<Loaded>,
     numbers: HashMap<FileId, Option<FileNo>>,
     searches: HashMap<SearchKey, Rc<[FileId]>>,
+    manifests: HashMap<ImportKey, Rc<[Manifest]>>,
     /// Each value, and whether it rests on a guess.
     values: HashMap<(FileNo, ExprId), (Value, bool)>,
     /// How often a value has rested on a guess. The members of such a value are likely at best.
@@ -172,6 +176,7 @@ impl<'a> Resolver<'a> {
             loaded: Vec::new(),
             numbers: HashMap::new(),
             searches: HashMap::new(),
+            manifests: HashMap::new(),
             values: HashMap::new(),
             guesses: 0,
             origin: 0,
@@ -204,6 +209,8 @@ impl<'a> Resolver<'a> {
         self.sort_overloads(file, occurrence.expr, &mut found);
         let is_sure = matches!(meaning, Meaning::Found { is_sure: true, .. }) && !found.is_empty();
         let mut ranked: Vec<_> = found.iter().map(|&it| (Confidence::of(is_sure), it)).collect();
+        let original = found.first().and_then(|&copy| self.original(copy));
+        ranked.extend(original.filter(|it| !found.contains(it)).map(|it| (Confidence::Likely, it)));
         if found.is_empty() || usage.is_guess {
             let others = self.candidates(&usage, &meaning).into_iter();
             ranked.extend(others.filter(|(_, place)| !found.contains(place)));
@@ -327,21 +334,21 @@ impl<'a> Resolver<'a> {
     }
 
     fn compare(
-        &self,
+        &mut self,
         target: &Target,
         meant: &[Place],
         usage: &Usage<'_>,
         meaning: &Meaning,
     ) -> Confidence {
         let found = self.found(meaning);
-        if let Meaning::Found { is_sure, .. } = meaning
-            && found.iter().any(|&a| meant.iter().any(|&b| self.is_same(a, b)))
-        {
-            return Confidence::of(*is_sure && target.is_sure);
+        if let (Meaning::Found { is_sure, .. }, Some(&first)) = (meaning, found.first()) {
+            let confidence = Confidence::of(*is_sure && target.is_sure);
+            if found.iter().any(|&a| meant.iter().any(|&b| self.is_same(a, b))) {
+                return confidence;
+            }
+            return confidence.max(self.through_copy(usage.file, first, meant));
         }
-        let fits = if !found.is_empty() {
-            false
-        } else if meant.is_empty() {
+        let fits = if meant.is_empty() {
             usage.is_member == target.is_member && self.is_external(meaning) == target.is_external
         } else {
             meant.iter().any(|&place| self.may_mean(usage, meaning, place))
@@ -443,6 +450,7 @@ impl<'a> Resolver<'a> {
         (
             binding.is_some_and(|it| it.role == Role::Declaration),
             user.id.root != owner.id.root,
+            user.id.root != owner.id.root && self.is_vendored(place.file),
             from != place.file && is_test(owner.id.path.as_bytes()),
             container.is_none_or(|it| user.parsed.name_id(owner.parsed.name(it)).is_none()),
             from != place.file,

@@ -63,7 +63,7 @@ impl Resolver<'_> {
         meaning
     }
 
-    fn shared_in(
+    pub(crate) fn shared_in(
         &self,
         from: FileNo,
         files: &[FileNo],

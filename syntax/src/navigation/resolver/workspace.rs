@@ -26,6 +26,8 @@ pub(super) struct Loaded {
 /// A [`Search`] without the fields that are derived from the requesting file.
 #[derive(Clone, Copy)]
 pub(crate) struct Wanted<'a> {
+    /// The file whose repository is searched, if that is not the requesting file.
+    pub(crate) near: Option<&'a FileId>,
     pub(crate) everywhere: bool,
     pub(crate) defines: Option<&'a str>,
     pub(crate) kinds: Kinds,
@@ -35,7 +37,14 @@ pub(crate) struct Wanted<'a> {
 
 impl<'a> Wanted<'a> {
     pub(crate) fn at(paths: &'a Paths) -> Self {
-        Self { everywhere: false, defines: None, kinds: Kinds::Any, mentions: None, paths }
+        Self {
+            near: None,
+            everywhere: false,
+            defines: None,
+            kinds: Kinds::Any,
+            mentions: None,
+            paths,
+        }
     }
 
     pub(crate) fn defining(name: &'a str, paths: &'a Paths) -> Self {
@@ -93,6 +102,16 @@ impl Resolver<'_> {
         self.interruptions += 1;
     }
 
+    /// Counts a search against the limits. Returns false if they allow none.
+    pub(super) fn may_search(&mut self) -> bool {
+        if self.limits.searches == 0 || self.is_late() {
+            self.refuse();
+            return false;
+        }
+        self.limits.searches -= 1;
+        true
+    }
+
     /// Loads a file regardless of the limits.
     pub(super) fn open(&mut self, id: &FileId) -> Option<FileNo> {
         let files = self.files;
@@ -134,11 +153,11 @@ impl Resolver<'_> {
 
     /// Searches without reading the results. Unless paths are listed, only files of the same language match.
     pub(crate) fn find(&mut self, from: FileNo, wanted: Wanted<'_>) -> Rc<[FileId]> {
-        let Wanted { everywhere, defines, kinds, mentions, paths } = wanted;
+        let Wanted { near, everywhere, defines, kinds, mentions, paths } = wanted;
         if self.is_prelude(from) || [defines, mentions].contains(&Some("")) {
             return Rc::default();
         }
-        let near = self.id(from).clone();
+        let near = near.unwrap_or(self.id(from)).clone();
         let (extensions, limit) = match paths {
             Paths::Exact(_) | Paths::Suffix(_) => (&[][..], MAX_PATHS),
             Paths::Folder(_) => (self.rules(from).extensions, MAX_PATHS),
@@ -157,11 +176,9 @@ impl Resolver<'_> {
         if let Some(found) = self.searches.get(&key) {
             return found.clone();
         }
-        if self.limits.searches == 0 || self.is_late() {
-            self.refuse();
+        if !self.may_search() {
             return Rc::default();
         }
-        self.limits.searches -= 1;
         let search =
             Search { near: &near, everywhere, defines, kinds, mentions, paths, extensions, limit };
         let mut found = self.files.find(&search);
@@ -192,39 +209,24 @@ impl Resolver<'_> {
 
     /// Loads the first of these paths that exists in a file's repository.
     pub(crate) fn first_of(&mut self, from: FileNo, paths: Vec<String>) -> Option<FileNo> {
+        let near = self.id(from).clone();
+        self.first_near(from, &near, paths)
+    }
+
+    /// Loads the first of these paths that exists in the repository of `near`.
+    pub(crate) fn first_near(
+        &mut self,
+        from: FileNo,
+        near: &FileId,
+        paths: Vec<String>,
+    ) -> Option<FileNo> {
         if paths.is_empty() {
             return None;
         }
-        let found = self.find(from, Wanted::at(&Paths::Exact(paths.clone())));
+        let exact = Paths::Exact(paths.clone());
+        let found = self.find(from, Wanted { near: Some(near), ..Wanted::at(&exact) });
         let first = paths.iter().find_map(|path| found.iter().find(|id| *id.path == **path))?;
         self.load(first)
-    }
-
-    /// Finds the manifest with this file name that declares a package, in any repository. `-` equals `_`.
-    pub(crate) fn manifest(
-        &mut self,
-        from: FileNo,
-        file_name: &str,
-        package: &str,
-    ) -> Option<FileNo> {
-        let paths = Paths::Suffix(vec![file_name.to_owned()]);
-        let dashed = package.replace('_', "-");
-        let last_word = |name| str::rsplit(name, ['-', '/', '.', '@']).next();
-        let mut words = vec![last_word(&dashed), last_word(package)];
-        words.dedup();
-        let mut attempts =
-            [false, true].into_iter().flat_map(|it| words.iter().map(move |word| (it, *word)));
-        attempts.find_map(|(everywhere, mentions)| {
-            let mut found =
-                self.find(from, Wanted { everywhere, mentions, ..Wanted::at(&paths) }).to_vec();
-            // The manifests of dependents mention the package too, so folders with its name come first.
-            found.sort_by_key(|id| !mentions.is_some_and(|word| folder(&id.path).ends_with(word)));
-            found.iter().find_map(|id| {
-                let file = self.load(id)?;
-                (self.loaded[file].parsed.package.as_ref()?.replace('_', "-") == dashed)
-                    .then_some(file)
-            })
-        })
     }
 
     /// Looks a name up among the top-level definitions of the wanted files that pass `is_allowed`. A file that only

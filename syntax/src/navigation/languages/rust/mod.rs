@@ -4,6 +4,7 @@ mod macros;
 mod modules;
 mod patterns;
 
+use aeterna_dependencies::Ecosystem;
 use tree_sitter::Node;
 
 use super::{DEFAULT, Reach, Rules};
@@ -24,7 +25,8 @@ pub(super) static RULES: Rules = Rules {
     extensions_reach: Reach::Repository,
     has_closed_modules: true,
     import: modules::import,
-    package_member: |_, _, _, _| Meaning::Unknown,
+    package_member: modules::package_member,
+    module_name: |resolver, file| resolver.path_in_package(file, Ecosystem::Cargo),
     global: modules::global,
     // Any other member is assumed to come from a derive or from a trait of another crate.
     inherited: Some(|resolver, this, query| match resolver.implemented(this, query, "Target") {
@@ -239,6 +241,7 @@ fn item(b: &mut Builder<'_>, node: Node<'_>) {
         "macro_definition" => {
             b.define(name, Some(Macro), Space::MACRO, UNKNOWN);
         }
+        "source_file" => modules::source_file(b, node),
         "mod_item" => modules::module(b, node),
         "use_declaration" => modules::use_tree(b, node.field("argument"), None),
         "extern_crate_declaration" if node.field("alias").is_some() => {

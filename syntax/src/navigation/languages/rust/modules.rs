@@ -1,11 +1,12 @@
 //! Rust: modules, `use` declarations and crates. A module's file follows from its name; `#[path]` is not read.
 
+use aeterna_dependencies::Ecosystem;
 use tree_sitter::Node;
 
 use super::{TYPE, path, segment};
 use crate::SymbolKind;
 use crate::navigation::builder::{Builder, MaybeNode};
-use crate::navigation::files::{Paths, ancestors, folder, join, last_component};
+use crate::navigation::files::{Paths, ancestors, folder, join, last_component, relative};
 use crate::navigation::model::{Expr, ExprId, ROOT, ScopeId, ScopeKind, Space, UNKNOWN};
 use crate::navigation::resolver::{FileNo, Meaning, Query, Resolver, Wanted};
 
@@ -41,16 +42,81 @@ pub(super) fn import(resolver: &mut Resolver<'_>, from: FileNo, module: &str) ->
     resolver.first_of(from, candidates.concat())
 }
 
+fn macro_in(resolver: &mut Resolver<'_>, from: FileNo, paths: &Paths, query: Query<'_>) -> Meaning {
+    let mut files = resolver.search(from, Wanted::defining(query.name, paths));
+    files.push(from);
+    files.sort_unstable();
+    files.dedup();
+    let each = files.iter().flat_map(|&file| {
+        resolver.definitions_in(file, query.name, |_, it, _| it.space == Space::MACRO)
+    });
+    resolver.among(each.collect(), query)
+}
+
+/// Gives a file the package without a name as its base, so that missing members reach [`package_member`].
+pub(super) fn source_file(b: &mut Builder<'_>, node: Node<'_>) {
+    let package = b.package("");
+    b.current().bases.push(package);
+    b.read_parts(node);
+}
+
+/// Finds the members of a library's root that are not items of its file, such as the macros of all its modules.
+pub(super) fn package_member(
+    resolver: &mut Resolver<'_>,
+    from: FileNo,
+    package: &str,
+    query: Query<'_>,
+) -> Meaning {
+    let path = resolver.id(from).path.clone();
+    if !package.is_empty() {
+        return Meaning::Unknown;
+    }
+    if last_component(&path) != "lib.rs" {
+        return Meaning::Absent;
+    }
+    let mut meaning = Meaning::Absent;
+    if query.space.meets(Space::MACRO) {
+        meaning = macro_in(resolver, from, &Paths::Under(folder(&path).to_owned()), query);
+    }
+    meaning.found_or(|| declared_in_macro(resolver, from, query).doubted())
+}
+
+/// Returns the nearest module or trait with a name that the root has in unread code, such as the body of a macro.
+fn declared_in_macro(resolver: &mut Resolver<'_>, root: FileNo, query: Query<'_>) -> Meaning {
+    let (parsed, name) = (resolver.parsed(root), query.name);
+    let is_unread = |name: &str| {
+        parsed.name_id(name).is_some_and(|id| {
+            let mut uses = parsed.occurrences.iter().filter(|it| it.name == id);
+            uses.any(|it| matches!(parsed.expr(it.expr), Expr::Guess(_)))
+        })
+    };
+    if !query.space.meets(TYPE) || STANDARD.contains(&name) || !is_unread(name) {
+        return Meaning::Absent;
+    }
+    if name.starts_with(char::is_uppercase) {
+        let files = resolver.search(root, Wanted::defining(name, &Paths::Any));
+        let traits = files.iter().flat_map(|&file| {
+            resolver.definitions_in(file, name, |_, it, _| {
+                it.scope == ROOT && it.kind == Some(SymbolKind::Trait)
+            })
+        });
+        return resolver.among(traits.collect(), query);
+    }
+    let paths = Paths::Suffix(vec![format!("src/{name}/mod.rs"), format!("src/{name}.rs")]);
+    let found = resolver.find(root, Wanted::at(&paths));
+    // A module of another crate must come with the name of that crate.
+    let own = folder(&resolver.id(root).path);
+    let named = found.iter().find(|id| {
+        let top = id.path.rsplit_once("src/").unwrap_or_default().0;
+        own.strip_suffix("src") == Some(top)
+            || is_unread(&last_component(top.trim_end_matches('/')).replace('-', "_"))
+    });
+    named.and_then(|id| resolver.load(id)).map_or(Meaning::Absent, Meaning::file)
+}
+
 pub(super) fn global(resolver: &mut Resolver<'_>, from: FileNo, query: Query<'_>) -> Meaning {
     if query.space == Space::MACRO {
-        let mut files = resolver.search(from, Wanted::defining(query.name, &Paths::Any));
-        files.push(from);
-        files.sort_unstable();
-        files.dedup();
-        let each = files.iter().flat_map(|&file| {
-            resolver.definitions_in(file, query.name, |_, it, _| it.space == Space::MACRO)
-        });
-        return resolver.among(each.collect(), query).found_or(|| Meaning::External);
+        return macro_in(resolver, from, &Paths::Any, query).found_or(|| Meaning::External);
     }
     if !query.space.meets(TYPE)
         || query.name.contains(char::is_uppercase)
@@ -58,11 +124,12 @@ pub(super) fn global(resolver: &mut Resolver<'_>, from: FileNo, query: Query<'_>
     {
         return Meaning::External;
     }
-    let library = resolver.manifest(from, "Cargo.toml", query.name).and_then(|manifest| {
-        let folder = folder(&resolver.id(manifest).path);
-        resolver.first_of(manifest, vec![join(folder, "src/lib.rs"), join(folder, "lib.rs")])
+    let library = resolver.in_package(from, Ecosystem::Cargo, query.name, |it, manifest| {
+        let entries = manifest.entries.iter().map(String::as_str).chain(["src/lib.rs", "lib.rs"]);
+        let paths = entries.filter_map(|entry| relative(folder(&manifest.file.path), entry));
+        it.first_near(from, &manifest.file, paths.collect())
     });
-    library.map_or(Meaning::External, Meaning::file)
+    library.map_or(Meaning::External, |(file, is_sure)| Meaning::file(file).sure_if(is_sure))
 }
 
 fn enclosing_module(b: &Builder<'_>, scope: ScopeId) -> ScopeId {
@@ -92,7 +159,9 @@ pub(super) fn module(b: &mut Builder<'_>, node: Node<'_>) {
         let outer = b.file.enclosing(b.scope).take(4).filter_map(|it| b.file.scope(it).name);
         let path = outer.fold(b.text(name).to_owned(), |inner, it| join(b.file.name(it), &inner));
         let value = b.import(&path);
-        return b.import_as(name, value);
+        b.import_as(name, value);
+        let binding = b.declared(b.text(name));
+        return b.change(binding, |it| it.space = TYPE);
     };
     let value = b.inside(ScopeKind::Module, |b| {
         b.name_scope(b.text(name));

@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use aeterna_dependencies::Ecosystem;
 use regex::bytes::{Captures, Regex};
 use serde_json::Value;
 
 use crate::languages::Language;
 use crate::navigation::files::{ancestors, folder, join, relative};
+use crate::navigation::imports::split_package;
 use crate::navigation::resolver::{FileNo, Resolver};
 
 const FILE_NAMES: [&str; 2] = ["tsconfig.json", "jsconfig.json"];
@@ -72,12 +74,6 @@ fn plain_json(content: &[u8]) -> Option<Vec<u8>> {
     })
 }
 
-/// Splits the name of a module into its package and the path in it.
-pub(super) fn split_package(module: &str) -> (&str, Option<&str>) {
-    let slash = module.match_indices('/').nth(usize::from(module.starts_with('@')));
-    slash.map_or((module, None), |(at, _)| (&module[..at], Some(&module[at + 1..])))
-}
-
 /// Returns the paths, without extensions, that the configuration nearest to a file gives a module, in order.
 pub(super) fn paths_of(resolver: &mut Resolver<'_>, from: FileNo, module: &str) -> Vec<String> {
     let own = resolver.id(from).path.clone();
@@ -117,8 +113,11 @@ fn chain(resolver: &mut Resolver<'_>, first: FileNo) -> Vec<FileNo> {
                 named(resolver, file, base)
             } else {
                 let (package, inner) = split_package(base);
-                let manifest = resolver.manifest(file, "package.json", package);
-                manifest.and_then(|it| named(resolver, it, inner.unwrap_or_default()))
+                let found = resolver.in_package(file, Ecosystem::Npm, package, |it, manifest| {
+                    let manifest = it.load(&manifest.file)?;
+                    named(it, manifest, inner.unwrap_or_default())
+                });
+                found.map(|(config, _)| config)
             });
         }
     }

@@ -4,6 +4,7 @@ mod config;
 mod modules;
 mod types;
 
+use aeterna_dependencies::Ecosystem;
 use tree_sitter::Node;
 
 use super::{DEFAULT, Rules};
@@ -23,6 +24,7 @@ pub(super) static RULES: Rules = Rules {
     constructor: Some("constructor"),
     import: modules::import,
     package_member: |_, _, _, _| Meaning::External,
+    module_name: |resolver, file| resolver.path_in_package(file, Ecosystem::Npm),
     // Scripts and declaration files share their names without imports.
     global: |resolver, from, query| match resolver.is_builtin(from, query) {
         true => Meaning::External,
@@ -143,6 +145,7 @@ fn statement(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
             b.read_field(node, "body");
         }),
         "return_statement" => _ = b.read_result(node.first()),
+        "program" => modules::read_program(b, node),
         "import_statement" => modules::read_import(b, node),
         "export_statement" => modules::read_export(b, node),
         "jsx_opening_element" | "jsx_self_closing_element" | "jsx_closing_element" => {

@@ -1,14 +1,19 @@
 //! TypeScript and JavaScript: imports and exports, and the files that they name.
 
+use aeterna_dependencies::Ecosystem;
 use tree_sitter::Node;
 
-use super::{BOTH, config};
+use super::{BOTH, VALUE, config};
+use crate::SymbolKind;
 use crate::navigation::builder::{Builder, MaybeNode};
 use crate::navigation::files::{Paths, ancestors, folder, join, relative};
-use crate::navigation::model::{ExprId, UNKNOWN};
+use crate::navigation::imports::split_package;
+use crate::navigation::model::{Expr, ExprId, UNKNOWN};
 use crate::navigation::resolver::{FileNo, Resolver, Wanted};
 
 const DEFAULT_EXPORT: &str = "default";
+/// Number of a package's possible entries that one search tries.
+const ENTRIES_AT_ONCE: usize = 3;
 
 /// Returns the files that a path can mean. TypeScript imports `a.ts` as `a.js`.
 fn files_of(path: &str) -> Vec<String> {
@@ -55,13 +60,50 @@ pub(super) fn import(resolver: &mut Resolver<'_>, from: FileNo, module: &str) ->
             return resolver.load(first?);
         }
     }
-    let (package, inner) = config::split_package(module);
-    let inner = inner.unwrap_or("index");
-    let manifest = resolver.manifest(from, "package.json", package)?;
-    let top = folder(&resolver.id(manifest).path);
-    let entries =
-        ["src/", "", "lib/"].iter().flat_map(|it| files_of(&join(top, &format!("{it}{inner}"))));
-    resolver.first_of(manifest, entries.collect())
+    let inner = split_package(module).1.unwrap_or("index");
+    let usual = ["src", "", "lib"].map(|source| join(source, inner));
+    let (file, is_sure) = resolver.in_package(from, Ecosystem::Npm, module, |it, manifest| {
+        let entries = manifest.entries.iter().chain(&usual);
+        let paths: Vec<_> =
+            entries.filter_map(|entry| relative(folder(&manifest.file.path), entry)).collect();
+        paths.chunks(ENTRIES_AT_ONCE).find_map(|some| {
+            it.first_near(
+                from,
+                &manifest.file,
+                some.iter().flat_map(|path| files_of(path)).collect(),
+            )
+        })
+    })?;
+    if !is_sure {
+        resolver.note_guess();
+    }
+    Some(file)
+}
+
+/// Reads a file. If `module.exports` is the function `f`, a top-level assignment to `f.a` defines the export `a`.
+pub(super) fn read_program(b: &mut Builder<'_>, node: Node<'_>) {
+    b.read_parts(node);
+    let assignments =
+        || node.parts().filter_map(|it| it.first()).filter(|it| it.is("assignment_expression"));
+    let export = assignments().find(|it| b.text(it.field("left")) == "module.exports");
+    let Some(exported) = export.field("right").filter(|it| it.is("identifier")) else { return };
+    let value = b.declared(b.text(exported)).map_or(UNKNOWN, |it| b.file.binding(it).value);
+    if !matches!(b.file.expr(value), Expr::Function(_)) {
+        return;
+    }
+    let own =
+        assignments().filter(|it| b.text(it.field("left").field("object")) == b.text(exported));
+    let mut names: Vec<_> = own.filter_map(|it| it.field("left").field("property")).collect();
+    names.retain(|&name| b.text(name) != DEFAULT_EXPORT && b.declared(b.text(name)).is_none());
+    let is_name =
+        |start: u32| names.binary_search_by_key(&(start as usize), Node::start_byte).is_ok();
+    b.file.occurrences.retain(|it| !is_name(it.start));
+    let members = b.object(Vec::new(), |b| {
+        for &name in &names {
+            b.define(name, Some(SymbolKind::Property), VALUE, UNKNOWN);
+        }
+    });
+    b.current().bases.push(members);
 }
 
 pub(super) fn read_import(b: &mut Builder<'_>, node: Node<'_>) {
