@@ -12,6 +12,7 @@ from statistics import fmean, median
 from typing import Any
 from urllib.parse import urlencode
 
+from organisation_calls import Calls
 from organisation_corpus import (
     BASE64_FILE_BYTES,
     BASE64_FILES,
@@ -39,6 +40,7 @@ FEW_NAMES = 40
 COMPARED_PATTERNS = 12
 MAX_COMPARED_MATCHES = 20_000
 WORST_SHOWN = 5
+CALLS_OF_LANGUAGE = 20
 ZOEKT_PAGE = {"MaxDocDisplayCount": 50, "ChunkMatches": True, "NumContextLines": 1, "MaxWallTime": 3 * 10**9}
 
 # The label of each line of the table, and a cell for each program.
@@ -148,6 +150,29 @@ class Measurement:
         plain, whole = (self.sides(variant, self.samples.names) for variant in ("plain", "heads"))
         yield "names ÷ the same without long lines and random data", self.costs(whole, plain)
         yield "their segments", segment_counts(whole, plain)
+
+    def imports(self) -> Lines:
+        calls = Calls(self.organisation).sample(self.samples.seed, CALLS_OF_LANGUAGE)
+        require(calls, "no repository calls another")
+        servers = self.serve(self.variant)
+        right: list[list[str]] = [[] for _ in servers]
+        times: list[list[list[float]]] = [[] for _ in servers]
+        for call in calls:
+            for number, server in enumerate(servers):
+                times[number].append([])
+                for _ in range(1 + self.passes):
+                    used, answer = server.seconds(), server.api(call.request)
+                    times[number][-1].append((server.seconds() - used) * 1000)
+                if call.destination(answer) == call.library:
+                    right[number].append(call.language)
+                elif number == 0:
+                    self.remarks.append(f"{call.file.name}:{call.line}: {call.name} of {call.library} leads to {call.destination(answer)}")
+        yield "calls that lead to their library", [f"{len(one)} of {len(calls)}" for one in right]
+        languages = [call.language for call in calls]
+        for language in dict.fromkeys(languages):
+            yield f"those in {language}", [f"{one.count(language)} of {languages.count(language)}" for one in right]
+        yield "first lookup of a call", [f"{fmean(passes[0] for passes in one):.1f} ms" for one in times]
+        yield "repeated lookup", [f"{fmean(median(passes[1:]) for passes in one):.1f} ms" for one in times]
 
     def evicted(self) -> Lines:
         names = self.samples.names[:FEW_NAMES]
@@ -275,4 +300,5 @@ ROWS: dict[str, Callable[[Measurement], Lines]] = {
     "nodes": Measurement.nodes,
     "copies": Measurement.copies,
     "answers": Measurement.answers,
+    "imports": Measurement.imports,
 }
