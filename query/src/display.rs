@@ -41,6 +41,7 @@ impl fmt::Display for Pattern {
             Scope::Regions(regions) => write!(f, "({}", Vec::from_iter(regions.names()).join("|")),
             Scope::Shape => f.write_str("(ast"),
             Scope::Owner => f.write_str("(owner"),
+            Scope::Dependency => f.write_str("(dependency"),
         }?;
         write!(f, " {}", self.matcher)?;
         if let Scope::Symbol { container: Some(container) } = &self.scope {

@@ -27,6 +27,8 @@ pub(super) struct Interpreter<'a> {
     pub about: About,
     pub history: Option<HistoryKind>,
     pub pull_requests: bool,
+    /// Whether the words are packages.
+    pub dependencies: bool,
     pub kind_qualifiers: KindQualifiers,
     pub query_options: QueryOptions,
     pub alerts: Vec<Alert>,
@@ -111,6 +113,7 @@ impl Interpreter<'_> {
             }
             // This applies to its whole scope, once that has been read.
             Name::Known(Qualifier::In) => Ok(None),
+            Name::None if self.dependencies => self.package(term).map(Some),
             Name::None => self.word(term, case).map(Some),
             Name::Known(Qualifier::Field(field)) if self.history.is_some() => {
                 self.field(*field, term, case).map(Some)

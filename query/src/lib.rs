@@ -25,6 +25,7 @@ mod choices;
 mod command_line;
 mod conditions;
 pub mod dates;
+mod dependencies;
 mod display;
 mod error;
 mod exact_names;

@@ -7,6 +7,7 @@ use std::sync::OnceLock;
 use super::about::{About, KindQualifiers};
 use super::alternatives;
 use super::command_line;
+use super::dependencies::{self, is_dependency_type};
 use super::error::{Alert, AlertCode, ErrorCode, QueryError};
 use super::group::{Failure, Raw, group};
 use super::hints;
@@ -200,6 +201,9 @@ impl<'a> Source<'a> {
             PatternType::Regexp => {
                 format!("{}; escape it with a backslash to search for it", broken.reason)
             }
+            _ if words(input).any(|(_, word)| word.eq_ignore_ascii_case(dependencies::TERM)) => {
+                format!("{}; write a package as in `lodash@>=4,<4.17.23`", broken.reason)
+            }
             PatternType::Literal | PatternType::Phrase => return Ok(whole_literal(input, broken)),
         };
         Err(QueryError::new(ErrorCode::Unparseable, broken.position.clone(), message))
@@ -233,6 +237,7 @@ fn interpret(
     }
     let pull_requests = pull_request_term(tokens).is_some();
     let submodules = submodules_term(tokens).map(|(_, is_included)| is_included);
+    let dependencies = terms(tokens).any(is_dependency_type);
     let mut interpreter = Interpreter {
         input,
         options,
@@ -241,6 +246,7 @@ fn interpret(
         about: About::asked_by(tokens),
         history: HistoryKind::asked_by(tokens),
         pull_requests,
+        dependencies,
         kind_qualifiers: KindQualifiers::default(),
         query_options: QueryOptions::default(),
         alerts: Vec::new(),
@@ -248,6 +254,7 @@ fn interpret(
         unknown_attributes: Vec::new(),
     };
     let mut root = interpreter.scope(raw, Case::Insensitive, false)?;
+    interpreter.check_dependencies(tokens, &root, pattern_type)?;
     interpreter.check_pull_requests(tokens, &root, pattern_type)?;
     interpreter.check_submodules(tokens)?;
     interpreter.check_structure(tokens, pattern_type)?;
@@ -267,7 +274,7 @@ fn interpret(
     Ok(Tree {
         root,
         options: query_options,
-        mode: Mode { pattern_type, about, history, pull_requests, submodules },
+        mode: Mode { pattern_type, about, history, pull_requests, submodules, dependencies },
         question: question::question_text(input),
         values: terms(tokens).filter_map(ValueTerm::read).flatten().collect(),
         alerts,

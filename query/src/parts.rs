@@ -49,6 +49,7 @@ impl Query {
         let is_plain = mode.about == About::Code
             && mode.history.is_none()
             && !mode.pull_requests
+            && !mode.dependencies
             && mode.pattern_type == PatternType::Literal;
         if !is_plain {
             return None;

@@ -2,6 +2,7 @@
 
 use super::about::About;
 use super::dates::{DAY, day};
+use super::dependencies;
 use super::history::{Field, HistoryKind};
 use super::interpret::quote;
 use super::lex::PatternType;
@@ -124,6 +125,7 @@ impl Tree {
         let mut terms = Vec::new();
         terms.extend((mode.about != About::Code).then(|| format!("type:{}", mode.about.as_str())));
         terms.extend(mode.history.map(|kind| format!("type:{}", kind.as_str())));
+        terms.extend(mode.dependencies.then(|| dependencies::TERM.to_owned()));
         terms.extend(mode.pull_requests.then(|| "pr:open".to_owned()));
         let submodules = mode.submodules.map(|is_included| if is_included { "yes" } else { "no" });
         terms.extend(submodules.map(|value| format!("submodules:{value}")));
@@ -166,6 +168,8 @@ fn print_value(term: &ValueTerm) -> String {
         ValueOf::Name(name) => format!("${name}"),
         ValueOf::Owner => "owner".to_owned(),
         ValueOf::Revision => "rev".to_owned(),
+        ValueOf::Package => "package".to_owned(),
+        ValueOf::Version => "version".to_owned(),
     };
     let equal = term.equal.as_ref().map(|value| format!("={value}")).unwrap_or_default();
     format!("select:{}", quote(&format!("value.{name}{equal}")))
@@ -205,6 +209,7 @@ fn print_pattern(pattern: &Pattern) -> String {
     let term = match &pattern.scope {
         Scope::Shape => return text.clone(),
         Scope::Owner => return format!("file:has.owner({text})"),
+        Scope::Dependency => return value,
         Scope::Either => value,
         Scope::Content => format!("content:{value}"),
         Scope::Path => format!("path:{value}"),

@@ -114,6 +114,7 @@ impl Query {
             history: self.history_kind(),
             pull_requests: self.searches_pull_requests(),
             submodules: self.submodules(),
+            dependencies: self.searches_dependencies(),
         }
     }
 
@@ -142,7 +143,7 @@ impl Query {
         self.outcome().as_ref().is_ok_and(Tree::is_literal)
     }
 
-    /// Returns whether the query has `in:`, `patterntype:ast`, `file:has.owner(…)` or `select:value.…`.
+    /// Returns whether the query has `in:`, `patterntype:ast`, `type:dependency`, `file:has.owner(…)` or `select:value.…`.
     pub fn has_structure(&self) -> bool {
         self.0.source.has_structure(&self.parse_options())
     }
@@ -230,7 +231,7 @@ impl Query {
     pub fn interpretations(&self) -> Interpretations {
         // Most queries need no translation, which would parse them twice more.
         let has_no_alerts = self.outcome().as_ref().is_ok_and(|tree| tree.alerts.is_empty());
-        if has_no_alerts && !has_foreign_syntax(self.text()) {
+        if has_no_alerts && !has_foreign_syntax(self.text()) || self.searches_dependencies() {
             return Interpretations::default();
         }
         interpretations(self.text(), &self.parse_options())

@@ -1,5 +1,6 @@
 //! Expresses command-line options of other tools, such as `grep -w`, in the query syntax.
 
+use super::dependencies::is_dependency_type;
 use super::foreign_syntax::with_slashes;
 use super::interpret::quote;
 use super::lex::{Form, Name, PatternType, Term, Token};
@@ -7,6 +8,7 @@ use super::options::ParseOptions;
 use super::parse::{find_pattern_type, quoted_phrase, read};
 use super::qualifiers::Qualifier;
 use super::regex::escaped;
+use super::structure::terms;
 
 /// Returns the query with its words joined into one quoted phrase. Its qualifiers are kept.
 #[must_use]
@@ -38,6 +40,9 @@ pub fn with_whole_words(input: &str, options: &ParseOptions<'_>) -> String {
         let phrase = quoted_phrase(input);
         return if phrase == input { phrase } else { with_whole_words(&phrase, options) };
     };
+    if terms(&tokens).any(is_dependency_type) {
+        return input.to_owned();
+    }
     let mut text = input.to_owned();
     for token in tokens.into_iter().rev() {
         let Token::Term(Term { position, name, value }) = token else { continue };

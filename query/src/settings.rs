@@ -12,7 +12,7 @@ use super::structure::ValueTerm;
 use super::tree::{Count, ResultType, Select};
 use crate::symbol_kind::SymbolKind;
 
-const TYPES: &str = "`file`, `path`, `repo`, `symbol`, `diff`, `commit`, `issue`, `pr`, `wiki`, `user`, `org` or `any`";
+const TYPES: &str = "`file`, `path`, `repo`, `symbol`, `dependency`, `diff`, `commit`, `issue`, `pr`, `wiki`, `user`, `org` or `any`";
 const SELECTS: &str = "`repo`, `file`, `content`, `symbol`, or a kind of symbol such as \
      `symbol.function`";
 
@@ -95,6 +95,8 @@ impl Interpreter<'_> {
             "repo" => return Ok(ResultType::Repository),
             "symbol" => return Ok(ResultType::Symbol),
             _ if HistoryKind::of_term(term).is_some() => return Ok(self.query_options.result_type),
+            "dependency" => return Ok(self.query_options.result_type),
+            "dependencies" | "dep" | "deps" | "package" | "packages" => "type:dependency",
             "filename" => "type:path",
             "filematch" | "code" => "type:file",
             "repository" | "repositories" => "type:repo",

@@ -4,6 +4,7 @@
 use std::ops::Range;
 
 use super::about::About;
+use super::dependencies::is_dependency_type;
 use super::error::{ErrorCode, QueryError};
 use super::group::Raw;
 use super::interpret::Interpreter;
@@ -74,6 +75,10 @@ pub enum ValueOf {
     Owner,
     /// The values of `rev:` that select the file.
     Revision,
+    /// The name of a dependency.
+    Package,
+    /// The version of a dependency.
+    Version,
 }
 
 /// A term `select:value.…`.
@@ -99,11 +104,13 @@ impl ValueTerm {
         let of = match (name, name.strip_prefix('$'), name.parse()) {
             ("owner", ..) if equal.is_none() => ValueOf::Owner,
             ("rev", ..) if equal.is_none() => ValueOf::Revision,
+            ("package", ..) => ValueOf::Package,
+            ("version", ..) => ValueOf::Version,
             (_, Some(name), _) if !name.is_empty() => ValueOf::Name(name.to_owned()),
             (_, _, Ok(number)) => ValueOf::Group(number),
             _ => {
-                let message =
-                    "`select:value.` takes the number of a group, `$NAME`, `owner` or `rev`";
+                let message = "`select:value.` takes the number of a group, `$NAME`, \
+                    `package`, `version`, `owner` or `rev`";
                 return Some(Err(QueryError::new(ErrorCode::InvalidValue, position, message)));
             }
         };
@@ -121,6 +128,7 @@ pub(super) fn owner_in(term: &Term) -> Option<&str> {
 fn is_of_structure(term: &Term) -> bool {
     match term.name {
         Name::Known(Qualifier::In) => true,
+        Name::Known(Qualifier::Type) => is_dependency_type(term),
         Name::Known(Qualifier::PatternType) => term.value.text.eq_ignore_ascii_case("ast"),
         _ => owner_in(term).is_some() || ValueTerm::read(term).is_some(),
     }
@@ -137,7 +145,9 @@ impl Source<'_> {
     pub(crate) fn has_structure(&self, options: &ParseOptions<'_>) -> bool {
         // A cheap check of the text, which spares most callers the lexer.
         let lower = self.text().to_ascii_lowercase();
-        ["in:", ":ast", "has.owner(", VALUE_PREFIX].iter().any(|part| lower.contains(part))
+        ["in:", ":ast", "dependency", "has.owner(", VALUE_PREFIX]
+            .iter()
+            .any(|part| lower.contains(part))
             && terms(self.tokens(options)).any(is_of_structure)
     }
 }
@@ -169,7 +179,7 @@ pub(super) fn with_shape(input: &str) -> Vec<Token> {
 }
 
 impl Interpreter<'_> {
-    /// Returns the node for the pattern of `patterntype:ast`, or for the argument of `has.owner`.
+    /// Returns the node for the pattern of `patterntype:ast`, a package, or the argument of `has.owner`.
     pub(super) fn structural(scope: Scope, text: &str, term: &Term) -> Node {
         Node::Pattern(Pattern {
             matcher: Matcher::Literal(text.to_owned()),

@@ -66,6 +66,8 @@ pub struct Mode {
     pub pull_requests: bool,
     /// Set by `submodules:`.
     pub submodules: Option<bool>,
+    /// Whether the words are packages. Set by `type:dependency`.
+    pub dependencies: bool,
 }
 
 /// Text to search for, and where.
@@ -151,6 +153,8 @@ pub enum Scope {
     Shape,
     /// The owners of the file, as in `file:has.owner(…)`.
     Owner,
+    /// The entries of a manifest or lock file. The text is a package, optionally with `@` and versions.
+    Dependency,
 }
 
 /// An attribute that a document must have.
