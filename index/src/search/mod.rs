@@ -1,13 +1,14 @@
 //! Search over shards: requests, execution, ranking and responses.
 //!
 //! Each step has a folder: `compile`, `snapshots`, `candidates`, `verify`, `rank`, `paging`, `results` and `gaps`.
-//! `running` drives a search through them. `history`, `question` and `counting` have the steps in which those searches
-//! differ.
+//! `running` drives a search through them. `history`, `question`, `dependencies` and `counting` have the steps in which
+//! those searches differ.
 
 mod candidates;
 mod compat;
 mod compile;
 mod counting;
+mod dependencies;
 mod gaps;
 mod history;
 mod paging;
@@ -19,12 +20,16 @@ mod snapshots;
 mod submodules;
 mod verify;
 
+#[doc(hidden)]
+pub use aeterna_dependencies::{Entry as DependencyEntry, Version as DependencyVersion};
 pub use candidates::possible::PossibleFiles;
 pub use compat::*;
 pub use compile::mode::results_per_page;
 pub use compile::prepared::PreparedQuery;
 pub use compile::query::{Linguist, new_query};
 pub use counting::CountMethod;
+#[doc(hidden)]
+pub use dependencies::affects_dependencies;
 pub use gaps::files_left_out::CONTENT_ELSEWHERE;
 pub use gaps::gap::{Gap, GapItem, GapReason};
 pub use gaps::parts::{CoveredPart, PartSelection};

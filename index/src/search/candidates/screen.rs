@@ -35,6 +35,7 @@ pub(super) fn rules_out(query: &Compiled, snapshot: &Snapshot, loaded: &Loaded) 
     }
     let Some(outline) = segment.outline().filter(|outline| outline.is_small) else { return false };
     let may_report = outline.lacks_text
+        || query.dependencies
         || loaded.is_unchecked
         || query.asks_for_definitions() && loaded.has_outdated_symbols();
     !may_report && !segment.file().may_be_cold() && !may_match(query, segment, outline)

@@ -22,6 +22,7 @@ use crate::languages::Language;
 use crate::plan::{Plan, RunSet};
 use crate::rounds::{self, Pause};
 use crate::search::compile::query::{Atom, Compiled, CompiledFilter, Expr};
+use crate::search::dependencies::Manifests;
 use crate::search::gaps::definitions::languages_of;
 use crate::search::gaps::files_left_out::FilesLeftOut;
 use crate::search::history::ScannedUnits;
@@ -72,6 +73,7 @@ pub(crate) struct SegmentCandidates<'a> {
     pub(crate) scanned: ScannedUnits,
     /// The verified documents whose structure is not known.
     pub(crate) unparsed: Mutex<BTreeSet<(Unparsed, u32)>>,
+    pub(crate) manifests: Mutex<Manifests>,
     /// Languages of the documents that pass the filters, if the query asks for definitions.
     pub(crate) languages: Vec<Language>,
     /// Bytes read from the lists of paths.
@@ -279,8 +281,10 @@ pub(crate) async fn candidates<'a>(
         false => Vec::new(),
     };
     let (mut omitted, mut unsearched) = (Vec::new(), Vec::new());
+    let mut manifests = Manifests::default();
     for (reason, documents) in finder.omitted(&left, &filters, &paths) {
         match query.history {
+            None if query.dependencies => manifests.add_omitted(&finder, reason, &documents),
             None => omitted.push((reason, u64::from(documents.count()))),
             Some(_) if reason.may_hide_text() => {
                 unsearched.extend(documents.iter().take(SKIPPED_ITEMS));
@@ -297,7 +301,6 @@ pub(crate) async fn candidates<'a>(
     let left_out = finder.files_left_out(&allowed, &left, &filters, &paths, pace)?;
     let seen = if left.is_empty() { None } else { visible_units(snapshot, loaded, &view, visible) };
     view.check()?;
-    let read = OnceLock::new();
     Ok(SegmentCandidates {
         snapshot,
         loaded,
@@ -312,10 +315,11 @@ pub(crate) async fn candidates<'a>(
         left_out,
         scanned: ScannedUnits::default(),
         unparsed: Mutex::default(),
+        manifests: Mutex::new(manifests),
         languages,
         path_bytes,
         may_defer: false,
-        read,
+        read: OnceLock::new(),
     })
 }
 

@@ -110,6 +110,7 @@ impl From<Match> for Finding {
             ticket: None,
             stored_path: None,
             submodule: None,
+            dependencies: Vec::new(),
             path: found.path,
             path_ranges: found.path_ranges,
             kind: found.kind,

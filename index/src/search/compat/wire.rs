@@ -9,6 +9,7 @@ use super::convert_all;
 use super::results::SearchResponse;
 use crate::document::{OmitReason, Part, RepositoryId};
 use crate::search::candidates::owners::OWNERS_UNKNOWN;
+use crate::search::dependencies::UNREAD_MANIFESTS;
 use crate::search::gaps::files_left_out::{ALERT_START, SELECTED_ELSEWHERE, UNKNOWN_CHANGE};
 use crate::search::gaps::parts::UNEVEN_PARTS;
 use crate::search::history::gaps::{HISTORY_ARCHIVED, LIMITED, MISSING};
@@ -76,9 +77,10 @@ impl From<GapReason> for SkipReason {
             GapReason::ShardTimeout => Self::ShardTimeout,
             GapReason::MatchLimit => Self::MatchLimit,
             GapReason::RevisionNotIndexed | GapReason::NoCommitThatOld => Self::RevisionNotIndexed,
-            GapReason::FileNotIndexed | GapReason::LastChangeUnknown | GapReason::TextElsewhere => {
-                Self::FileNotIndexed
-            }
+            GapReason::FileNotIndexed
+            | GapReason::LastChangeUnknown
+            | GapReason::TextElsewhere
+            | GapReason::ManifestUnread => Self::FileNotIndexed,
             GapReason::IndexStale
             | GapReason::OwnersUnknown
             | GapReason::HistoryCut
@@ -120,6 +122,7 @@ impl From<Skipped> for Gap {
             (SkipReason::IndexStale, UNEVEN_PARTS) => GapReason::UnevenParts,
             (SkipReason::FileNotIndexed, UNKNOWN_CHANGE) => GapReason::LastChangeUnknown,
             (SkipReason::FileNotIndexed, SELECTED_ELSEWHERE) => GapReason::TextElsewhere,
+            (SkipReason::FileNotIndexed, UNREAD_MANIFESTS) => GapReason::ManifestUnread,
             _ => reason.into(),
         };
         let decode = |text: String| {
@@ -298,13 +301,14 @@ impl From<Summary> for SourceSummary {
 }
 
 /// The reasons that [`SkipReason`] lacks, with their names between nodes.
-const FINER_REASONS: [(GapReason, &str); 6] = [
+const FINER_REASONS: [(GapReason, &str); 7] = [
     (GapReason::NoCommitThatOld, "noCommitThatOld"),
     (GapReason::OwnersUnknown, "ownersUnknown"),
     (GapReason::HistoryCut, "historyCut"),
     (GapReason::UnevenParts, "unevenParts"),
     (GapReason::LastChangeUnknown, "lastChangeUnknown"),
     (GapReason::TextElsewhere, "textElsewhere"),
+    (GapReason::ManifestUnread, "manifestUnread"),
 ];
 
 /// The fields of a [`Summary`], and further ones that released nodes ignore. `#[serde(flatten)]` would buffer every

@@ -85,13 +85,19 @@ impl PreparedQuery {
         let budget = Budget::start(&Limits::default(), None, Cancel::default());
         for loaded in &snapshot.segments {
             let outline = loaded.segment.paged_view()?.outline;
-            if !screen::may_match(&self.compiled, &loaded.segment, outline) {
+            if !self.compiled.dependencies
+                && !screen::may_match(&self.compiled, &loaded.segment, outline)
+            {
                 continue;
             }
             let pace = Pace::alone(&budget);
             let found =
                 complete(candidates(&self.compiled, snapshot, loaded, None, &Visible::All, pace))?;
-            if budget.has_run_out() || !complete(found.read_lists(&self.compiled))?.may.is_empty() {
+            let has_unread = found.manifests.lock().has_unread();
+            if has_unread
+                || budget.has_run_out()
+                || !complete(found.read_lists(&self.compiled))?.may.is_empty()
+            {
                 return Ok(true);
             }
         }

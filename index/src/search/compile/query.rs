@@ -188,6 +188,8 @@ pub(crate) struct Compiled {
     pub(crate) history: Option<HistoryKind>,
     /// Whether the query has `pr:`.
     pub(crate) pull_requests: bool,
+    /// Whether the query has `type:dependency`.
+    pub(crate) dependencies: bool,
     pub(crate) alerts: Vec<Alert>,
     /// Filters on attributes of repositories, each with the alert for when no repository has the attribute.
     pub(crate) unknown_attributes: Vec<(Filter, Alert)>,
@@ -254,6 +256,7 @@ pub(crate) fn compile(query: &Query) -> Result<Compiled, SearchFailure> {
         about: query.about(),
         history: parsed.mode.history,
         pull_requests: parsed.mode.pull_requests,
+        dependencies: parsed.mode.dependencies,
         alerts: parsed.alerts.iter().cloned().map(Alert::from).collect(),
         unknown_attributes: parsed
             .unknown_attributes
@@ -269,6 +272,9 @@ pub(crate) fn compile(query: &Query) -> Result<Compiled, SearchFailure> {
         languages: required_languages(&root).unwrap_or_default(),
     };
     compiled.expr = compiled.lower(root, true)?;
+    if compiled.dependencies {
+        compiled.require_manifests()?;
+    }
     compiled.wording = Wording::new(&compiled.expr, &compiled.atoms, query);
     compiled.every_symbol()?;
     compiled.select_kind();
@@ -345,7 +351,7 @@ impl Compiled {
         })
     }
 
-    fn add(&mut self, atom: Atom) -> Expr {
+    pub(crate) fn add(&mut self, atom: Atom) -> Expr {
         self.atoms.push(atom);
         Expr::Atom(self.atoms.len() - 1)
     }
@@ -364,6 +370,9 @@ impl Compiled {
                 let atom = self.atom(pattern.with_scope(Scope::Content), positive)?;
                 Atom { refinement: Some(refinement), ..atom }
             }
+            Scope::Dependency => self.package_atom(pattern, positive)?,
+            // Beside packages, a text only selects files.
+            Scope::Content | Scope::Either if self.dependencies => self.atom(pattern, false)?,
             _ => self.atom(pattern, positive)?,
         };
         Ok(self.add(atom))
@@ -405,7 +414,7 @@ impl Compiled {
         nodes.into_iter().map(|node| self.lower(node, positive)).collect()
     }
 
-    fn atom(&self, pattern: Pattern, positive: bool) -> Result<Atom, SearchFailure> {
+    pub(crate) fn atom(&self, pattern: Pattern, positive: bool) -> Result<Atom, SearchFailure> {
         let syntax = match needle(&pattern) {
             Some(text) => Hir::literal(text.as_bytes()),
             None => syntax(&pattern)?,
@@ -473,6 +482,9 @@ impl Compiled {
 
     pub(crate) fn plan_text(&self) -> String {
         let lines = self.atoms.iter().map(|atom| {
+            if atom.selects_manifests() {
+                return "the paths of manifests and lock files".to_owned();
+            }
             let scope = match (&atom.symbol, atom.in_content, atom.in_path) {
                 _ if atom.owner.is_some() => "owners",
                 (Some(_), ..) => "symbol",

@@ -82,6 +82,12 @@ impl Finder<'_, '_> {
             let (mut paths, mut all) = (paths.to_vec(), documents.clone());
             let (mut named, mut unnamed) = (Bits::none(all.len()), Bits::none(all.len()));
             all.and(left);
+            // Any submodule may have manifests.
+            if is_submodule
+                && let Some(number) = self.query.atoms.iter().position(Atom::selects_manifests)
+            {
+                paths[number].or(&all);
+            }
             for document in all.iter() {
                 let path = self.view.path(document);
                 if !is_submodule && has_binary_name(path) {

@@ -37,6 +37,8 @@ pub enum GapReason {
     LastChangeUnknown,
     /// `path:` selects submodules or files in Git LFS.
     TextElsewhere,
+    /// A file that may list a package of `type:dependency` is damaged, of an unsupported format, or not in the index.
+    ManifestUnread,
 }
 
 impl GapReason {
@@ -45,7 +47,9 @@ impl GapReason {
         match self {
             Self::NoCommitThatOld => Self::RevisionNotIndexed,
             Self::OwnersUnknown | Self::HistoryCut | Self::UnevenParts => Self::IndexStale,
-            Self::LastChangeUnknown | Self::TextElsewhere => Self::FileNotIndexed,
+            Self::LastChangeUnknown | Self::TextElsewhere | Self::ManifestUnread => {
+                Self::FileNotIndexed
+            }
             broad => broad,
         }
     }
@@ -58,9 +62,10 @@ impl GapReason {
             Self::ShardTimeout => "shardTimeout",
             Self::MatchLimit => "matchLimit",
             Self::RevisionNotIndexed | Self::NoCommitThatOld => "revisionNotIndexed",
-            Self::FileNotIndexed | Self::LastChangeUnknown | Self::TextElsewhere => {
-                "fileNotIndexed"
-            }
+            Self::FileNotIndexed
+            | Self::LastChangeUnknown
+            | Self::TextElsewhere
+            | Self::ManifestUnread => "fileNotIndexed",
             Self::IndexStale | Self::OwnersUnknown | Self::HistoryCut | Self::UnevenParts => {
                 "indexStale"
             }
@@ -181,6 +186,7 @@ impl Gap {
             | GapReason::FileNotIndexed
             | GapReason::LastChangeUnknown
             | GapReason::TextElsewhere
+            | GapReason::ManifestUnread
             | GapReason::IndexStale
             | GapReason::OwnersUnknown
             | GapReason::HistoryCut

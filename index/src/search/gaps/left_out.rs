@@ -10,6 +10,7 @@ use crate::document::{OmitReason, RepositoryId};
 use crate::search::candidates::filters::unknown_revisions;
 use crate::search::candidates::owners;
 use crate::search::candidates::segment::SegmentCandidates;
+use crate::search::dependencies;
 use crate::search::gaps::gap::{Gap, GapItem, GapReason};
 use crate::search::history;
 use crate::search::results::response::{Alert, SKIPPED_ITEMS, SearchFailure};
@@ -144,6 +145,9 @@ pub(crate) fn reasons(running: Running) -> Vec<Gap> {
     skipped.extend(files_left_out::reasons(segments));
     skipped.extend(structure::reason(segments));
     skipped.extend(owners::reason(running));
+    if query.dependencies {
+        skipped.extend(dependencies::reason(running));
+    }
     if query.pull_requests {
         skipped.extend(super::pull_requests::reasons(running));
     }

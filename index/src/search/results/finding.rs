@@ -4,6 +4,8 @@ use std::mem;
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use aeterna_dependencies::Entry;
+
 use super::response::{Chunk, FacetValue, MatchKind, SymbolHit};
 use crate::PullRequest;
 use crate::document::{ContentId, RepositoryInfo};
@@ -59,6 +61,9 @@ pub struct Finding {
     /// Set if the repository was searched as a submodule.
     #[doc(hidden)]
     pub submodule: Option<Box<FoundSubmodule>>,
+    /// The matching entries, ascending, for `type:dependency`.
+    #[doc(hidden)]
+    pub dependencies: Vec<Entry>,
     /// Score by which results are sorted, highest first.
     pub score: f32,
 }
@@ -94,6 +99,7 @@ impl Finding {
             pull_request: None,
             stored_path: None,
             submodule: None,
+            dependencies: Vec::new(),
             score: 0.0,
         }
     }

@@ -210,7 +210,11 @@ impl<'a> Running<'a> {
             self.describe_change(verifier, verified, &mut result)?;
         }
         self.describe_values(verifier, verified, &mut result)?;
-        Ok(self.for_each_pull_request(verified, vec![result]))
+        let mut results = self.for_each_pull_request(verified, vec![result]);
+        if self.query.dependencies {
+            self.describe_dependencies(verifier, verified, &mut results)?;
+        }
+        Ok(results)
     }
 
     /// Returns whether [`Self::results_of`] would only add chunks to [`Self::describe`], as they are cut from the units.
@@ -221,6 +225,7 @@ impl<'a> Running<'a> {
             && self.query.about == About::Code
             && self.query.history.is_none()
             && !self.query.pull_requests
+            && !self.query.dependencies
             && self.query.counted.is_none()
             && view.encoded(view.documents.get(verified.document).blob).is_none()
     }
@@ -256,6 +261,15 @@ impl<'a> Running<'a> {
 
     /// Returns a result without its content, or `None` if the repository no longer exists.
     pub(crate) fn describe(&self, verified: &Verified) -> Result<Option<Finding>, IndexError> {
+        self.describe_in(verified, &|_| true)
+    }
+
+    /// Like [`Self::describe`], with only the kept revisions.
+    pub(crate) fn describe_in(
+        &self,
+        verified: &Verified,
+        keep: &dyn Fn(&str) -> bool,
+    ) -> Result<Option<Finding>, IndexError> {
         let segment = &self.segments[verified.segment as usize];
         let document = segment.view.documents.get(verified.document);
         let id = self.repository_of(verified);
@@ -272,7 +286,7 @@ impl<'a> Running<'a> {
             .of(id)
             .into_iter()
             .flatten()
-            .filter(|(_, documents)| documents.contains(verified.document))
+            .filter(|(name, documents)| documents.contains(verified.document) && keep(name))
             .filter(|(name, _)| mount.is_none_or(|mount| mount.has_revision(name)))
             .map(|(name, _)| name.clone())
             .collect();

@@ -139,6 +139,13 @@ impl Mounted {
         passes("").map(|_| self.documents(loaded, &|revision| passes(revision) == Some(true)))
     }
 
+    /// Returns whether a revision of the parent that passes a filter pins one of the submodule.
+    pub(crate) fn is_pinned_by(&self, filter: &CompiledFilter, revision: &str) -> bool {
+        let own = self.revisions.iter().filter(|(name, _)| name == revision);
+        let mut pinning = own.flat_map(|(_, pinning)| pinning);
+        pinning.any(|name| self.mount.parent.passes(filter, Some(name)) == Some(true))
+    }
+
     /// Returns a file's path from the parent's root.
     pub(crate) fn whole_path(&self, path: &[u8]) -> Vec<u8> {
         [self.mount.folder.as_bytes(), path].concat()

@@ -15,6 +15,7 @@ use super::scan::Scan;
 use super::verifier::{AtomMatches, Interrupted, Verified, Verifier};
 use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::compile::query::{Atom, Compiled, CompiledFilter, Expr, compile};
+use crate::search::dependencies::Package;
 use crate::search::gaps::gap::{Gap, GapItem, GapReason};
 use crate::search::results::finding::Finding;
 use crate::search::results::response::{FacetValue, SearchFailure};
@@ -34,6 +35,8 @@ pub(crate) struct Refinement {
     pub(crate) regions: Option<RegionSet>,
     /// Replaces the search in the text.
     pub(crate) shape: Option<Shape>,
+    /// Replaces the matches in the text with the entries of a manifest or lock file.
+    pub(crate) package: Option<Package>,
     groups: Option<Regex>,
     /// The groups or variables to look at, each with the value that it must have. One without a value is counted.
     values: Vec<(ValueOf, Option<String>)>,
@@ -43,6 +46,7 @@ impl Refinement {
     pub(crate) fn narrows(&self) -> bool {
         self.regions.is_some()
             || self.shape.is_some()
+            || self.package.is_some()
             || self.values.iter().any(|one| one.1.is_some())
     }
 }
@@ -65,6 +69,10 @@ impl Compiled {
                     format!("group {number}; put parentheses in a /regular expression/")
                 }
                 ValueOf::Name(name) => format!("variable or named group `{name}`"),
+                ValueOf::Package | ValueOf::Version => {
+                    equal.iter().for_each(|value| self.require_value(of, value));
+                    continue;
+                }
                 // Owners and revisions belong to the file, not to a pattern.
                 _ => continue,
             };
@@ -83,7 +91,8 @@ impl Compiled {
 /// Returns the groups or variables by which the matches of a query can be counted, such as `1` and `$NAME`.
 pub fn captures(query: &Query) -> Vec<String> {
     let atoms = compile(query).map(|compiled| compiled.atoms).unwrap_or_default();
-    let counted = atoms.iter().filter(|atom| atom.positive && atom.in_content);
+    let counted =
+        atoms.iter().filter(|atom| atom.positive && atom.in_content && atom.package().is_none());
     counted.map(captures_of_atom).find(|all| !all.is_empty()).unwrap_or_default()
 }
 
@@ -159,6 +168,9 @@ impl Verifier<'_> {
         segment: u32,
         document: u32,
     ) -> Result<AtomMatches, Interrupted> {
+        if self.query.atoms[number].package().is_some() {
+            return self.package_matches(number, segment, document);
+        }
         let ranges = self.captured(number, segment, document)?.into_iter().map(|(range, _)| range);
         let mut found = AtomMatches::default();
         let scan = Scan { atom: &self.query.atoms[number], number, offset: 0, line: 0, last: true };
@@ -362,7 +374,7 @@ impl Running<'_> {
         // A file that its path or the qualifiers select counts once.
         let whole = |value: &str| (value.to_owned(), verified.count.max(1));
         let counts: BTreeMap<String, u64> = match &self.query.counted {
-            None => return Ok(()),
+            None | Some(ValueOf::Package | ValueOf::Version) => return Ok(()),
             Some(ValueOf::Owner) => {
                 let mut counts = BTreeMap::new();
                 if let Owners::Read(owners) =

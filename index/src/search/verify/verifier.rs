@@ -10,6 +10,7 @@ use super::scan::Scan;
 use crate::search::candidates::order::Candidate;
 use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::compile::query::{Atom, Compiled, CompiledFilter, Expr};
+use crate::search::dependencies::Readers;
 use crate::search::results::unit_cache::{Key, UnitCache, spare_buffer};
 use crate::search::running::pace::{Pace, Stopped};
 use crate::segment::symbols::StoredSymbol;
@@ -136,6 +137,7 @@ pub(crate) struct Verifier<'a> {
     pull_request: Option<&'a PullRequest>,
     /// The numbers of the pull requests in which the last document matched.
     matched_in: Vec<u64>,
+    pub(crate) readers: Readers<'a>,
 }
 
 impl<'a> Verifier<'a> {
@@ -161,6 +163,7 @@ impl<'a> Verifier<'a> {
             shared: vec![None; query.atoms.len()],
             pull_request: None,
             matched_in: Vec::new(),
+            readers: Readers::default(),
         }
     }
 
@@ -265,6 +268,10 @@ impl<'a> Verifier<'a> {
             if self.holds(&self.query.expr, segment, document)? {
                 self.matched_in.push(pull_request.number);
             }
+        }
+        if self.query.dependencies && !self.matched_in.is_empty() {
+            let numbers = self.pull_requests_with_entries(segment, document)?;
+            self.matched_in.retain(|number| numbers.contains(number));
         }
         Ok(!self.matched_in.is_empty())
     }

@@ -1,0 +1,94 @@
+//! Turns packages into atoms.
+
+use aeterna_dependencies::{Entry, Question, path_pattern};
+use aeterna_query::tree::{Case, Matcher, Pattern, Scope};
+use aeterna_query::{ErrorCode, ValueOf};
+
+use crate::search::compile::query::{Atom, Compiled, Expr};
+use crate::search::results::response::SearchFailure;
+use crate::search::verify::structure::Refinement;
+
+/// The package that an atom asks for.
+pub(crate) struct Package {
+    pub(super) question: Question,
+    /// The terms `select:value.…=…`.
+    required: Vec<(ValueOf, String)>,
+}
+
+impl Package {
+    pub(super) fn accepts(&self, entry: &Entry) -> bool {
+        self.required.iter().all(|(of, value)| {
+            [false, true].into_iter().any(|is_named| *value == value_of(entry, of, is_named))
+        })
+    }
+}
+
+/// Returns the package or the version of an entry. If `is_named`, the version follows the package.
+pub(super) fn value_of(entry: &Entry, of: &ValueOf, is_named: bool) -> String {
+    match of {
+        ValueOf::Version if is_named => format!("{}@{}", entry.package, entry.version),
+        ValueOf::Version => entry.version.to_string(),
+        _ => entry.package.clone(),
+    }
+}
+
+impl Atom {
+    pub(crate) fn package(&self) -> Option<&Package> {
+        self.refinement.as_ref()?.package.as_ref()
+    }
+
+    /// Returns whether this is the atom that [`Compiled::require_manifests`] has added.
+    pub(crate) fn selects_manifests(&self) -> bool {
+        self.pattern.scope == Scope::Dependency
+    }
+}
+
+impl Compiled {
+    pub(crate) fn package_atom(
+        &self,
+        pattern: Pattern,
+        positive: bool,
+    ) -> Result<Atom, SearchFailure> {
+        let (Matcher::Literal(text) | Matcher::Regex(text)) = &pattern.matcher;
+        let question = Question::parse(text).map_err(|error| SearchFailure::Query {
+            code: ErrorCode::InvalidValue.as_str().to_owned(),
+            message: error.to_string(),
+            position: Some((pattern.position.start, pattern.position.end)),
+            rewrite: None,
+        })?;
+        let name = Matcher::Regex(question.content_pattern());
+        let name = Pattern::new(name, Case::Insensitive, Scope::Content, pattern.position);
+        let mut refinement = Box::<Refinement>::default();
+        refinement.package = Some(Package { question, required: Vec::new() });
+        Ok(Atom { refinement: Some(refinement), ..self.atom(name, positive)? })
+    }
+
+    /// Restricts the whole query to the paths of manifests and lock files.
+    pub(crate) fn require_manifests(&mut self) -> Result<(), SearchFailure> {
+        let paths = Matcher::Regex(path_pattern());
+        let mut atom = self.atom(Pattern::new(paths, Case::Sensitive, Scope::Path, 0..0), false)?;
+        // Unlike a `path:`, it says nothing about the submodules to search.
+        atom.pattern.scope = Scope::Dependency;
+        let mut all = vec![self.add(atom)];
+        match std::mem::replace(&mut self.expr, Expr::All) {
+            Expr::And(children) => all.extend(children),
+            other => all.push(other),
+        }
+        self.expr = Expr::And(all);
+        Ok(())
+    }
+
+    /// Keeps only the entries with this package or version.
+    pub(crate) fn require_value(&mut self, of: &ValueOf, value: &str) {
+        let shown = self.atoms.iter_mut().filter(|atom| atom.positive);
+        for package in shown.filter_map(|atom| atom.refinement.as_mut()?.package.as_mut()) {
+            package.required.push((of.clone(), value.to_owned()));
+        }
+    }
+
+    pub(super) fn has_several_packages(&self) -> bool {
+        let shown = self.atoms.iter().filter(|atom| atom.positive);
+        let mut names = shown.filter_map(|atom| Some(atom.package()?.question.name()));
+        names.next().is_some_and(|first| names.any(|name| name != first))
+    }
+}
