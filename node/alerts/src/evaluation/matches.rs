@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
 
 use aeterna_index::search::Finding;
+use aeterna_node_api::dependencies::{Dependency, Precision};
 use aeterna_repo::catalog::alerts::AlertMatch;
 
 /// Number of characters kept before the first match of a line. Events truncate long lines, which
@@ -26,7 +27,17 @@ fn shown(line: &str, offset: usize) -> String {
     }
 }
 
+/// Dependencies are compared by package and version, because the version is often on another line or in another file.
+fn dependency_line(dependency: Dependency) -> Line {
+    let note = if dependency.precision == Precision::Range { " (declared range)" } else { "" };
+    let text = format!("{} {}{note}", dependency.package, dependency.version);
+    Line { number: dependency.line, shown: text.clone(), text }
+}
+
 fn lines(found: &Finding) -> Vec<Line> {
+    if !found.dependencies.is_empty() {
+        return found.dependencies.iter().map(Dependency::from).map(dependency_line).collect();
+    }
     let mut lines = Vec::new();
     for chunk in &found.chunks {
         let content = match &chunk.decoded {

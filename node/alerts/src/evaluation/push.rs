@@ -11,13 +11,13 @@
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use aeterna_access::Actor;
 use aeterna_index::search::{
-    Finding, Gap, GapItem, GapReason, Limits, PreparedQuery, SearchFailure, SearchRequest, Visible,
-    new_query,
+    Gap, GapItem, GapReason, Limits, PreparedQuery, SearchFailure, SearchOutcome, SearchRequest,
+    Visible, affects_dependencies, new_query,
 };
 use aeterna_index::{FileEntry, ForgeTexts, Maintenance, Scratch};
 use aeterna_node_search::saved::resolve_sets;
@@ -29,7 +29,7 @@ use aeterna_repo::catalog::alerts::{
 };
 use aeterna_repo::catalog::pushes::{NO_COMMIT, Push};
 use aeterna_repo::collection::{is_of_documents, is_of_issues, is_of_pull_requests, tenant_of};
-use aeterna_repo::manager::PushReader;
+use aeterna_repo::manager::{PushReader, PushedFiles};
 use aeterna_repo::{ManagerError, RepoManager};
 use tokio::task::spawn_blocking;
 
@@ -51,6 +51,8 @@ const OWNERS_UNKNOWN: &str =
     "The owners of the changed files are not known, because `CODEOWNERS` is too large.";
 const NOT_PARSED: &str =
     "Some changed files that may match could not be parsed; `lang:` or `-path:` leaves them out.";
+const MANIFEST_UNREAD: &str = "Some changed files that may list the package could not be read; \
+    a search for the query names them.";
 
 /// Returns the events of a push, and sets its pull request.
 pub(super) async fn evaluate(
@@ -81,7 +83,7 @@ pub(super) async fn evaluate(
         let candidates = changes.candidates(watches)?;
         Ok::<_, EvaluationError>(Some((changes, candidates)).filter(|(_, all)| !all.is_empty()))
     };
-    let Some((mut changes, candidates)) = spawn_blocking(select).await?? else {
+    let Some((changes, candidates)) = spawn_blocking(select).await?? else {
         return Ok(Vec::new());
     };
 
@@ -153,6 +155,12 @@ struct Watch {
     kind: MatchKind,
 }
 
+impl Watch {
+    fn is_of_dependencies(&self) -> bool {
+        self.query.query().searches_dependencies()
+    }
+}
+
 fn watches(alerts: Vec<Alert>, queries: &Queries, record: &Record, push: &Push) -> Vec<Watch> {
     let (info, repository) = (record.info(), &record.repository);
     let texts = ForgeTexts {
@@ -181,6 +189,23 @@ struct Added {
     index: Scratch,
     /// Explanation for users, if a limit has left out files or commits.
     cut: Option<String>,
+    old_files: Vec<FileEntry>,
+    /// The index of `old_files`, built when the first new file matches.
+    old_index: OnceLock<Scratch>,
+}
+
+impl Added {
+    fn new(index: Scratch, cut: Option<String>, old_files: Vec<FileEntry>) -> Self {
+        Self { index, cut, old_files, old_index: OnceLock::new() }
+    }
+
+    fn old_index(&self, reader: &PushReader) -> Result<&Scratch, ManagerError> {
+        if let Some(index) = self.old_index.get() {
+            return Ok(index);
+        }
+        let index = reader.index_files(&self.old_files)?;
+        Ok(self.old_index.get_or_init(|| index))
+    }
 }
 
 /// The temporary indexes of one push. All methods block.
@@ -189,10 +214,9 @@ struct Changes {
     push: Push,
     reader: PushReader,
     files: Option<Added>,
+    /// All manifests and lock files, if the push changes any. A version can change with another file than its own.
+    manifests: Option<Added>,
     commits: Option<Added>,
-    old_files: Vec<FileEntry>,
-    /// The index of `old_files`, built when the first new file matches.
-    old_index: Option<Scratch>,
     started: Instant,
 }
 
@@ -208,25 +232,39 @@ impl Changes {
         if is_of_pull_requests(&record.repository.tenant) && reader.pull_request().is_none() {
             return Ok(None);
         }
-        let (mut files, mut commits, mut old_files) = (None, None, Vec::new());
-        if watches.iter().any(|watch| watch.query.history().is_none()) {
-            let mut pushed = reader.files()?;
+        let (mut files, mut manifests, mut commits) = (None, None, None);
+        let index = |mut pushed: PushedFiles| {
             if watches.iter().any(|watch| watch.query.asks_for_owners()) {
                 reader.add_code_owners(&mut pushed)?;
             }
-            files = Some(Added { index: reader.index_files(&pushed.new)?, cut: pushed.cut });
-            old_files = pushed.old;
+            let index = reader.index_files(&pushed.new)?;
+            Ok::<_, ManagerError>(Added::new(index, pushed.cut, pushed.old))
+        };
+        if watches.iter().any(|watch| watch.query.history().is_none()) {
+            let pushed = reader.files()?;
+            let mut changed = pushed.new.iter().chain(&pushed.old);
+            if watches.iter().any(Watch::is_of_dependencies)
+                && (pushed.cut.is_some() || changed.any(|file| affects_dependencies(&file.path)))
+            {
+                let mut all = reader.all_files(affects_dependencies)?;
+                all.cut = all.cut.or_else(|| pushed.cut.clone());
+                manifests = Some(index(all)?);
+            }
+            files = Some(index(pushed)?);
         }
         if watches.iter().any(|watch| watch.query.history().is_some()) {
             let (index, cut) = reader.index_commits()?;
-            commits = Some(Added { index, cut });
+            commits = Some(Added::new(index, cut, Vec::new()));
         }
-        let started = Instant::now();
-        Ok(Some(Self { record, push, reader, files, commits, old_files, old_index: None, started }))
+        Ok(Some(Self { record, push, reader, files, manifests, commits, started: Instant::now() }))
     }
 
     fn added(&self, watch: &Watch) -> Option<&Added> {
-        if watch.query.history().is_some() { self.commits.as_ref() } else { self.files.as_ref() }
+        match watch.query.history() {
+            Some(_) => self.commits.as_ref(),
+            None if watch.is_of_dependencies() => self.manifests.as_ref(),
+            None => self.files.as_ref(),
+        }
     }
 
     /// Keeps the alerts that may match. If a limit has left files or commits out of the index,
@@ -262,7 +300,7 @@ impl Changes {
     }
 
     fn events(
-        &mut self,
+        &self,
         manager: &RepoManager,
         watches: &[Watch],
     ) -> Result<Vec<NewAlertEvent>, EvaluationError> {
@@ -276,7 +314,7 @@ impl Changes {
             push.commit.clone_from(base);
             earlier = Self::index(manager, self.record.clone(), push, watches)?;
         }
-        watches.iter().filter_map(|watch| self.event(watch, earlier.as_mut()).transpose()).collect()
+        watches.iter().filter_map(|watch| self.event(watch, earlier.as_ref()).transpose()).collect()
     }
 
     /// Returns the forge's commit of a pull request that was searched.
@@ -287,20 +325,23 @@ impl Changes {
 
     /// Returns the matches that the push adds, and sets `cut` if some may be missing.
     fn added_matches(
-        &mut self,
+        &self,
         watch: &Watch,
         cut: &mut Option<String>,
     ) -> Result<Vec<AlertMatch>, EvaluationError> {
         let Some(added) = self.added(watch) else { return Ok(Vec::new()) };
         cut.clone_from(&added.cut);
         let new = self.search(&added.index, watch, cut)?;
-        let is_compared = watch.query.history().is_none() && !new.is_empty();
-        if is_compared && self.old_index.is_none() && !self.old_files.is_empty() {
-            self.old_index = Some(self.reader.index_files(&self.old_files)?);
+        // A manifest that cannot be read is reported only by the pushes that change it.
+        if let Some(changed) = self.files.as_ref().filter(|_| has_unread_manifests(&new))
+            && has_unread_manifests(&self.search(&changed.index, watch, cut)?)
+        {
+            cut.get_or_insert_with(|| MANIFEST_UNREAD.to_owned());
         }
-        let old = self.old_index.as_ref().filter(|_| is_compared);
-        let mut old =
-            old.map(|index| self.search(index, watch, cut)).transpose()?.unwrap_or_default();
+        let (new, mut old) = (new.results, Vec::new());
+        if !new.is_empty() && !added.old_files.is_empty() {
+            old = self.search(added.old_index(&self.reader)?, watch, cut)?.results;
+        }
         if self.reader.pull_request().is_some() {
             // `pr:` selects changed files, so a path matches as soon as the pull request changes its file.
             old.retain(|found| !found.chunks.is_empty());
@@ -319,13 +360,13 @@ impl Changes {
 
     /// `earlier` is the version of a pull request before the push. Its gaps are not reported again for the same files.
     fn event(
-        &mut self,
+        &self,
         watch: &Watch,
-        earlier: Option<&mut Self>,
+        earlier: Option<&Self>,
     ) -> Result<Option<NewAlertEvent>, EvaluationError> {
         let mut cut = None;
         let mut found = self.added_matches(watch, &mut cut)?;
-        let previous_head = earlier.as_ref().and_then(|earlier| earlier.head());
+        let previous_head = earlier.and_then(Self::head);
         if let Some(earlier) = earlier {
             if !found.is_empty() {
                 matches::subtract(&mut found, &earlier.added_matches(watch, &mut None)?);
@@ -368,13 +409,13 @@ impl Changes {
         Ok(Some(NewAlertEvent { alert, repository, key: self.push.key(), content }))
     }
 
-    /// Returns the results, and sets `cut` if some may be missing.
+    /// Sets `cut` if results may be missing.
     fn search(
         &self,
         index: &Scratch,
         watch: &Watch,
         cut: &mut Option<String>,
-    ) -> Result<Vec<Finding>, EvaluationError> {
+    ) -> Result<SearchOutcome, EvaluationError> {
         let is_cancelled = || self.reader.is_cancelled();
         if is_cancelled() {
             return Err(SearchFailure::Cancelled.into());
@@ -403,8 +444,12 @@ impl Changes {
         if let Some(reason) = has_more.or_else(|| answer.skipped.iter().find_map(explain)) {
             cut.get_or_insert_with(|| reason.to_owned());
         }
-        Ok(answer.results)
+        Ok(answer)
     }
+}
+
+fn has_unread_manifests(answer: &SearchOutcome) -> bool {
+    answer.skipped.iter().any(|gap| gap.reason == GapReason::ManifestUnread)
 }
 
 /// Returns the sentence with which an event reports a gap. Files that no search covers, such as very large ones, get none.

@@ -264,6 +264,38 @@ impl PushReader {
         Ok(files.unwrap_or_else(|| unread(UNREADABLE)))
     }
 
+    /// Returns the kept files before and after the push, changed or not. A pull request has only its changed files.
+    #[doc(hidden)]
+    pub fn all_files(&self, keep: fn(&[u8]) -> bool) -> Result<PushedFiles, ManagerError> {
+        let (Ok((base, commit)), None) = (&self.range, &self.pull_request) else {
+            let mut files = self.files()?;
+            files.old.retain(|file| keep(&file.path));
+            files.new.retain(|file| keep(&file.path));
+            return Ok(files);
+        };
+        let files = self.with_trees(|trees| {
+            let excluded = self.inner.excluded(self.push.repository);
+            let mut list = |commit: &ObjectId| {
+                let mut files = trees.list(commit)?.files;
+                files.retain(|file| keep(&file.path) && !excluded.has(&file.path));
+                Ok::<_, GitError>(files)
+            };
+            let new = list(commit)?;
+            let old = base.as_ref().map(list).transpose()?.unwrap_or_default();
+            let (count, cut) = (new.len(), self.cut.map(str::to_owned));
+            let mut files = within_limits(trees, PushedFiles { new, old, cut });
+            if files.new.len() < count {
+                let searched = files.new.len();
+                files.cut = Some(format!(
+                    "The repository is too large: only {searched} of the {count} files that the alert needs were searched."
+                ));
+            }
+            Ok(files)
+        })?;
+        let unread = || PushedFiles { cut: Some(UNREADABLE.to_owned()), ..PushedFiles::default() };
+        Ok(files.unwrap_or_else(unread))
+    }
+
     /// Indexes `files` as the only files of the pushed revision.
     pub fn index_files(&self, files: &[FileEntry]) -> Result<Scratch, ManagerError> {
         let (name, commit) = (self.push.revision.clone(), self.push.commit.clone());
