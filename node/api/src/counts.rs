@@ -24,7 +24,7 @@ pub struct CountParameters {
     /// The query, with its qualifiers.
     pub q: String,
     /// `repo`, `folder`, `lang`, `owner`, the number of a group of a regular expression (0 is the whole match), or
-    /// `$NAME` for a named group or a variable of a structural pattern.
+    /// `$NAME` for a named group or a variable of a structural pattern. With `type:dependency`, also `package` or `version`.
     pub by: String,
     /// Number of values to list, the most frequent first; default 100.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -96,9 +96,11 @@ fn relation(is_exact: bool) -> Relation {
     if is_exact { Relation::Eq } else { Relation::Gte }
 }
 
-/// Returns whether a gap turns counts into lower bounds. As in a search, files whose text is not indexed do not.
+/// Returns whether a gap turns counts into lower bounds. As in a search, files whose text is not indexed do not,
+/// except for manifests.
 pub fn lowers_counts(skipped: &Skipped) -> bool {
     skipped.reason != GapReason::FileNotIndexed.as_str()
+        || skipped.gap_reason() == Some(GapReason::ManifestUnread)
 }
 
 /// Adds a gap of a further search, or only its items if it is known.

@@ -35,9 +35,12 @@ pub mod cluster_events;
 pub mod commits;
 mod compat;
 pub mod connections;
+#[doc(hidden)]
+pub mod copies;
 pub mod counts;
 pub mod credentials;
 mod decoded;
+pub mod dependencies;
 pub mod facets;
 pub mod frames;
 mod gaps;

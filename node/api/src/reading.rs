@@ -37,6 +37,7 @@ pub async fn instead_of<E, F: Future<Output = Result<SearchAnswer, E>>>(
 pub fn other_kinds(query: &Query) -> Vec<(TicketKind, Query)> {
     let finds_files = query.options().is_some_and(|all| all.result_type == ResultType::File);
     let is_of_code = finds_files && query.about() == About::Code && query.history_kind().is_none();
-    let kinds = TicketKind::ALL.into_iter().filter(|_| is_of_code);
+    let kinds =
+        TicketKind::ALL.into_iter().filter(|_| is_of_code && !query.searches_dependencies());
     kinds.map(|kind| (kind, query.with_type(kind.as_str()))).collect()
 }

@@ -55,7 +55,9 @@ impl From<&Gap> for Completeness {
     fn from(gap: &Gap) -> Self {
         use GapReason::{FileNotIndexed, IndexStale, RepositoryNotIndexed, RevisionNotIndexed};
         match (gap.reason, gap.reason.broad()) {
-            (GapReason::LastChangeUnknown, _) | (_, IndexStale) => Self::Uncertain,
+            (GapReason::LastChangeUnknown | GapReason::ManifestUnread, _) | (_, IndexStale) => {
+                Self::Uncertain
+            }
             (_, FileNotIndexed | RevisionNotIndexed) => Self::Indexed,
             // A repository that disappears during a pipe has no name.
             (_, RepositoryNotIndexed) if !gap.items.is_empty() => Self::Indexed,
@@ -88,6 +90,7 @@ mod tests {
             (&[GapReason::IndexStale], Uncertain),
             (&[GapReason::HistoryCut], Uncertain),
             (&[GapReason::LastChangeUnknown], Uncertain),
+            (&[GapReason::ManifestUnread], Uncertain),
         ] {
             let mut outcome = SearchOutcome::default();
             outcome.complete = false;

@@ -12,6 +12,7 @@ use serde::Serialize;
 use time::OffsetDateTime;
 
 use super::changes::{Change, MatchedHunk};
+use super::dependencies::Dependency;
 use super::origin::{PullRequest, Submodule};
 use super::search::{ForgePage, SearchResult};
 use super::{json, time_of};
@@ -70,6 +71,11 @@ fn write_before_chunks(found: &Finding, into: &mut Vec<u8>) {
     }
     if let Some(place) = found.submodule.as_deref() {
         field(into, "\"submodule\":", &Submodule::new(&place.repository, &place.path));
+        into.push(b',');
+    }
+    if !found.dependencies.is_empty() {
+        let all = Vec::from_iter(found.dependencies.iter().map(Dependency::from));
+        field(into, "\"dependencies\":", &all);
         into.push(b',');
     }
     write_string(into, "\"type\":", kind);

@@ -1,5 +1,7 @@
 //! `/openapi.json`, generated from the handlers' types.
 
+use aeterna_node_api::copies::Copies;
+use aeterna_node_api::dependencies::Dependency;
 use aeterna_node_api::origin::{Origin, PullRequest, Submodule};
 use aeterna_node_api::problem::{PROBLEM_TYPE, ProblemBody};
 use aeterna_node_api::search::SearchResult;
@@ -34,7 +36,7 @@ use utoipa::{OpenApi, PartialSchema, ToSchema};
         (name = "sourcegraph", description = "For Sourcegraph's commands `src search` and `src code-intel upload`"),
         (name = "cedar-agent", description = "For OPAL's client, which keeps policies in git"),
     ),
-    components(schemas(ProblemBody, PullRequest, Submodule)),
+    components(schemas(ProblemBody, Copies, PullRequest, Submodule, Dependency)),
 )]
 struct Base;
 

@@ -176,6 +176,7 @@ impl PastedText {
         let typed = if is_report { filters } else { query };
         let is_of_lines = typed.about() == About::Code
             && typed.history_kind().is_none()
+            && !query.searches_dependencies()
             && !filters.searches_pull_requests()
             && !OTHER_SEARCHES.into_iter().any(|qualifier| filters.has(qualifier));
         (is_pasted && is_of_lines).then_some(pasted)

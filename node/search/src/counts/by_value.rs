@@ -22,6 +22,8 @@ enum By {
     Folder,
     Language,
     Owner,
+    /// `package` or `version`.
+    Dependency(String),
     /// A group's number, or `$NAME`.
     Capture(String),
 }
@@ -35,6 +37,7 @@ impl By {
             "folder" => Self::Folder,
             "lang" | "language" => Self::Language,
             "owner" => Self::Owner,
+            "package" | "version" => Self::Dependency(text.to_owned()),
             _ if text.parse::<u16>().is_ok() => Self::Capture(text.to_owned()),
             // Shells expand `$X`, so a variable may lack its sign.
             _ if is_name && (name != text || !name.contains(char::is_lowercase)) => {
@@ -43,7 +46,7 @@ impl By {
             _ => {
                 let detail = format!(
                     "matches cannot be counted by `{text}`; choose `repo`, `folder`, `lang`, `owner`, \
-                     the number of a group, or `$NAME`"
+                     `package`, `version`, the number of a group, or `$NAME`"
                 );
                 return Err(Problem::parameter("by", detail));
             }
@@ -55,7 +58,7 @@ impl By {
         match self {
             Self::Repository | Self::Folder | Self::Language => String::new(),
             Self::Owner => Qualifier::listing_values("owner"),
-            Self::Capture(name) => Qualifier::listing_values(name),
+            Self::Dependency(name) | Self::Capture(name) => Qualifier::listing_values(name),
         }
     }
 
@@ -75,7 +78,7 @@ impl By {
             Self::Owner if value.is_empty() => negated(&Qualifier::owned_by("")),
             Self::Owner if value.contains(['(', ')', '"', '\\', '[']) => return None,
             Self::Owner => Qualifier::owned_by(value),
-            Self::Capture(name) => Qualifier::having_value(name, value),
+            Self::Dependency(name) | Self::Capture(name) => Qualifier::having_value(name, value),
         })
     }
 }
@@ -119,6 +122,7 @@ impl Reader {
                 let owners = result.values?.into_iter().map(|one| self.owner(one.value));
                 BTreeSet::from_iter(owners).into_iter().map(whole).collect()
             }
+            By::Dependency(_) => result.values?,
             By::Capture(_) => {
                 let mut values = result.values?;
                 let rest = count.saturating_sub(values.iter().map(|one| one.count).sum());
@@ -156,6 +160,10 @@ pub(super) fn count(
 ) -> Result<Counts, Problem> {
     let limit = within("limit", parameters.limit.unwrap_or(DEFAULT_LIMIT), 1, MAX_VALUES as u64)?;
     let by = By::read(&parameters.by)?;
+    let is_of_text = counter.query().tree().is_ok_and(|tree| !tree.mode.dependencies);
+    if matches!(by, By::Dependency(_)) && is_of_text {
+        return Err(refused(&format!("counting by {} needs `type:dependency`", parameters.by)));
+    }
     match (&by, counter.kind_without_values()) {
         (By::Repository, _) | (_, None) | (By::Folder | By::Language, Some(ResultType::Symbol)) => {
         }

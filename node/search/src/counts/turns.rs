@@ -34,7 +34,7 @@ const PART_PER_LISTING: u32 = 4;
 const OTHER_TERMS_BYTES: usize = 64;
 
 pub(super) fn lowers_counts(gap: &Gap) -> bool {
-    gap.reason.broad() != GapReason::FileNotIndexed
+    gap.reason.broad() != GapReason::FileNotIndexed || gap.reason == GapReason::ManifestUnread
 }
 
 /// Where the next turn starts.
@@ -234,6 +234,10 @@ impl<'a> Turns<'a> {
         let mut tally = self.counter.count_resolved(query, &mut |result: SearchResult| {
             if !self.lists_days {
                 return one_value(&self.revisions[days.start], &result);
+            }
+            // The matches of one manifest differ between days if its lock file does.
+            if self.query.searches_dependencies() {
+                return result.values;
             }
             let count = matches_of(&result);
             Some(result.values?.into_iter().map(|one| FacetValue { count, ..one }).collect())

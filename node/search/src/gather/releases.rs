@@ -35,17 +35,23 @@ pub(super) fn has_test_filter(query: &Query) -> bool {
 /// Returns the reason why a member of the cluster cannot read a query, if there is one.
 #[doc(hidden)]
 pub fn refusal_by_earlier_release(cluster: &Cluster, query: &Query) -> Option<String> {
-    let term = match query.searches_pull_requests() {
-        true => "pr:",
-        false => has_test_filter(query).then_some("is:test")?,
+    let (term, minor) = match query.searches_pull_requests() {
+        _ if query.searches_dependencies() => ("type:dependency", 5),
+        true => ("pr:", 4),
+        false => has_test_filter(query).then_some(("is:test", 4))?,
     };
     let map = cluster.map();
-    map.members().keys().find_map(|node| unknown_term(cluster, node, term))
+    map.members().keys().find_map(|node| unknown_term(cluster, node, term, minor))
 }
 
-/// Returns the reason why a node cannot read a term that is new in 0.4.0, if there is one.
-pub(super) fn unknown_term(cluster: &Cluster, node: &NodeName, term: &str) -> Option<String> {
-    runs_before(cluster, node, 4)?.then(|| {
+/// Returns the reason why a node cannot read a term that is new in `0.MINOR`, if there is one.
+pub(super) fn unknown_term(
+    cluster: &Cluster,
+    node: &NodeName,
+    term: &str,
+    minor: u32,
+) -> Option<String> {
+    runs_before(cluster, node, minor)?.then(|| {
         format!("{node} runs an earlier release, which does not know `{term}`; upgrade it first")
     })
 }

@@ -7,6 +7,8 @@ use std::time::Duration;
 use aeterna_cluster::name::NodeName;
 use aeterna_cluster::peers::Caller as CallingNode;
 use aeterna_cluster::shard_map::MAX_SHARDS;
+use aeterna_node_request::Server;
+use aeterna_node_request::access::isolated;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_service::cluster::Cluster;
 use aeterna_node_service::telemetry::traces;
@@ -80,6 +82,9 @@ impl PartService {
 
     async fn start(&self, request: Request<proto::SearchRequest>) -> Result<Parts, Status> {
         let state = &self.state;
+        if state.is_isolated() {
+            return Err(Status::unavailable(isolated().detail()));
+        }
         let node = calling_node(&request)?;
         let (metadata, extensions, message) = request.into_parts();
         if message.shards.len() > MAX_SHARDS as usize {
@@ -98,7 +103,7 @@ impl PartService {
             wire::decode_request(&state.config, &by, &metadata, extensions.get(), message)?;
         // Such a node would add its own matches of the text `pr:open`, and call the answer complete.
         if request.query().searches_pull_requests()
-            && let Some(detail) = unknown_term(&self.cluster, &key.0, "pr:")
+            && let Some(detail) = unknown_term(&self.cluster, &key.0, "pr:", 4)
         {
             let problem = Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail);
             return Err(wire::refusal_status(problem));

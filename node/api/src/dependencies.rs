@@ -1,0 +1,81 @@
+//! The packages in the results of `type:dependency`.
+
+use std::fmt;
+
+use aeterna_index::search::{DependencyEntry, DependencyVersion};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// A package that a manifest or lock file lists.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Dependency {
+    /// 1-based number of the line that names the package.
+    pub line: u32,
+    /// `npm`, `go`, `pypi`, `cargo` or `maven`.
+    pub ecosystem: String,
+    /// The real name of the package, also if the file uses an alias. For Maven, `group:artifact`.
+    pub package: String,
+    /// A version, a declared range, or `unknown`.
+    pub version: String,
+    pub precision: Precision,
+    /// Whether the project itself asks for the package; absent if the file does not say.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub direct: Option<bool>,
+    /// For a line of a manifest, the path of the lock file that gives its version.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub locked_by: Option<String>,
+}
+
+/// How well the version of a dependency is known.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+#[schema(as = VersionPrecision)]
+pub enum Precision {
+    Exact,
+    /// A declared range allows a matching version, and no lock file decides.
+    Range,
+    /// The version cannot be resolved, so it may match.
+    #[serde(other)]
+    Unknown,
+}
+
+impl Dependency {
+    /// Returns short remarks for people: where the version comes from, and whether the dependency is direct.
+    pub fn notes(&self) -> Vec<String> {
+        let range = (self.precision == Precision::Range).then(|| "declared range".to_owned());
+        let lock = self.locked_by.as_ref().map(|path| format!("locked by {path}"));
+        let direct = self.direct.map(|direct| if direct { "direct" } else { "indirect" });
+        [range, lock, direct.map(str::to_owned)].into_iter().flatten().collect()
+    }
+}
+
+impl fmt::Display for Dependency {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.package, self.version)?;
+        match self.notes().as_slice() {
+            [] => Ok(()),
+            notes => write!(f, " ({})", notes.join(", ")),
+        }
+    }
+}
+
+#[doc(hidden)]
+impl From<&DependencyEntry> for Dependency {
+    fn from(entry: &DependencyEntry) -> Self {
+        Self {
+            line: entry.line,
+            ecosystem: entry.ecosystem.name().to_owned(),
+            package: entry.package.clone(),
+            version: entry.version.to_string(),
+            precision: match entry.version {
+                DependencyVersion::Exact(_) => Precision::Exact,
+                DependencyVersion::Range(_) => Precision::Range,
+                DependencyVersion::Unknown => Precision::Unknown,
+            },
+            direct: entry.direct,
+            locked_by: entry.locked_by.clone(),
+        }
+    }
+}
