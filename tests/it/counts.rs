@@ -49,7 +49,7 @@ fn alerts(answer: &Value) -> Vec<&str> {
         .collect()
 }
 
-fn counts(get: impl Fn(&str) -> Reply, query: &str, by: &str) -> Value {
+pub fn counts(get: impl Fn(&str) -> Reply, query: &str, by: &str) -> Value {
     let answer = get(&format!("/api/v1/search/counts?q={}&by={}", escape(query), escape(by)));
     assert_eq!(answer.json()["complete"], true, "{query} by {by}: {}", answer.text());
     answer.json()["values"].take()
@@ -57,7 +57,7 @@ fn counts(get: impl Fn(&str) -> Reply, query: &str, by: &str) -> Value {
 
 /// Returns `count value` for each row, and checks that the row's query finds as many matches.
 #[track_caller]
-fn rows(get: impl Fn(&str) -> Reply, values: &Value) -> Vec<String> {
+pub fn rows(get: impl Fn(&str) -> Reply, values: &Value) -> Vec<String> {
     let row = |one: &Value| {
         let query = one["query"].as_str().unwrap();
         let found = get(&format!("/api/v1/search?q={}", escape(query))).json();

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use super::{LOOPBACK, create, feed_target, feed_texts, options};
 use crate::access::{ADMINISTRATOR, Guarded};
 use crate::credentials::PLAIN;
+use crate::dependencies::{AFFECTED, MANIFEST, listed, lock};
 use crate::forges::{Forge, soon, succeeded};
 use crate::harness::{MailServer, Server, ServerOptions, WebhookReceiver};
 use crate::pull_requests::{events, fake_pull_request, lines};
@@ -100,6 +101,24 @@ fn only_what_a_pull_request_had_not_added_before_is_new() {
     assert_eq!(reported("owned", 1), ["old.txt:2:needle one"]);
     assert_eq!(reported("code", 2), ["old.txt:1:needle of merge", "old.txt:1:needle of rebase"]);
     reported("other", 0);
+}
+
+#[test]
+fn a_pull_request_that_locks_an_affected_version_is_found_and_reported() {
+    let (forge, server) = (forge(), Server::start_with(&ServerOptions::set(&[PLAIN])));
+    connect(&server, &forge);
+    let query = format!("{AFFECTED} pr:open");
+    create(&server, &json!({"name": "lodash", "query": query}));
+    commit(&forge, "new.txt", "a note\n");
+    commit(&forge, "package.json", MANIFEST);
+    let affected = ["acme/app:package.json:2 4.17.21", "acme/app:yarn.lock:3 4.17.21"];
+    for (version, expected) in [("4.17.23", &[][..]), ("4.17.21", &affected[..])] {
+        commit(&forge, "yarn.lock", &lock(version));
+        publish(&server, &forge, version);
+        assert_eq!(listed(&server.search(&query, "")), expected);
+    }
+    let reported = lines(&events(server.address, "lodash", 1));
+    assert_eq!(reported, ["package.json:2:lodash 4.17.21", "yarn.lock:3:lodash 4.17.21"]);
 }
 
 #[test]

@@ -50,6 +50,7 @@ fn open() -> (Git, String) {
     let files = [
         ("go.mod", "module example.com/open/v0\n"),
         ("main.go", MAIN),
+        ("requirements.txt", "flask==2.0.0\n"),
         ("cart/cart.go", "package cart\n\nfunc Total() int { return 1 }\n"),
         ("wheel.rs", "/// A timer wheel, which tracks each deadline.\npub struct TimerWheel;\n"),
         ("sleep.rs", "fn sleep(deadline: u64) {\n    timer.wait(deadline);\n}\n"),
@@ -63,6 +64,8 @@ fn hidden() -> (Git, String) {
     let files = [
         ("go.mod", "module example.com/secret/plans\n"),
         ("text/text.go", TEXT),
+        ("requirements.txt", "flask==1.0.0\n"),
+        ("Gemfile", "gem 'rails'\n"),
         ("nest.py", "def heron():\n    pass  # The timer wheel tracks deadlines in the nest.\n"),
         ("old.txt", "retired qzxvv\n"),
     ];

@@ -1,6 +1,7 @@
 //! Counts and trends of a folder.
 
 use super::User;
+use crate::dependencies::{AFFECTED, lock, locked};
 use crate::harness::Git;
 
 #[test]
@@ -26,4 +27,16 @@ fn a_trend_counts_the_same_files_on_every_day_and_a_hidden_file_names_the_owners
     assert_eq!(owners(), ["1\t@acme/pay"]);
     git.write(".github/CODEOWNERS", b"/pay/ @uncommitted\n");
     assert_eq!(owners(), ["1\t@uncommitted"]);
+}
+
+#[test]
+fn an_uncommitted_lock_file_decides_the_versions_of_a_folder() {
+    let (git, user) = (locked("shop", "4.17.23"), User::new());
+    let gate =
+        || user.run(&git.path(), &["search", "--local", "--require-complete", AFFECTED]).code;
+    assert_eq!(gate(), 1);
+    git.write("yarn.lock", lock("4.17.21").as_bytes());
+    assert_eq!(gate(), 0);
+    let versions = user.search(&git.path(), &["--count-by", "version", "type:dependency lodash"]);
+    assert_eq!(versions, ["2\t4.17.21"]);
 }

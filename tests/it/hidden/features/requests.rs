@@ -39,6 +39,12 @@ const OLD_COMMITS: &[(Outsider, &str)] = &[
     (Empty, "repo:secret/plans rev:main~1 retired"),
 ];
 
+const DEPENDENCIES: &[(Outsider, &str)] = &[
+    (Finds, "type:dependency flask"),
+    // Only a gap names the file.
+    (Empty, "type:dependency rails"),
+];
+
 const QUESTIONS: &[(Outsider, &str)] = &[
     (Finds, "how does the timer wheel track sleep deadlines"),
     (Finds, "patterntype:question how does the timer wheel track sleep deadlines"),
@@ -110,6 +116,7 @@ pub fn all(old: &str, own: &str) -> Vec<(Outsider, String)> {
     for (queries, variants) in [
         (HISTORY, &["", "&facets=true", "&pageSize=1"][..]),
         (OLD_COMMITS, &[""]),
+        (DEPENDENCIES, &[""]),
         (QUESTIONS, &[""]),
         (SETS, &["", "&facets=true"]),
     ] {
