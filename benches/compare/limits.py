@@ -34,6 +34,9 @@ SETTINGS = {
     "AETERNA_CLUSTER_HEARTBEAT_TIMEOUT_SECONDS": "3600",
     # The index of commits takes processor time, and asks the forge nothing.
     "AETERNA_HISTORY_MAX_COMMITS": "0",
+    # Nodes read the system's certificates once a minute, and the models need none.
+    "SSL_CERT_FILE": os.devnull,
+    "SSL_CERT_DIR": "",
 }
 # A longer jump would let the lease of a waiting poll expire.
 JUMP_SECONDS = 20
@@ -198,16 +201,20 @@ class Run:
     def __init__(self, options: argparse.Namespace, nodes: Nodes, model: Model) -> None:
         self.options, self.nodes, self.model = options, nodes, model
         self.clock, self.forge, self.organisation = model.clock, model.forge, model.forge.organisation
-        self.pushes, self.tickets, self.announced, self.silent = (Delays(self.clock) for _ in range(4))
+        self.pushes, self.tickets, self.announced, self.silent, self.direct = (Delays(self.clock) for _ in range(5))
+        self.removals = [self.announced, self.silent, self.direct]
         self.forge.on_fetch, self.forge.on_ticket = self.pushes.end, self.tickets.end
         self.callers: dict[int, dict[str, str]] = {}
         self.removed: list[tuple[int, Repository]] = []
         self.checks: Counter[str] = Counter()
         self.started, self.reported = self.clock.now(), time.monotonic()
         self.empty_megabytes = self.megabytes = nodes.megabytes()
-        self.webhook = self.connect()
+        self.is_cut = False
+        signal.signal(signal.SIGUSR1, self.cut)
+        self.connection = self.connect()
+        self.webhook = nodes.api(f"connections/{self.connection}")["webhook"]
 
-    def connect(self) -> dict[str, str]:
+    def connect(self) -> str:
         secret, url = self.nodes.folder / "credential", self.forge.url
         arguments = ["credential", "add", url, "--allow-http", "--file", str(secret)]
         secret.write_text(TOKEN)
@@ -218,7 +225,7 @@ class Run:
         self.nodes.command(*arguments, settings=settings)
         wanted = {"permissions": "forge", "pullRequests": not self.options.only_code, "filter": {"issues": not self.options.only_code}}
         connection = self.nodes.api("connections", {"url": f"{url}/acme", "kind": self.forge.kind, **wanted})
-        return self.nodes.api(f"connections/{connection['id']}")["webhook"]
+        return connection["id"]
 
     def step(self) -> None:
         """Skips time if the nodes are idle. Otherwise real time passes."""
@@ -291,12 +298,29 @@ class Run:
             team.members.remove(person)
         self.removed.append((person, repository))
         began = self.clock.now()
-        (self.announced if has_webhook else self.silent).begin(person, began)
+        (self.announced if has_webhook else self.silent).begin((person, repository), began)
         if has_webhook:
             with closing(self.nodes.connect(person % len(self.nodes.addresses))) as connection:
                 request(connection, self.webhook["path"], *self.forge.removal(person, team, self.webhook["secret"]))
             while not self.check_removed(person, repository) and self.clock.now() - began < WEBHOOK_SECONDS:
                 time.sleep(0.05)
+
+    def remove_direct(self) -> None:
+        """Takes a repository from a person who is in none of its teams, without a webhook."""
+        candidates = [
+            (person, one)
+            for one in self.organisation.repositories
+            for person in one.collaborators
+            if not any(person in team.members for team in one.teams)
+        ]
+        if candidates and self.check_member(*(chosen := self.organisation.random.choice(candidates))):
+            with self.model.lock:
+                chosen[1].collaborators.remove(chosen[0])
+            self.removed.append(chosen)
+            self.direct.begin(chosen, self.clock.now())
+
+    def is_awaited(self, person: int, repository: Repository) -> bool:
+        return any((person, repository) in delays.waiting for delays in self.removals)
 
     def check_member(self, person: int, repository: Repository) -> bool:
         is_found = all(self.finds(person, repository))
@@ -305,18 +329,18 @@ class Run:
 
     def check_removed(self, person: int, repository: Repository) -> bool:
         answers = set(self.finds(person, repository))
-        if person not in self.announced.waiting | self.silent.waiting:
+        if not self.is_awaited(person, repository):
             self.checks.update(former=1, returned=True in answers)
         elif answers == {False}:
-            self.announced.end(person)
-            self.silent.end(person)
+            for delays in self.removals:
+                delays.end((person, repository))
         return answers == {False}
 
     def check(self) -> None:
         random = self.organisation.random
         repository = random.choice(self.organisation.repositories)
         self.check_member(min(repository.readers()), repository)
-        waiting = [one for one in self.removed if one[0] in self.announced.waiting | self.silent.waiting]
+        waiting = [one for one in self.removed if self.is_awaited(*one)]
         for person, repository in waiting + random.sample(self.removed, min(1, len(self.removed))):
             self.check_removed(person, repository)
 
@@ -333,24 +357,41 @@ class Run:
     def follow(self) -> dict[str, str]:
         start, options = self.clock.now(), self.options
         plan = [(options.pushes, self.push), (options.discussions, self.discuss), (1, lambda: self.remove(True))]
-        for hour in range(options.hours):
-            if hour % 4 == 0:
+        hours = 0
+        while hours < options.hours and not (hours and self.is_cut):
+            if hours % 2 == 0:
                 self.remove(False)
-            self.work(HOUR, plan)
+                self.remove_direct()
+            hours += 1
+            self.work(start + hours * HOUR - self.clock.now(), plan)
+            figures = self.figures(start, hours) | {"a removal with a webhook": str(self.announced)}
+            print(" | ".join(f"{row}: {value}" for row, value in figures.items()), file=sys.stderr)
         self.work(SETTLED_SECONDS, [])
-        hours, sent, counted = [0] * options.hours, Counter[str](), Counter[str]()
+        sent, counted = Counter[str](), Counter[str]()
         for at, route, cost in self.model.requests:
-            if 0 <= at - start < options.hours * HOUR:
-                hours[int(at - start) // HOUR] += cost
+            if 0 <= at - start < hours * HOUR:
                 sent[route] += 1
                 counted[route] += cost
         for route, count in sent.most_common():
-            print(f"{count / len(hours):7.0f} an hour, {counted[route] / len(hours):5.0f} counted: {route}", file=sys.stderr)
+            print(f"{count / hours:7.0f} an hour, {counted[route] / hours:5.0f} counted: {route}", file=sys.stderr)
+        print(self.nodes.api(f"connections/{self.connection}")["budget"], file=sys.stderr)
+        return self.figures(start, hours)
+
+    def cut(self, *_: object) -> None:
+        self.is_cut = True
+
+    def figures(self, start: float, hours: int) -> dict[str, str]:
+        counted = [0] * hours
+        for at, _, cost in self.model.requests:
+            if 0 <= at - start < hours * HOUR:
+                counted[int(at - start) // HOUR] += cost
         return {
-            "counted requests an hour: mean, most": f"{statistics.mean(hours):,.0f}, {max(hours):,}",
+            "measured hours": str(hours),
+            "counted requests an hour: mean, most": f"{statistics.mean(counted):,.0f}, {max(counted):,}",
             "a push is fetched": str(self.pushes),
             "a changed issue is read": str(self.tickets),
-            "a removal without a webhook": str(self.silent),
+            "a removal from a team without a webhook": str(self.silent),
+            "a direct member's removal without a webhook": str(self.direct),
         }
 
     def pause(self) -> dict[str, str]:
@@ -383,7 +424,7 @@ def measure(name: str, options: argparse.Namespace, folder: Path) -> dict[str, s
     ):
         threading.Thread(target=model.serve_forever, daemon=True).start()
         try:
-            nodes.environment |= clock.environment
+            nodes.environment |= clock.environment | {"AETERNA_FORGES_REQUESTS_PER_HOUR": str(options.allowance or 0)}
             if options.nodes == 1:
                 nodes.start_single()
             else:
@@ -414,11 +455,12 @@ def main() -> None:
         ("--people", 1000, "members of the organisation"),
         ("--pushes", 100, "pushes an hour"),
         ("--discussions", 50, "new issues, pull requests and comments an hour"),
-        ("--hours", 24, "hours to measure after the first reading"),
+        ("--hours", 24, "hours to measure after the first reading; SIGUSR1 makes the current one the last"),
         ("--nodes", 3, "nodes; 1 is a server without a cluster"),
         ("--seed", 1, "seed of the organisation and its work"),
     ]:
         parser.add_argument(option, type=positive, default=default, metavar="N", help=f"{meaning} (default: {default})")
+    parser.add_argument("--allowance", type=positive, metavar="N", help="forges.requests_per_hour (default: half of the limit)")
     parser.add_argument("--only-code", action="store_true", help="connect without --issues and --pull-requests")
     parser.add_argument("--only-pause", action="store_true", help="skip the hours between the first reading and the pause")
     parser.add_argument("--keep", type=Path, metavar="DIR", help="a new folder for the nodes' data and the log of requests")

@@ -17,6 +17,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
+from functools import cache, cached_property
 from typing import Any
 from urllib.parse import unquote, urlencode
 
@@ -43,7 +44,7 @@ class Request:
     def is_git(self) -> bool:
         return ".git/" in self.path
 
-    @property
+    @cached_property
     def route(self) -> str:
         return re.sub(r"\d+", "N", unquote(re.sub(r"^/api/(v\d/)?", "", self.path)))
 
@@ -93,6 +94,7 @@ class Limit:
         return {prefix + name: str(value) for name, value in values.items()}
 
 
+@cache
 def stamp(at: float) -> str:
     return time.strftime("%FT%TZ", time.gmtime(at))
 
@@ -295,7 +297,8 @@ class Github(Forge):
         query = request.query
         terms = dict(term.split(":", 1) for term in query["q"].split())
         since = datetime.fromisoformat(terms["updated"].lstrip(">=")).timestamp()
-        searched = (one for one in self.organisation.tickets if one.repository.id <= MAX_SEARCHED_REPOSITORIES)
+        named = [self.repository(name) for name in re.findall(r"repo:(\S+)", query["q"])]
+        searched = (ticket for one in (named or self.organisation.repositories)[:MAX_SEARCHED_REPOSITORIES] for ticket in one.tickets)
         tickets = (one for one in searched if bool(one.head) != (terms["is"] == "issue"))
         found = by_time(tickets, since, query.get("sort", ""), query.get("order"))
         summary: Json = {"total_count": len(found), "incomplete_results": False}
