@@ -20,6 +20,11 @@ const OVERLAP_SECONDS: i64 = 600;
 const MAX_TICKET_PAGES: usize = 10;
 /// After more pages of pushes, fetching all repositories is no more work.
 const MAX_PUSH_PAGES: usize = 100;
+/// Repositories that one search names, and the bytes of their names. Both keep its URL short.
+const MAX_NAMED: usize = 100;
+const MAX_NAMED_BYTES: usize = 3_500;
+/// Entries that a cursor takes over from another. Further ones are reported by both.
+const MAX_SKIPPED: usize = 1_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Feed {
@@ -43,7 +48,14 @@ impl FeedCursor {
         Self { since: at.unix_timestamp() - OVERLAP_SECONDS, seen: BTreeMap::new() }
     }
 
-    fn time(&self) -> OffsetDateTime {
+    /// Keeps this cursor from reporting what another has reported about some repositories.
+    pub fn skip_reported(&mut self, other: &Self, has: &dyn Fn(&str) -> bool) {
+        let reported = other.seen.iter().filter(|(key, _)| key.split(' ').next().is_some_and(has));
+        let room = MAX_SKIPPED.saturating_sub(self.seen.len());
+        self.seen.extend(reported.take(room).map(|(key, at)| (key.clone(), *at)));
+    }
+
+    pub fn time(&self) -> OffsetDateTime {
         OffsetDateTime::from_unix_timestamp(self.since).unwrap_or(OffsetDateTime::UNIX_EPOCH)
     }
 
@@ -147,6 +159,21 @@ impl<'a> Reading<'a> {
         Ok(true)
     }
 
+    /// An App must search for issues and pull requests separately.
+    async fn search(mut self, scopes: &[String]) -> Result<Option<Changes>, ForgeError> {
+        let since = self.changes.cursor.text();
+        for scope in scopes {
+            for kind in ["issue", "pull-request"] {
+                let words = format!("{scope} is:{kind} updated:>={since}");
+                let query = [("q", words.as_str()), ("sort", "updated"), ("order", "asc"), SIZE];
+                if !self.tickets(&["search", "issues"], &query).await? {
+                    return Ok(None);
+                }
+            }
+        }
+        Ok(Some(Changes { is_from_search: true, ..self.finish() }))
+    }
+
     fn finish(mut self) -> Changes {
         let FeedCursor { since, seen } = &mut self.changes.cursor;
         *since = self.until;
@@ -186,16 +213,28 @@ pub(crate) async fn github_tickets(
     if http.has_login() && reading.tickets(&list_of("orgs", owner, "issues"), &query).await? {
         return Ok(Some(reading.finish()));
     }
-    // That list is only for members. An App has to search, for issues and pull requests separately.
+    // That list is only for members, so an App has to search.
     let Some(owner) = owner else { return Ok(None) };
-    for kind in ["issue", "pull-request"] {
-        let words = format!("user:{owner} is:{kind} updated:>={since}");
-        let query = [("q", words.as_str()), ("sort", "updated"), ("order", "asc"), SIZE];
-        if !reading.tickets(&["search", "issues"], &query).await? {
-            return Ok(None);
+    reading.search(&[format!("user:{owner}")]).await
+}
+
+pub(crate) async fn github_tickets_in(
+    http: &Http,
+    names: &[&str],
+    cursor: &FeedCursor,
+) -> Result<Option<Changes>, ForgeError> {
+    let mut scopes: Vec<String> = Vec::new();
+    for name in names {
+        let has_room = |last: &&mut String| {
+            last.len() < MAX_NAMED_BYTES && last.split(' ').count() < MAX_NAMED
+        };
+        match scopes.last_mut().filter(has_room) {
+            Some(last) => last.extend([" repo:", name]),
+            None => scopes.push(format!("repo:{name}")),
         }
     }
-    Ok(Some(Changes { is_from_search: true, ..reading.finish() }))
+    let reading = Reading::new(http, cursor);
+    if scopes.is_empty() { Ok(Some(reading.changes)) } else { reading.search(&scopes).await }
 }
 
 /// Confidential issues count too, because one that has just become confidential must leave the index.
@@ -294,6 +333,22 @@ mod tests {
         *server.answers.lock().unwrap() =
             &[(ISSUES, 200, r#"{"incomplete_results":true,"items":[]}"#)];
         assert!(forge.changes(Feed::Tickets, &second.cursor).await.is_err());
+    }
+
+    #[tokio::test]
+    async fn a_search_by_name_skips_what_another_search_has_reported() {
+        const ISSUES: &str = "/api/v3/search/issues?q=repo%3Ao%2Fa+repo%3Ao%2Fb+is%3Aissue+updated%3A%3E%3D2026-01-01T00%3A00%3A00Z&sort=updated&order=asc&per_page=100";
+        const PULLS: &str = "/api/v3/search/issues?q=repo%3Ao%2Fa+repo%3Ao%2Fb+is%3Apull-request+updated%3A%3E%3D2026-01-01T00%3A00%3A00Z&sort=updated&order=asc&per_page=100";
+        const FOUND: &str = r#"{"items":[{"number":1,"repository_url":"/repos/o/a","updated_at":"2026-01-01T00:05:00Z"},
+            {"number":1,"repository_url":"/repos/o/b","updated_at":"2026-01-01T00:05:00Z"}]}"#;
+        let answers = &[(ISSUES, 200, FOUND), (PULLS, 200, r#"{"items":[]}"#)];
+        let server = FakeForge::start_with(answers, &[(ISSUES, DATE)]).await;
+        let (forge, mut cursor) = (server.client(Kind::Github, "o"), start());
+        let first = forge.changes_in(&["o/a", "o/b"], &cursor).await.unwrap().unwrap();
+        assert_eq!(Vec::from_iter(first.repositories), ["o/a", "o/b"]);
+        cursor.skip_reported(&first.cursor, &|name| name == "o/a");
+        let second = forge.changes_in(&["o/a", "o/b"], &cursor).await.unwrap().unwrap();
+        assert_eq!(Vec::from_iter(second.repositories), ["o/b"]);
     }
 
     #[tokio::test]

@@ -284,6 +284,14 @@ impl Forge for Github {
         Ok(members::readers(readers))
     }
 
+    async fn changes_in(
+        &self,
+        names: &[&str],
+        cursor: &FeedCursor,
+    ) -> Result<Option<Changes>, ForgeError> {
+        changes::github_tickets_in(&self.http, names, cursor).await
+    }
+
     async fn changes(
         &self,
         feed: Feed,

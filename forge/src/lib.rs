@@ -171,6 +171,16 @@ pub trait Forge: Send + Sync {
         Ok(None)
     }
 
+    /// Like [`Self::changes`], for the issues and pull requests of the named repositories.
+    #[doc(hidden)]
+    async fn changes_in(
+        &self,
+        _names: &[&str],
+        _cursor: &FeedCursor,
+    ) -> Result<Option<Changes>, ForgeError> {
+        Ok(None)
+    }
+
     /// Looks up a user or organisation by login name, ignoring case. Returns `None` if the account does not exist, or
     /// if accounts are not supported for this kind of forge.
     ///

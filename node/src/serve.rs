@@ -294,7 +294,7 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
         stop.clone(),
     );
     let state = Arc::new(state);
-    let components = Components::new(Arc::clone(&state), config.forge_checks_per_hour);
+    let components = Components::new(Arc::clone(&state), config.forge_requests_per_hour);
     issues.set(&components.forges);
     let mut router = components.router();
     match local {

@@ -14,6 +14,7 @@ use aeterna_repo::collection::{ACCOUNTS, account, behind_sign_in, collection};
 use aeterna_repo::git::{Document, DocumentText};
 use aeterna_repo::{ACCOUNT_BRANCHES, DocumentSink, Documents, ManagerError, Wiki};
 use futures_util::{StreamExt, stream};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use time::{Duration, OffsetDateTime};
 use tokio::runtime::Handle;
@@ -27,6 +28,24 @@ use super::{Forges, caller_of};
 const QUERY_INTERVAL: Duration = Duration::days(1);
 /// Accounts to query before progress is saved.
 const BATCH: usize = 100;
+/// While more jobs are planned, first readings of issues leave their accounts to polls and to the last of those jobs.
+/// Finding the accounts takes the readers of all repositories.
+const LONG_QUEUE: usize = 100;
+/// For the same reason, polls compare more than a batch of accounts only at this interval.
+const COMPARISON_INTERVAL: Duration = Duration::minutes(15);
+
+/// The times at which polls have last compared the accounts of large connections.
+#[derive(Default)]
+pub(super) struct Comparisons(Mutex<BTreeMap<Uuid, Instant>>);
+
+impl Comparisons {
+    /// Returns false if the connection's last comparison is too recent.
+    fn begin(&self, connection: Uuid) -> bool {
+        let mut recent = self.0.lock();
+        recent.retain(|_, at| at.elapsed() < COMPARISON_INTERVAL);
+        !recent.contains_key(&connection) && recent.insert(connection, Instant::now()).is_none()
+    }
+}
 
 /// The accounts read so far, by login name.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -88,7 +107,14 @@ impl Forges {
         }
     }
 
-    pub(super) async fn read_accounts(&self, connection: Uuid) -> Result<(), ManagerError> {
+    pub(super) async fn read_accounts(
+        &self,
+        connection: Uuid,
+        is_first_reading: bool,
+    ) -> Result<(), ManagerError> {
+        if is_first_reading && self.manager.catalog().count_jobs().await? > LONG_QUEUE {
+            return Ok(());
+        }
         let all = self.manager.catalog().connections(None).await?;
         let Some(connection) = all.into_iter().find(|one| one.id == connection) else {
             return Ok(());
@@ -190,6 +216,9 @@ impl Documents for Accounts {
 
     fn has_changed(&self, cursor: Option<&str>) -> Result<bool, ManagerError> {
         let cursor = Cursor::new(cursor);
+        if cursor.0.len() > BATCH && !self.forges.compared_accounts.begin(self.connection.id) {
+            return Ok(false);
+        }
         let catalog = self.forges.manager.catalog();
         let wanted = self.runtime.block_on(catalog.accounts_of(self.connection.id))?;
         let is_gone = |login: &String| !wanted.contains(login);

@@ -1,25 +1,31 @@
 //! Divides a credential's rate limit between permissions, pushes, other work, and the credential's other users.
 
+pub(super) mod pace;
 mod report;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use aeterna_forge::{Budget, Meter, Priority, RateLimit};
+use aeterna_forge::{Budget, CORE, Kind, Meter, Priority, RateLimit};
 use aeterna_repo::RepoManager;
-use aeterna_repo::catalog::forge_budgets::{MINUTE, Quota, Spending, time_until};
+use aeterna_repo::catalog::forge_budgets::{
+    MINUTE, Quota, SLOT, SLOTS, Spending, Terms, time_until,
+};
 use aeterna_repo::catalog::now;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::Forges;
+use super::client::ForgeAccess;
 
 /// Interval at which a node tells the others about its requests.
 const STORE_INTERVAL: Duration = Duration::from_secs(2);
-/// Other work waits above this number of requests in a minute. GitHub refuses more than 900, and announces that limit
-/// in no header.
-const MAX_PER_MINUTE: u64 = 400;
+/// How long a node relies on what the others had stored. A request to a forge is under way for about as long.
+const MAX_AGE: Duration = Duration::from_millis(100);
+/// The tokens of a GitHub App begin with this. They last an hour, and so do their entity tags.
+const APP_TOKEN: &str = "ghs_";
 
 /// The part of a limit in which requests of one priority are sent, in percent.
 struct Share {
@@ -27,14 +33,16 @@ struct Share {
     max_own: u64,
     /// More than this remains, whoever has used the rest.
     min_left: u64,
+    /// Requests in a minute, counted or not. GitHub refuses more than 900, and announces that limit in no header.
+    max_sent: u64,
 }
 
 impl Share {
     fn of(priority: Priority) -> Self {
         match priority {
-            Priority::Permissions => Self { max_own: 80, min_left: 0 },
-            Priority::Pushes => Self { max_own: 75, min_left: 1 },
-            Priority::Other => Self { max_own: 60, min_left: 20 },
+            Priority::Permissions => Self { max_own: 80, min_left: 0, max_sent: 850 },
+            Priority::Pushes => Self { max_own: 75, min_left: 1, max_sent: 750 },
+            Priority::Other => Self { max_own: 60, min_left: 20, max_sent: 600 },
         }
     }
 
@@ -50,9 +58,8 @@ fn delay(spent: &Spending, resource: &str, priority: Priority, now: i64) -> Opti
         if Share::of(priority).is_used_up(quota) {
             return time_until(quota.resets_at, now);
         }
-        let is_burst = *spent.requests.get(&(now / MINUTE))? >= MAX_PER_MINUTE;
-        time_until((now / MINUTE + 1) * MINUTE, now)
-            .filter(|_| is_burst && priority == Priority::Other)
+        let is_burst = spent.sent.values().sum::<u64>() >= Share::of(priority).max_sent;
+        time_until((spent.sent.keys().next()? + SLOTS) * SLOT, now).filter(|_| is_burst)
     })
 }
 
@@ -63,15 +70,65 @@ pub(super) struct Accounts {
     pub(super) anonymous: String,
 }
 
+impl Accounts {
+    /// Returns the one that most requests count against.
+    pub(super) fn main(&self) -> &str {
+        self.signed.as_ref().unwrap_or(&self.anonymous)
+    }
+}
+
 pub(super) struct SharedBudget {
     manager: Arc<RepoManager>,
     accounts: Mutex<Accounts>,
     priority: Priority,
+    kind: Kind,
+    is_app: bool,
+    /// Whether the client now reads permissions again. The two counts cover only that.
+    is_in_round: AtomicBool,
+    counted: AtomicU64,
+    sent: AtomicU64,
 }
 
 impl SharedBudget {
-    pub(super) fn new(manager: Arc<RepoManager>, accounts: Accounts, priority: Priority) -> Self {
-        Self { manager, accounts: Mutex::new(accounts), priority }
+    pub(super) fn new(
+        manager: Arc<RepoManager>,
+        kind: Kind,
+        access: &ForgeAccess,
+        priority: Priority,
+    ) -> Self {
+        let is_app = access
+            .login
+            .as_ref()
+            .is_some_and(|login| login.password.expose().starts_with(APP_TOKEN));
+        let (is_in_round, counted, sent) = Default::default();
+        let accounts = Mutex::new(access.accounts.clone());
+        Self { manager, accounts, priority, kind, is_app, is_in_round, counted, sent }
+    }
+
+    pub(super) fn main_account(&self) -> String {
+        self.accounts.lock().main().to_owned()
+    }
+
+    pub(super) fn begin_round(&self) {
+        self.is_in_round.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn counted_in_round(&self) -> u64 {
+        self.counted.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn sent_in_round(&self) -> u64 {
+        self.sent.load(Ordering::Relaxed)
+    }
+
+    fn terms(&self, meter: Meter, limit: u64) -> Terms {
+        let is_github = self.kind == Kind::Github;
+        Terms {
+            // GitLab names its limit for a minute.
+            per_hour: if is_github { limit } else { limit.saturating_mul(60) },
+            are_repeats_free: is_github && !self.is_app && !meter.is_anonymous,
+            seen_at: now(),
+        }
     }
 
     /// Follows a replaced credential. Returns whether the accounts differ from the former ones.
@@ -89,7 +146,7 @@ impl Budget for SharedBudget {
     fn delay(&self, meter: Meter) -> BoxFuture<'_, Option<Duration>> {
         Box::pin(async move {
             let (catalog, account) = (self.manager.catalog(), self.account(meter));
-            let spent = self.manager.budgets().read(catalog, &account, Duration::ZERO).await;
+            let spent = self.manager.budgets().read(catalog, &account, MAX_AGE).await;
             delay(&spent, meter.resource, self.priority, now())
         })
     }
@@ -97,10 +154,17 @@ impl Budget for SharedBudget {
     fn record(&self, meter: Meter, is_counted: bool, limit: Option<RateLimit>) {
         let (mut spent, own, seen_at) = (Spending::default(), u64::from(is_counted), now());
         spent.requests.insert(seen_at / MINUTE, own);
+        spent.sent.insert(seen_at / SLOT, u64::from(self.kind == Kind::Github));
+        if self.is_in_round.load(Ordering::Relaxed) {
+            spent.rounds.insert(seen_at / MINUTE, own);
+            self.counted.fetch_add(own, Ordering::Relaxed);
+            self.sent.fetch_add(1, Ordering::Relaxed);
+        }
         if let Some(RateLimit { limit, remaining, resets_in, .. }) = limit {
             let resets_at = seen_at + i64::try_from(resets_in.as_millis()).unwrap_or(0);
             let quota = Quota { limit, remaining, own, resets_at, seen_at };
             spent.quotas.insert(meter.resource.to_owned(), quota);
+            spent.terms = (meter.resource == CORE).then(|| self.terms(meter, limit));
         }
         self.manager.budgets().record(&self.account(meter), &spent);
     }
@@ -122,9 +186,16 @@ impl Forges {
 
 #[cfg(test)]
 mod tests {
-    use aeterna_forge::CORE;
-
     use super::*;
+
+    #[test]
+    fn uncounted_requests_stay_below_the_limit_for_a_minute() {
+        let quota = Quota { limit: 5000, remaining: 5000, resets_at: MINUTE, ..Quota::default() };
+        let (quotas, sent) = ([(CORE.to_owned(), quota)].into(), [(0, 300), (2, 400)].into());
+        let spent = Spending { quotas, sent, ..Spending::default() };
+        assert_eq!(delay(&spent, CORE, Priority::Other, 3 * SLOT), Some(Duration::from_secs(40)));
+        assert_eq!(delay(&spent, CORE, Priority::Pushes, 3 * SLOT), None);
+    }
 
     #[test]
     fn less_important_requests_wait_first() {

@@ -107,10 +107,10 @@ impl Forges {
         priority: Priority,
         pauses: Option<Sender<Pause>>,
     ) -> Result<(Box<dyn Forge>, Arc<SharedBudget>), ForgeError> {
-        let ForgeAccess { login, accounts } = access;
-        let budget = Arc::new(SharedBudget::new(Arc::clone(&self.manager), accounts, priority));
+        let budget =
+            Arc::new(SharedBudget::new(Arc::clone(&self.manager), address.kind, &access, priority));
         let answers = Some(self.answers.clone());
-        let options = ClientOptions { login, public_only: self.public_only, answers };
+        let options = ClientOptions { login: access.login, public_only: self.public_only, answers };
         let forge =
             aeterna_forge::open_with_budget(address, options, budget.clone(), priority, pauses)?;
         Ok((forge, budget))

@@ -1,7 +1,9 @@
 //! Asks GitHub and GitLab what has changed in all repositories of a connection, and fetches those.
 //!
 //! While these lists work, the polls of single repositories only have to find what the lists lack, such as a deleted
-//! issue. They become *checks*, which are spread over as much time as `forges.checks_per_hour` requires.
+//! issue. They become *checks*, which are spread over as much time as the [pace](crate::budget::pace) requires.
+
+mod slices;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,6 +12,7 @@ use aeterna_access::without_secrets;
 use aeterna_forge::{Changes, Feed, FeedCursor, ForgeError, Kind, Priority};
 use aeterna_index::RepositoryId;
 use aeterna_repo::ManagerError;
+use aeterna_repo::catalog::forge_budgets::{Demand, MINUTE, Spending};
 use aeterna_repo::catalog::forge_feeds::{Followed, StoredFeeds};
 use aeterna_repo::catalog::{Connection, now};
 use parking_lot::Mutex;
@@ -17,13 +20,15 @@ use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
 
+use self::slices::{MAX_SEARCHED, Slices};
+use super::budget::pace::{hourly, shortest_rounds};
 use super::scan::ScanError;
 use super::{Forges, filter_of};
 
 /// The repositories of a connection that has no more than these keep their usual polls.
 pub(super) const FEW_REPOSITORIES: u64 = 25;
-/// GitLab counts unchanged pages too, so more projects than these are listed only at every second poll.
-const MANY_PROJECTS: usize = 2_500;
+/// Repositories in a page of the forge's list.
+pub(super) const PAGE: u64 = 100;
 /// Failures in a row after which the usual polls take over from a list.
 const MAX_FAILURES: u32 = 6;
 /// Requests of one check of issues: the repository, its labels and milestones, and the changes and length of each list.
@@ -31,12 +36,17 @@ const ISSUE_REQUESTS: u64 = 7;
 const PULL_REQUEST_REQUESTS: u64 = 1;
 /// git is asked to sign in, gets the server's capabilities, and lists the refs.
 const GIT_REQUESTS: u64 = 3;
+/// Where unchanged responses are free, a check pays for the length of the list, and for its first query after a change.
+const ALWAYS_COUNTED: u64 = 2;
 
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct FeedStates {
     pub(super) pushes: FeedState,
     pub(super) tickets: FeedState,
+    pub(super) slices: Slices,
+    /// Whether listing all projects at each poll would take too much of the allowance.
+    is_listing_costly: bool,
 }
 
 impl FeedStates {
@@ -54,7 +64,6 @@ pub(super) struct FeedState {
     failures: u32,
     /// Why the list is not relied on.
     pub(super) problem: Option<String>,
-    pub(super) is_from_search: bool,
 }
 
 impl FeedState {
@@ -63,11 +72,9 @@ impl FeedState {
     }
 }
 
-/// Returns the seconds between two checks of a repository. They are rounded up, because each new value moves all checks.
-fn check_seconds(repositories: u64, requests: u64, per_hour: u64) -> Option<i64> {
-    let seconds = repositories * requests * 3600 / per_hour.max(1);
-    let unit = [86_400, 3600, 60].into_iter().find(|unit| seconds >= *unit)?;
-    i64::try_from(seconds.next_multiple_of(unit)).ok().filter(|_| repositories > FEW_REPOSITORIES)
+/// FNV-1a, which unlike the standard hasher is the same in all builds.
+fn digest(text: &str) -> u32 {
+    text.bytes().fold(0x811c_9dc5, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
 }
 
 impl Forges {
@@ -77,8 +84,7 @@ impl Forges {
         let is_slower = connection.kind == Kind::Gitlab.as_str()
             // Permissions must outlast two failed scans.
             && self.readers_last >= 6 * period
-            && catalog.feeds(connection.id).await.is_ok_and(|all| all.code_check_seconds.is_some())
-            && catalog.followed_by(connection.id).await.is_ok_and(|all| all.len() > MANY_PROJECTS);
+            && catalog.feeds(connection.id).await.is_ok_and(|all| FeedStates::parse(&all.state).is_listing_costly);
         if is_slower { 2 * period } else { period }
     }
 
@@ -95,9 +101,12 @@ impl Forges {
                 .filter(|(now, _)| now.kind == connection.kind && now.listed_at <= Some(scanned_at))
             {
                 Some((current, _)) => {
-                    Feeds::new(self, &current, Kind::Gitlab).await?.follow().await
+                    let address = self.address_of(&current)?;
+                    let account =
+                        self.access_of(&current, &address).await?.accounts.main().to_owned();
+                    Ok(Feeds::new(self, &current, Kind::Gitlab, account).await?.follow().await?)
                 }
-                None => Ok(()),
+                None => Ok::<(), ScanError>(()),
             }
         };
         if let Err(error) = follow.await {
@@ -111,6 +120,8 @@ pub(super) struct Feeds<'a> {
     forges: &'a Forges,
     connection: &'a Connection,
     kind: Kind,
+    /// The name of the credential's budget.
+    account: String,
     has_issues: bool,
     has_pull_requests: bool,
     /// Ids of the repositories whose issues this scan has had fetched.
@@ -123,9 +134,7 @@ pub(super) struct Stamps(BTreeMap<String, u32>);
 
 impl Stamps {
     pub(super) fn insert(&mut self, id: &str, stamp: &str) {
-        // FNV-1a, which unlike the standard hasher is the same in all builds.
-        let step = |hash: u32, byte: u8| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193);
-        self.0.insert(id.to_owned(), stamp.bytes().fold(0x811c_9dc5, step));
+        self.0.insert(id.to_owned(), digest(stamp));
     }
 }
 
@@ -134,11 +143,12 @@ impl<'a> Feeds<'a> {
         forges: &'a Forges,
         connection: &'a Connection,
         kind: Kind,
+        account: String,
     ) -> Result<Self, ManagerError> {
         let has_pull_requests =
             forges.manager.catalog().indexes_pull_requests(connection.id).await?;
         let (has_issues, fetched) = (filter_of(connection).issues, Mutex::default());
-        Ok(Self { forges, connection, kind, has_issues, has_pull_requests, fetched })
+        Ok(Self { forges, connection, kind, account, has_issues, has_pull_requests, fetched })
     }
 
     fn uses(&self, feed: Feed) -> bool {
@@ -166,19 +176,22 @@ impl<'a> Feeds<'a> {
     async fn follow(&self) -> Result<(), ManagerError> {
         let (catalog, id) = (self.forges.manager.catalog(), self.connection.id);
         let before = catalog.feeds(id).await?;
-        if before.state.is_empty() && !self.uses(Feed::Pushes) && !self.uses(Feed::Tickets) {
+        if before.state.is_empty() && !matches!(self.kind, Kind::Github | Kind::Gitlab) {
             return Ok(());
         }
         let mut states = FeedStates::parse(&before.state);
         let pushes = self.read(Feed::Pushes, &mut states.pushes).await;
-        let tickets = self.read(Feed::Tickets, &mut states.tickets).await;
+        let mut tickets = self.read(Feed::Tickets, &mut states.tickets).await;
         let followed = catalog.followed_by(id).await?;
+        self.search_slice(&followed, &mut states.slices, &mut tickets).await;
+        let mut fetches = tickets.with_pull_requests.len();
         for one in &followed {
             let key = if self.kind == Kind::Github {
                 one.name.to_lowercase()
             } else {
                 one.forge_id.clone()
             };
+            fetches += usize::from(pushes.repositories.contains(&key));
             match one.code {
                 Some(code) if pushes.repositories.contains(&key) => self.forges.sync(code).await?,
                 Some(code) if pushes.has_overflowed => self.sync_unless_archived(code).await?,
@@ -188,8 +201,27 @@ impl<'a> Feeds<'a> {
                 self.sync_tickets(one, tickets.with_pull_requests.contains(&key)).await?;
             }
         }
+        if self.kind == Kind::Gitlab {
+            let fetches = [(now() / MINUTE, fetches as u64 * (GIT_REQUESTS + 1))].into();
+            self.forges
+                .manager
+                .budgets()
+                .record(&self.account, &Spending { fetches, ..Spending::default() });
+        }
         // The cursors are stored after the jobs, so that a crash in between loses no change.
-        Ok(catalog.set_feeds(id, &self.planned(&states, followed.len()), None).await?)
+        Ok(catalog.set_feeds(id, &self.planned(states, followed.len() as u64).await?, None).await?)
+    }
+
+    async fn search_slice(&self, followed: &[Followed], slices: &mut Slices, found: &mut Changes) {
+        if followed.len() <= MAX_SEARCHED {
+            *slices = Slices::default();
+        } else if found.is_from_search
+            // The search for the owner has just opened the same client, and reports its errors.
+            && let Ok(forge) = self.forges.open_connection(self.connection, Priority::Other).await
+        {
+            let names: Vec<String> = followed.iter().map(|one| one.name.to_lowercase()).collect();
+            slices.search(&*forge, &names, found).await;
+        }
     }
 
     async fn read(&self, feed: Feed, state: &mut FeedState) -> Changes {
@@ -211,10 +243,8 @@ impl<'a> Feeds<'a> {
         };
         match read {
             Ok(Some(changes)) => {
-                let (cursor, is_from_search) =
-                    (Some(changes.cursor.clone()), changes.is_from_search);
-                *state =
-                    FeedState { cursor, read_at: now(), is_from_search, ..FeedState::default() };
+                let cursor = Some(changes.cursor.clone());
+                *state = FeedState { cursor, read_at: now(), ..FeedState::default() };
                 return changes;
             }
             Ok(None) if state.works() && state.failures + 1 < MAX_FAILURES => state.failures += 1,
@@ -263,18 +293,44 @@ impl<'a> Feeds<'a> {
         Ok(())
     }
 
-    fn planned(&self, states: &FeedStates, repositories: usize) -> StoredFeeds {
-        let (has_pushes, has_tickets) = (states.pushes.works(), states.tickets.works());
-        let requests = u64::from(has_pushes) * GIT_REQUESTS
+    async fn demand(&self, states: &FeedStates, repositories: u64) -> Result<Demand, ManagerError> {
+        let Self { forges, connection, kind, .. } = *self;
+        let has_tickets = states.tickets.works();
+        let mut check = u64::from(states.pushes.works()) * GIT_REQUESTS
             + u64::from(has_tickets && self.has_issues) * ISSUE_REQUESTS
             + u64::from(has_tickets && self.has_pull_requests) * PULL_REQUEST_REQUESTS;
-        let seconds = check_seconds(repositories as u64, requests, self.forges.checks_per_hour);
-        StoredFeeds {
-            // Serialisation cannot fail: there are only strings and numbers.
-            state: serde_json::to_string(states).unwrap_or_default(),
-            code_check_seconds: seconds.filter(|_| has_pushes),
-            ticket_check_seconds: seconds.filter(|_| has_tickets),
+        if forges.pace(connection, kind, &self.account).await.are_repeats_free() {
+            check = check.min(ALWAYS_COUNTED);
         }
+        let lists = forges.manager.catalog().reading_times(connection.id).await?;
+        let [of_sets, of_repositories] =
+            shortest_rounds(kind).map(|round| round.max(forges.scan_period()));
+        Ok(Demand {
+            listing: hourly(repositories.div_ceil(PAGE), forges.scan_period()),
+            permissions: hourly(lists.set_requests, of_sets)
+                + hourly(lists.repository_requests, of_repositories),
+            checks: repositories * check,
+            ..Demand::default()
+        })
+    }
+
+    async fn planned(
+        &self,
+        mut states: FeedStates,
+        repositories: u64,
+    ) -> Result<StoredFeeds, ManagerError> {
+        let demand = self.demand(&states, repositories).await?;
+        self.forges.announce_demand(self.connection, &self.account, demand);
+        let pace = self.forges.pace(self.connection, self.kind, &self.account).await;
+        let seconds = pace.check_seconds().filter(|_| repositories > FEW_REPOSITORIES);
+        states.is_listing_costly =
+            states.pushes.works() && repositories > PAGE && pace.is_listing_costly();
+        Ok(StoredFeeds {
+            // Serialisation cannot fail: there are only strings and numbers.
+            state: serde_json::to_string(&states).unwrap_or_default(),
+            code_check_seconds: seconds.filter(|_| states.pushes.works()),
+            ticket_check_seconds: seconds.filter(|_| states.tickets.works()),
+        })
     }
 
     /// Plans the checks after a complete list of repositories, and fetches those whose stamps have changed. That must not
@@ -284,9 +340,12 @@ impl<'a> Feeds<'a> {
             return Ok(());
         }
         let (catalog, id) = (self.forges.manager.catalog(), self.connection.id);
-        let (stored, followed) = (catalog.feeds(id).await?, catalog.followed_by(id).await?);
         let before: Stamps =
             serde_json::from_str(&catalog.feed_stamps(id).await?).unwrap_or_default();
+        if before == *stamps {
+            return Ok(());
+        }
+        let (stored, followed) = (catalog.feeds(id).await?, catalog.followed_by(id).await?);
         for one in &followed {
             let both = before.0.get(&one.forge_id).zip(stamps.0.get(&one.forge_id));
             // GitHub's stamp has the number of open issues, whose change the list has usually just reported.
@@ -299,24 +358,8 @@ impl<'a> Feeds<'a> {
                 }
             }
         }
-        let planned = self.planned(&FeedStates::parse(&stored.state), followed.len());
-        if planned != stored || before != *stamps {
-            let stamps = serde_json::to_string(stamps).unwrap_or_default();
-            catalog.set_feeds(id, &planned, Some(&stamps)).await?;
-        }
-        Ok(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn checks_stay_within_their_allowance() {
-        assert_eq!(check_seconds(FEW_REPOSITORIES, 8, 300), None);
-        assert_eq!(check_seconds(100, 8, 300), Some(3 * 3600));
-        assert_eq!(check_seconds(5000, 8, 300), Some(6 * 86_400));
-        assert_eq!(check_seconds(5000, 8, 10_000_000), None);
+        let planned = self.planned(FeedStates::parse(&stored.state), followed.len() as u64).await?;
+        let stamps = serde_json::to_string(stamps).unwrap_or_default();
+        Ok(catalog.set_feeds(id, &planned, Some(&stamps)).await?)
     }
 }

@@ -148,7 +148,8 @@ impl Documents for IssueSource {
         self.runtime.block_on(async {
             let read = self.read_pages(Cursor::new(cursor), into).await;
             if self.has_new_accounts.load(Ordering::Relaxed)
-                && let Err(error) = self.forges.read_accounts(self.connection).await
+                && let Err(error) =
+                    self.forges.read_accounts(self.connection, cursor.is_none()).await
             {
                 tracing::warn!(%error, "the scan for new accounts of a forge is postponed");
             }

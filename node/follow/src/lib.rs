@@ -81,7 +81,7 @@ use aeterna_index::RepositoryId;
 use aeterna_node_api::connections::ConnectionFilter;
 use aeterna_node_service::access::Access;
 use aeterna_node_service::cluster::Cluster;
-use aeterna_node_service::config::{Config, ConfiguredConnection, NodeConfig};
+use aeterna_node_service::config::{Config, ConfiguredConnection};
 use aeterna_repo::catalog::{Connection, JobKind};
 use aeterna_repo::{ManagerError, RepoManager};
 use aeterna_repo_send_sync::SendSync;
@@ -112,7 +112,8 @@ pub struct Forges {
     interval: Duration,
     /// Longest interval between the polls of a single repository; `None` if they are off.
     longest_poll: Option<Duration>,
-    checks_per_hour: u64,
+    /// `None` leaves the pace to each forge's limit.
+    requests_per_hour: Option<u64>,
     /// How long a forge's permissions remain valid without an update.
     readers_last: Duration,
     /// URL at which forges reach this server, if configured.
@@ -120,6 +121,7 @@ pub struct Forges {
     configured: Vec<ConfiguredConnection>,
     /// Cached responses of forges, for conditional requests.
     answers: ResponseCache,
+    compared_accounts: accounts::Comparisons,
     /// Held while a webhook reads permissions.
     reading_turn: Mutex<()>,
     /// Wakes the task that queries forges.
@@ -148,11 +150,12 @@ impl Forges {
                     config.sync_interval_seconds.max(config.quiet_sync_interval_seconds),
                 )
             }),
-            checks_per_hour: NodeConfig::default().forge_checks_per_hour,
+            requests_per_hour: None,
             readers_last: Duration::from_secs(config.forge_permissions_seconds),
             public_url: config.public_url.0.clone(),
             configured: config.connections.0.clone(),
             answers: ResponseCache::default(),
+            compared_accounts: accounts::Comparisons::default(),
             reading_turn: Mutex::default(),
             asked: Notify::new(),
             changed: Notify::new(),
@@ -166,11 +169,11 @@ impl Forges {
         Self { access: access.is_on().then_some(access), ..self }
     }
 
-    /// Applies the setting `forges.checks_per_hour`.
+    /// Applies the setting `forges.requests_per_hour`.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_checks_per_hour(self, checks_per_hour: u64) -> Self {
-        Self { checks_per_hour, ..self }
+    pub fn with_requests_per_hour(self, requests_per_hour: u64) -> Self {
+        Self { requests_per_hour: (requests_per_hour > 0).then_some(requests_per_hour), ..self }
     }
 
     pub async fn run(self: Arc<Self>) {

@@ -1,7 +1,7 @@
 //! Asks forges who may read their repositories. The answers are kept only in the [catalog](aeterna_repo::catalog::readings).
 //!
 //! On GitHub and GitLab, a poll reads at once only the readers of new and changed repositories. Afterwards it reads the
-//! lists that are in doubt, and the oldest ones at a fixed pace (`schedule`). Large connections read each team or group once
+//! lists that are in doubt, and the oldest ones as far as the budget allows (`schedule`). Large connections read each team or group once
 //! (`sets`). A webhook records a doubt, and reads the lists that it concerns (`webhooks`). On other forges, each poll reads
 //! everything.
 
@@ -20,6 +20,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use self::schedule::Due;
+pub(super) use self::schedule::Plan;
 use super::scan::ScanError;
 
 /// From this number of restricted repositories on, a connection reads teams and groups. Below it, an organisation may have

@@ -2,6 +2,7 @@
 
 mod lease;
 mod pauses;
+mod round;
 mod status;
 
 use std::collections::{HashMap, HashSet};
@@ -22,6 +23,7 @@ use uuid::Uuid;
 
 use self::lease::LEASE;
 pub(super) use self::status::{NewReaders, RESTRICTED, RepositoryStatus};
+use super::budget::SharedBudget;
 use super::feeds::{Feeds, Stamps};
 use super::missing::{self, MissingRepositories};
 use super::readers::Readings;
@@ -80,7 +82,7 @@ impl Forges {
     /// Returns the time between the starts of two scans. It is a little shorter than the interval, within which a change
     /// must also be listed and fetched.
     pub(super) fn scan_period(&self) -> Duration {
-        self.interval - self.interval / 10
+        self.interval - self.interval / 5
     }
 
     /// Scans connections when they are due, concurrently, so that a slow forge does not delay
@@ -156,7 +158,7 @@ impl Forges {
         };
         let next = match &outcome {
             // A slow forge still gets a rest.
-            Ok(()) => period.saturating_sub(since.elapsed()).max(self.interval / 4),
+            Ok(()) => period.saturating_sub(since.elapsed()).max(self.interval / 10),
             Err(_) => RETRIES.delay(connection.attempts),
         };
         let error_parts = outcome.err().map(|error| (error.code(), error.to_string()));
@@ -201,11 +203,13 @@ impl Forges {
         let wanted = filter_of(connection);
         let filter = Filter::new(&wanted).map_err(|glob| ScanError::Glob(glob.to_owned()))?;
         let scan = Scan::new(self, connection, &*forge, filter).await?;
-        let (feeds, done) =
-            (Feeds::new(self, connection, address.kind).await?, CancellationToken::new());
+        let (feeds, done) = (
+            Feeds::new(self, connection, address.kind, budget.main_account()).await?,
+            CancellationToken::new(),
+        );
         let listing = async {
             let end = tokio::select! {
-                listed = scan.all(&address) => listed.map(|()| ScanEnd::Complete),
+                listed = scan.all(&address, &budget) => listed.map(|()| ScanEnd::Complete),
                 ended = scan.attend(pauses, &address, login, &budget, paused) => ended.map(|()| ScanEnd::Abandoned),
             };
             done.cancel();
@@ -287,7 +291,8 @@ impl<'a> Scan<'a> {
     }
 
     /// Determines the states of all repositories that the forge lists or used to list.
-    async fn all(&self, address: &Address) -> Result<(), ScanError> {
+    async fn all(&self, address: &Address, budget: &SharedBudget) -> Result<(), ScanError> {
+        let started = Instant::now();
         let known = self.forges.manager.catalog().connected(self.connection.id).await;
         let mut known = known.map_err(ManagerError::from)?;
         let mut missing =
@@ -310,11 +315,7 @@ impl<'a> Scan<'a> {
         }
         self.unstored.lock().extend(missing.into_statuses(clock));
         self.store().await?;
-        for due in self.readings.plan(self.forges).await? {
-            self.readings.repeat(&due).await.map_err(|error| self.of_forge(error))?;
-            self.note_progress(&mut noted_at).await?;
-        }
-        Ok(())
+        self.read_due(address.kind, budget, started, &mut noted_at).await
     }
 
     /// Stores the states of the listed repositories, and takes them out of `known`.

@@ -1,15 +1,18 @@
 //! The rate limits of forges and other git hosts, as all nodes have seen them.
 //!
 //! An *account* names one credential on one host. A node collects its requests in [`Budgets`] and stores them in
-//! batches. It stores a refusal at once, and other nodes read it before their next request.
+//! batches. It stores a refusal at once, and other nodes read it within a tenth of a second.
 
 use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, Instant};
 
+use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use sqlx::AssertSqlSafe;
 
+use super::jobs::shard_condition;
 use super::{Catalog, CatalogError, in_transaction, now, on};
 
 /// The error code of a job that waits for a rate limit.
@@ -19,6 +22,34 @@ pub const MINUTE: i64 = 60_000;
 const MAX_AHEAD: i64 = 65 * MINUTE;
 /// Time after which an unused account is forgotten.
 const UNUSED: i64 = 120 * MINUTE;
+/// Time after which a limit that the forge no longer names is forgotten. Some forges name it only in a refusal.
+const TERMS_LAST: i64 = 24 * 60 * MINUTE;
+/// The unit of [`Spending::sent`], and the number of them that cover any minute.
+pub const SLOT: i64 = 10_000;
+pub const SLOTS: i64 = 7;
+
+/// What a forge allows a credential. Unlike a [`Quota`], this outlasts a reset.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Terms {
+    pub per_hour: u64,
+    /// Whether the forge does not count a request for something that has not changed, even hours later.
+    pub are_repeats_free: bool,
+    pub seen_at: i64,
+}
+
+/// The requests that a connection would spend without a limit.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Demand {
+    /// An hour, on listing its repositories.
+    pub listing: u64,
+    /// An hour, on reading permissions again.
+    pub permissions: u64,
+    /// On checking each repository once.
+    pub checks: u64,
+    pub seen_at: i64,
+}
 
 /// One rate limit. Times are in milliseconds since 1970.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,6 +71,15 @@ pub struct Spending {
     pub quotas: BTreeMap<String, Quota>,
     /// Counted requests of the last hour, by minutes since 1970.
     pub requests: BTreeMap<i64, u64>,
+    /// Those of `requests` that have read permissions again.
+    pub rounds: BTreeMap<i64, u64>,
+    /// Like `requests`, an estimate for git on a forge that counts it.
+    pub fetches: BTreeMap<i64, u64>,
+    /// All requests of the last minute, by [`SLOT`]s since 1970.
+    pub sent: BTreeMap<i64, u64>,
+    pub terms: Option<Terms>,
+    /// By the connection's id.
+    pub demands: BTreeMap<String, Demand>,
 }
 
 /// Returns the time until the end of a pause or a quota, rounded up to seconds; `None` if it has ended.
@@ -61,10 +101,21 @@ impl Spending {
             let used = latest.limit.saturating_sub(latest.remaining);
             *old = Quota { own: (old.own + new.own).min(used), ..latest };
         }
-        for (minute, count) in &other.requests {
-            *self.requests.entry(*minute).or_default() += count;
+        for (own, new, unit, kept) in [
+            (&mut self.requests, &other.requests, MINUTE, 60),
+            (&mut self.rounds, &other.rounds, MINUTE, 60),
+            (&mut self.fetches, &other.fetches, MINUTE, 60),
+            (&mut self.sent, &other.sent, SLOT, SLOTS),
+        ] {
+            for (time, count) in new {
+                *own.entry(*time).or_default() += count;
+            }
+            own.retain(|time, count| *count > 0 && (now / unit - time).abs() < kept);
         }
-        self.requests.retain(|minute, _| (now / MINUTE - minute).abs() < 60);
+        self.terms =
+            other.terms.or(self.terms).filter(|terms| (now - terms.seen_at).abs() < TERMS_LAST);
+        self.demands.extend(other.demands.clone());
+        self.demands.retain(|_, demand| (now - demand.seen_at).abs() < UNUSED);
     }
 }
 
@@ -143,6 +194,15 @@ impl Budgets {
     }
 }
 
+/// The connection from which the repository `r` gets issues or pull requests.
+const SOURCE: &str = "CASE WHEN r.tenant LIKE '%\u{1f}issues' THEN \
+       (SELECT i.connection_id FROM codesearch_issues i WHERE i.repository_id = r.id LIMIT 1) \
+     WHEN r.tenant LIKE '%\u{1f}pull-requests' THEN \
+       (SELECT o.id FROM codesearch_repositories p CROSS JOIN codesearch_connected c \
+        JOIN codesearch_connections o ON o.id = c.connection_id AND o.pull_requests \
+        WHERE p.tenant = REPLACE(r.tenant, '\u{1f}pull-requests', '') AND p.name = r.name AND p.removed_at IS NULL \
+        AND p.part = 0 AND c.repository_id = p.id AND c.wanted ORDER BY o.by_forge DESC, o.created_at LIMIT 1) END";
+
 #[boxed]
 impl Catalog {
     async fn spending(&self, account: &str) -> Result<Spending, CatalogError> {
@@ -187,6 +247,34 @@ impl Catalog {
         Ok(())
     }
 
+    /// Postpones the due first readings of issues and pull requests that have the same connection as `like`, since each
+    /// would only meet the same rate limit. A fenced catalog covers only its shard. Returns their number.
+    #[doc(hidden)]
+    pub async fn postpone_first_readings(
+        &self,
+        like: RepositoryId,
+        until: i64,
+    ) -> Result<u64, CatalogError> {
+        let shard = self.fence.map(|fence| [fence.shard]);
+        let of_shard = shard_condition(shard.as_ref().map(|shard| &shard[..])).unwrap_or_default();
+        let sql = format!(
+            "UPDATE codesearch_jobs SET next_attempt_at = $2, last_error_code = $4, last_error = $5 \
+             WHERE kind = 'sync' AND next_attempt_at <= $3 AND EXISTS (SELECT 1 FROM codesearch_repositories r \
+               WHERE r.id = codesearch_jobs.repository_id AND r.indexed_at IS NULL {of_shard} \
+               AND {SOURCE} = (SELECT {SOURCE} FROM codesearch_repositories r WHERE r.id = $1))"
+        );
+        Ok(in_transaction!(self, "postponing jobs", tx => sqlx::query(AssertSqlSafe(sql.as_str()))
+            .bind(like.0)
+            .bind(until)
+            .bind(now())
+            .bind(LIMITED)
+            .bind("the first reading waits for the forge's rate limit")
+            .execute(&mut *tx)
+            .await
+            .map_err(CatalogError::database("postponing jobs"))?
+            .rows_affected()))
+    }
+
     /// Makes the jobs due that wait for a rate limit. Those whose limit still applies wait again, without a request.
     pub async fn resume_limited_jobs(&self) -> Result<(), CatalogError> {
         let set = on!(self, pool => sqlx::query(
@@ -219,7 +307,7 @@ mod tests {
                 Quota { limit: 100, remaining, own: 1, resets_at: at + 30 * MINUTE, seen_at };
             let (quotas, requests) =
                 ([("core".to_owned(), quota)].into(), [(at / MINUTE, 1)].into());
-            Spending { paused_until: 0, quotas, requests }
+            Spending { quotas, requests, ..Spending::default() }
         };
         second.record("token", &spent(40, at + 1));
         second.store_all(&catalog).await;

@@ -3,6 +3,7 @@
 mod attempts;
 
 use std::collections::HashSet;
+use std::ops::Range;
 use std::time::Duration;
 
 use aeterna_index::RepositoryId;
@@ -121,15 +122,27 @@ impl Catalog {
         &self,
         shards: Option<&[u32]>,
     ) -> Result<Vec<(JobSource, Job)>, CatalogError> {
+        self.jobs_except(shards, 0..0).await
+    }
+
+    /// Like [`Self::jobs_by_source`], without the jobs that become due in a range of time.
+    #[doc(hidden)]
+    pub async fn jobs_except(
+        &self,
+        shards: Option<&[u32]>,
+        later: Range<i64>,
+    ) -> Result<Vec<(JobSource, Job)>, CatalogError> {
         let Some(of_shards) = shard_condition(shards) else { return Ok(Vec::new()) };
         let sql = format!(
             "SELECT j.repository_id, j.kind, j.request, j.attempts, j.next_attempt_at, \
              COALESCE(r.tenant, ''), COALESCE(r.url, '') FROM codesearch_jobs j \
              LEFT JOIN codesearch_repositories r ON r.id = j.repository_id \
-             WHERE j.next_attempt_at IS NOT NULL {of_shards} ORDER BY j.next_attempt_at, j.repository_id",
+             WHERE (j.next_attempt_at < $1 OR j.next_attempt_at >= $2) {of_shards} \
+             ORDER BY j.next_attempt_at, j.repository_id",
         );
-        let rows: Result<Vec<PlannedRow>, _> =
-            on!(self, pool => sqlx::query_as(AssertSqlSafe(sql)).fetch_all(pool).await);
+        let rows: Result<Vec<PlannedRow>, _> = on!(self, pool => {
+            sqlx::query_as(AssertSqlSafe(sql)).bind(later.start).bind(later.end).fetch_all(pool).await
+        });
         let rows = rows.map_err(CatalogError::database("listing jobs"))?;
         rows.into_iter().map(|PlannedRow(source, row)| Ok((source, job(row)?))).collect()
     }

@@ -20,7 +20,7 @@ use uuid::Uuid;
 
 pub use self::doubts::Doubt;
 pub(crate) use self::doubts::Holder;
-pub use self::state::{Pace, ReadingTimes, StoredReading, StoredReadings};
+pub use self::state::{ReadingTimes, StoredReading, StoredReadings};
 pub(crate) use self::store::{ListRow, Write};
 use crate::restrictions::failed;
 use crate::{Catalog, CatalogError, ForgeRepository, in_transaction, now, on};

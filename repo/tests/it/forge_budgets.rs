@@ -34,6 +34,8 @@ async fn pauses_reach_other_nodes_and_cursors_end_with_their_connection() {
         assert_eq!(catalog.feed_stamps(id).await.unwrap(), "stamps");
         assert!(catalog.followed_by(id).await.unwrap().is_empty());
         assert!(catalog.poll_targets_in(None).await.unwrap().is_empty());
+        let unknown = aeterna_index::RepositoryId(id);
+        assert_eq!(catalog.postpone_first_readings(unknown, now()).await.unwrap(), 0);
 
         catalog.disconnect(id).await.unwrap();
         catalog.set_feeds(id, &feeds, None).await.unwrap();

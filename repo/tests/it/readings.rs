@@ -126,7 +126,7 @@ async fn a_team_reads_its_repositories_and_earlier_releases_see_no_more() {
         node.store(Reading { sets: Some(Vec::new()), ..reading(first, Members::new()) }).await;
         assert!(node.finds("p0").await && !node.finds("p2").await);
         assert_eq!(catalog.connected_statuses(id).await.unwrap()[0].readers, Some(Vec::new()));
-        assert!(!catalog.reading_times(id, 300).await.unwrap().is_by_repository);
+        assert!(!catalog.reading_times(id).await.unwrap().is_by_repository);
         assert_eq!(catalog.stored_set(id, "team/web/").await.unwrap().unwrap().members.len(), 2);
 
         let at = catalog.add_doubt(id, &loss_of_p0()).await.unwrap();

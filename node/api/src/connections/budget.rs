@@ -44,9 +44,7 @@ impl ConnectionBudget {
             ("lost access", self.permissions_seconds.map(within)),
             (
                 "checks",
-                self.checks_seconds.map(|all| {
-                    format!("each repository within {} (forges.checks_per_hour)", span(all))
-                }),
+                self.checks_seconds.map(|all| format!("each repository within {}", span(all))),
             ),
         ];
         all.into_iter().filter_map(|(label, text)| Some((label, text?))).collect()

@@ -9,15 +9,10 @@ use aeterna_repo::catalog::forge_budgets::{Spending, time_until};
 use aeterna_repo::catalog::{Connection, now, time_of};
 use time::OffsetDateTime;
 
+use super::pace::{HOUR, Pace, shortest_rounds};
 use super::{Accounts, Share};
-use crate::feeds::{FEW_REPOSITORIES, FeedStates};
+use crate::feeds::{FEW_REPOSITORIES, FeedStates, PAGE};
 use crate::{Forges, filter_of};
-
-const HOUR: u64 = 3600;
-/// GitHub's search looks into no more repositories than this.
-const MAX_SEARCHED: u64 = 4_000;
-/// Repositories in a page of GitHub's list.
-const PAGE: u64 = 100;
 
 fn seconds_since(at: OffsetDateTime) -> u64 {
     u64::try_from((OffsetDateTime::now_utc() - at).whole_seconds()).unwrap_or(0)
@@ -82,7 +77,8 @@ impl Forges {
         let wait = wait(&spent, Priority::Pushes);
         self.describe_changes(connection, address.kind, repositories, wait, &mut budget).await?;
         if connection.by_forge {
-            self.describe_permissions(connection, address.kind, wait, &mut budget).await?;
+            let pace = self.pace(connection, address.kind, account).await;
+            self.describe_permissions(connection, address.kind, &pace, wait, &mut budget).await?;
         }
         Ok(Some(budget))
     }
@@ -112,7 +108,7 @@ impl Forges {
         budget: &mut ConnectionBudget,
     ) -> Result<(), ManagerError> {
         let stored = self.manager.catalog().feeds(connection.id).await?;
-        let FeedStates { pushes, tickets } = FeedStates::parse(&stored.state);
+        let FeedStates { pushes, tickets, slices, .. } = FeedStates::parse(&stored.state);
         let noticed_at = match kind {
             Kind::Github | Kind::Gitea | Kind::Bitbucket => {
                 Some(connection.listed_at.unwrap_or(connection.created_at))
@@ -133,11 +129,11 @@ impl Forges {
                 budget.warnings.extend(feed.problem.as_ref().map(warning));
             }
         }
-        if tickets.is_from_search && repositories > MAX_SEARCHED {
-            budget.warnings.push(format!(
-                "GitHub's search for changed issues covers only {MAX_SEARCHED} repositories, so some changes need a \
-                 webhook or wait for a check; a member's token has no such limit"
-            ));
+        if slices.has_failed {
+            budget.warnings.push(
+                "GitHub's search for changed issues covers only 4,000 repositories, and searching the others by name has \
+                 failed, so some comments need a webhook or wait for a check; a member's token has no such limit".to_owned()
+            );
         }
         Ok(())
     }
@@ -146,6 +142,7 @@ impl Forges {
         &self,
         connection: &Connection,
         kind: Kind,
+        pace: &Pace,
         wait: u64,
         budget: &mut ConnectionBudget,
     ) -> Result<(), ManagerError> {
@@ -154,9 +151,10 @@ impl Forges {
         if !matches!(kind, Kind::Github | Kind::Gitlab) {
             return Ok(());
         }
-        let times =
-            self.manager.catalog().reading_times(connection.id, self.checks_per_hour).await?;
-        let round = times.repositories.max(times.teams.unwrap_or_default()).as_secs();
+        let times = self.manager.catalog().reading_times(connection.id).await?;
+        let [_, shortest] = shortest_rounds(kind);
+        let round =
+            pace.time_for(times.set_requests + times.repository_requests).max(shortest).as_secs();
         let oldest = times.oldest.map_or(0, |at| self.age(at, wait));
         budget.permissions_seconds = Some(polled.max(round).max(oldest));
         if round > HOUR && !connection.has_webhook {
@@ -167,9 +165,10 @@ impl Forges {
                 false => "",
             };
             budget.warnings.push(format!(
-                "reading all permissions takes {}, so a removed person may keep access for that long; add a webhook, \
-                 leave out repositories, or raise `forges.checks_per_hour` if the limit has room{teams}",
-                span(round)
+                "at {} requests an hour, reading all permissions takes {} or more, so a removed person may keep \
+                 access for that long; add a webhook, leave out repositories, or raise `forges.requests_per_hour` if the \
+                 limit has room{teams}",
+pace.allowance().unwrap_or_default(), span(round)
             ));
         }
         Ok(())

@@ -200,7 +200,7 @@ impl Forges {
         let is_read_by_policies = forge_name.is_some() && self.access.is_some();
         let name = forge_name.unwrap_or_else(|| listed.name.clone());
         let caller = caller_of(tenant);
-        let operations = self.manager.for_caller(&caller);
+        let operations = self.manager.for_caller(&caller).without_positions();
         let globs = globs_for_connections(std::slice::from_ref(&applier.branches));
         // An addition with globs fails for a known repository that has others.
         let branches = if is_known { Vec::new() } else { globs.clone() };

@@ -1,22 +1,21 @@
 //! Chooses the stored lists that a poll or a webhook reads again.
 
 use std::cmp::Reverse;
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
+use std::time::Duration;
 
-use aeterna_repo::catalog::readings::{Pace, StoredReading};
+use aeterna_forge::Kind;
+use aeterna_repo::catalog::readings::StoredReading;
 use aeterna_repo::catalog::{CatalogError, Connection, now};
 
 use super::Readings;
-use crate::Forges;
+use crate::budget::pace::shortest_rounds;
 
-const MINUTE: i64 = 60_000;
-const HOUR: i64 = 60 * MINUTE;
+const HOUR: i64 = 3_600_000;
 /// Maximum number of requests that a small connection spends on its doubts in one poll or webhook.
 const MAX_IF_SMALL: i64 = 1_000;
 /// The same for a webhook of a large connection, for sets and again for repositories. Polls read the rest.
 const MAX_FOR_WEBHOOK: i64 = 200;
-/// More frequent polls do not read less each.
-const MIN_POLL_MILLIS: i64 = 4 * MINUTE;
 
 pub(crate) enum Due {
     Set(String),
@@ -47,44 +46,40 @@ fn by_urgency(lists: HashMap<String, StoredReading>) -> Lists {
     lists
 }
 
-/// The limits of one poll.
-#[derive(Clone, Copy)]
-struct Turn {
-    now: i64,
-    /// The time between polls.
-    millis: i64,
-    is_large: bool,
-    /// After `connect sync` or an expiry, the poll's start: all older lists are due.
-    requested_at: Option<i64>,
+/// The lists that are due at the end of a poll.
+#[derive(Default)]
+pub(crate) struct Plan {
+    /// These are read whatever they cost.
+    pub(crate) required: Vec<Due>,
+    /// These are read in order, as far as the budget and the time until the next poll allow.
+    pub(crate) round: Vec<Due>,
 }
 
-impl Turn {
-    fn choose(self, lists: HashMap<String, StoredReading>, pace: Pace) -> Lists {
-        let spent_since =
-            |time: i64| -> i64 { lists.values().filter(|list| list.at > time).map(cost).sum() };
-        let (all, spent) = (spent_since(i64::MIN), spent_since(self.now - HOUR));
-        let mut lists = by_urgency(lists);
-        if let Some(requested_at) = self.requested_at {
-            lists.retain(|(_, list)| list.at < requested_at || list.doubted_at.is_some());
-            return lists;
+/// Returns the lists that are in doubt or were refused, and the others that were read until a time, oldest first.
+fn urgent_and_old(lists: HashMap<String, StoredReading>, until: i64) -> (Lists, Lists) {
+    let (urgent, mut old): (Lists, Lists) = by_urgency(lists)
+        .into_iter()
+        .partition(|(_, list)| list.doubted_at.is_some() || list.requests == 0);
+    old.retain(|(_, list)| list.at <= until);
+    (urgent, old)
+}
+
+/// Merges queues so that each has about as many requests in any beginning of the result. A poll may end after one list, so
+/// the queues take turns at being first.
+fn interleaved(sets: [Lists; 2], repositories: [Lists; 2], turn: usize) -> Vec<Due> {
+    let queues =
+        sets.map(|all| (true, all)).into_iter().chain(repositories.map(|all| (false, all)));
+    let mut placed = Vec::new();
+    for (number, (is_set, queue)) in queues.enumerate() {
+        let mut before = 0;
+        for (key, list) in queue {
+            let place = (before, (number + turn) % 4);
+            before += cost(&list);
+            placed.push((place, if is_set { Due::Set(key) } else { Due::Repository(key, list) }));
         }
-        let share = pace.requests_per_hour * self.millis.max(MIN_POLL_MILLIS) / HOUR;
-        // A list is due at the last poll before its round ends. In a longer round, only the pace limits the readings.
-        let age = pace.round_millis(all).min(HOUR) - self.millis;
-        let mut urgent = lists.clone();
-        urgent.retain(|(_, list)| list.doubted_at.is_some() || list.requests == 0);
-        let mut chosen = limited(urgent, if self.is_large { share / 2 } else { MAX_IF_SMALL });
-        let taken: HashSet<&String> = chosen.iter().map(|(key, _)| key).collect();
-        lists.retain(|(key, list)| self.now - list.at >= age && !taken.contains(key));
-        lists.sort_by_key(|(_, list)| list.at);
-        // Doubts use up the hour's requests, but never stop the round.
-        let allowance = match spent <= pace.requests_per_hour {
-            true => share,
-            false => pace.requests_per_hour * self.millis / HOUR / 2,
-        };
-        chosen.extend(limited(lists, allowance));
-        chosen
     }
+    placed.sort_by_key(|(place, _)| *place);
+    placed.into_iter().map(|(_, due)| due).collect()
 }
 
 fn due(sets: Lists, repositories: Lists) -> Vec<Due> {
@@ -94,11 +89,11 @@ fn due(sets: Lists, repositories: Lists) -> Vec<Due> {
 
 impl Readings<'_> {
     /// Deletes what no longer counts, and returns the lists that are due at the end of a poll.
-    pub(crate) async fn plan(&self, forges: &Forges) -> Result<Vec<Due>, CatalogError> {
-        let Connection { id, kind, by_forge, has_new_members, has_outdated_readers, .. } =
+    pub(crate) async fn plan(&self, kind: Kind, period: Duration) -> Result<Plan, CatalogError> {
+        let Connection { id, by_forge, has_new_members, has_outdated_readers, .. } =
             self.connection;
         if !by_forge {
-            return Ok(Vec::new());
+            return Ok(Plan::default());
         }
         let mut stored = self.catalog.stored_readings(*id).await?;
         let mut unused = Vec::new();
@@ -108,23 +103,32 @@ impl Readings<'_> {
             unused.extend(unnamed.filter(|(_, set)| set.at < now() - HOUR).map(|(name, _)| name));
         }
         self.catalog.forget_readings(*id, &unused, &stored.settled).await?;
-        let Some((of_sets, of_repositories)) = Pace::of(kind, forges.checks_per_hour) else {
-            return Ok(Vec::new());
-        };
+        if self.forge.sets().is_none() {
+            return Ok(Plan::default());
+        }
         for set in stored.sets.values_mut() {
             // A credential that may not read a set is rarely replaced, so the set waits for its turn.
             set.requests = cost(set);
         }
-        let period = forges.listing_period(self.connection).await;
-        let turn = Turn {
-            now: now(),
-            millis: i64::try_from(period.as_millis()).unwrap_or(HOUR),
-            is_large: self.is_large(),
-            requested_at: (*has_new_members || *has_outdated_readers).then_some(self.began),
-        };
-        let mut repositories = turn.choose(stored.repositories, of_repositories);
-        repositories.retain(|(_, list)| list.at < self.began || list.doubted_at.is_some());
-        Ok(due(turn.choose(stored.sets, of_sets), repositories))
+        for lists in [&mut stored.sets, &mut stored.repositories] {
+            lists.retain(|_, list| list.at < self.began || list.doubted_at.is_some());
+        }
+        if *has_new_members || *has_outdated_readers {
+            let required = due(by_urgency(stored.sets), by_urgency(stored.repositories));
+            return Ok(Plan { required, round: Vec::new() });
+        }
+        // A list is due at the last poll before its round ends.
+        let [sets_until, until] = shortest_rounds(kind).map(|round| {
+            self.began - i64::try_from(round.saturating_sub(period).as_millis()).unwrap_or(0)
+        });
+        let (mut urgent, old) = urgent_and_old(stored.repositories, until);
+        let mut required = Vec::new();
+        if !self.is_large() {
+            required = due(Vec::new(), limited(std::mem::take(&mut urgent), MAX_IF_SMALL));
+        }
+        let sets = urgent_and_old(stored.sets, sets_until).into();
+        let turn = usize::try_from(self.began % 4).unwrap_or(0);
+        Ok(Plan { required, round: interleaved(sets, [urgent, old], turn) })
     }
 
     /// Returns the lists that doubts from a time on have made due.
@@ -143,20 +147,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn polls_keep_the_pace_and_reach_every_list_within_its_round() {
-        let (_, pace) = Pace::of("github", 300).unwrap();
-        let list = StoredReading { requests: 2, doubted_at: Some(0), ..StoredReading::default() };
-        let mut lists: HashMap<_, _> =
-            (0..1_000).map(|id| (id.to_string(), list.clone())).collect();
-        let (millis, mut requests) = (5 * MINUTE, 0);
-        for poll in 1..=96 {
-            let turn = Turn { now: poll * millis, millis, is_large: true, requested_at: None };
-            for (id, list) in turn.choose(lists.clone(), pace) {
-                requests += list.requests;
-                lists.insert(id, StoredReading { at: turn.now, doubted_at: None, ..list });
-            }
-            assert!(lists.values().all(|list| turn.now - list.at <= 4 * HOUR), "poll {poll}");
-        }
-        assert!(requests <= 9 * pace.requests_per_hour, "{requests}");
+    fn doubts_teams_and_the_oldest_repositories_share_a_poll() {
+        let lists = |name: &'static str, requests, doubted_at| {
+            (0..100).map(move |at| {
+                (
+                    format!("{name}{at}"),
+                    StoredReading { at, requests, doubted_at, source: String::new() },
+                )
+            })
+        };
+        let sets = urgent_and_old(lists("team", 2, None).collect(), 9);
+        let repositories =
+            urgent_and_old(lists("old", 1, None).chain(lists("doubt", 1, Some(0))).collect(), 49);
+        let round = interleaved(sets.into(), repositories.into(), 0);
+        assert_eq!(round.len(), 10 + 50 + 100);
+        let names = round.iter().map(|due| match due {
+            Due::Set(name) | Due::Repository(name, _) => name,
+        });
+        assert!(names.take(6).eq(["team0", "doubt0", "old0", "doubt1", "old1", "team1"]));
     }
 }

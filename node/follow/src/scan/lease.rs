@@ -1,5 +1,6 @@
 //! Keeps a connection reserved while it is scanned. The lease is short, so that another node soon takes over after a crash.
 
+use std::fmt::Display;
 use std::time::Duration;
 
 use aeterna_repo::catalog::Catalog;
@@ -19,6 +20,13 @@ pub(super) async fn hold<T>(
     connection: Uuid,
     work: impl Future<Output = T>,
 ) -> Option<T> {
+    renewing(|| catalog.set_poll_lease(connection, after(LEASE), None), work).await
+}
+
+async fn renewing<T, E: Display, R: Future<Output = Result<(), E>>>(
+    renew: impl Fn() -> R,
+    work: impl Future<Output = T>,
+) -> Option<T> {
     let ended = CancellationToken::new();
     // A renewal that has begun is awaited, so that it cannot follow the release of the lease.
     let renewing = async {
@@ -27,7 +35,7 @@ pub(super) async fn hold<T>(
             && Instant::now() < expiry
         {
             let next = Instant::now() + LEASE;
-            match timeout_at(expiry, catalog.set_poll_lease(connection, after(LEASE), None)).await {
+            match timeout_at(expiry, renew()).await {
                 Ok(Ok(())) => expiry = next,
                 Ok(Err(error)) => tracing::debug!(%error, "cannot renew the lease of a scan"),
                 Err(_) => break,
@@ -41,4 +49,24 @@ pub(super) async fn hold<T>(
         done
     };
     tokio::join!(renewing, working).1
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+    use std::future::{pending, ready};
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn work_outlasts_failed_renewals_but_not_its_lease() {
+        let calls = Cell::new(0);
+        let flaky =
+            || ready(if calls.replace(calls.get() + 1) % 3 == 2 { Ok(()) } else { Err("down") });
+        assert_eq!(renewing(flaky, sleep(10 * LEASE)).await, Some(()));
+
+        let too_long = LEASE + Duration::from_secs(1);
+        assert_eq!(renewing(|| ready(Err("down")), sleep(too_long)).await, None);
+        assert_eq!(renewing(pending::<Result<(), &str>>, sleep(too_long)).await, None);
+    }
 }

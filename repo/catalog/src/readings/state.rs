@@ -1,7 +1,6 @@
 //! The age, the cost and the doubts of a connection's stored lists.
 
 use std::collections::{BTreeSet, HashMap};
-use std::time::Duration;
 
 use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
@@ -12,44 +11,11 @@ use crate::readers::lists::{Names, find};
 use crate::readers::sets::{OwnLists, Sets};
 use crate::{Catalog, CatalogError, now, on, time_of};
 
-/// The default of `forges.checks_per_hour`.
-const USUAL_CHECKS: i64 = 300;
 /// A forge's API may still list a person just after the webhook of their removal. A list that was read this soon is read
 /// once more.
 const SETTLING_MILLIS: i64 = 60_000;
 /// A doubt is kept at least this long, for readings that are under way and for the caches of nodes up to 0.4.0.
 const MIN_DOUBT_MILLIS: i64 = 3 * 3_600_000;
-
-/// How fast a connection reads one kind of list again.
-#[derive(Clone, Copy, Debug)]
-pub struct Pace {
-    pub requests_per_hour: i64,
-    min_round_minutes: i64,
-}
-
-impl Pace {
-    /// Returns the paces for sets and for repositories; `None` for a kind of forge on which each poll reads everything.
-    /// They grow with the setting `forges.checks_per_hour`.
-    pub fn of(kind: &str, checks_per_hour: u64) -> Option<(Self, Self)> {
-        let checks =
-            i64::from(u32::try_from(checks_per_hour).unwrap_or(u32::MAX)).max(USUAL_CHECKS);
-        let pace = |requests: i64, minutes: i64| Self {
-            requests_per_hour: requests * checks / USUAL_CHECKS,
-            min_round_minutes: minutes * USUAL_CHECKS / checks,
-        };
-        match kind {
-            "github" => Some((pace(250, 15), pace(700, 55))),
-            // GitLab also counts unchanged pages and git's requests, so its polls leave less.
-            "gitlab" => Some((pace(150, 15), pace(500, 0))),
-            _ => None,
-        }
-    }
-
-    /// Returns the time in which lists that take so many requests are each read once.
-    pub fn round_millis(self, requests: i64) -> i64 {
-        (requests * 3_600_000 / self.requests_per_hour).max(self.min_round_minutes * 60_000)
-    }
-}
 
 #[derive(Clone, Debug, Default)]
 pub struct StoredReading {
@@ -78,10 +44,10 @@ pub struct StoredReadings {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ReadingTimes {
     pub oldest: Option<OffsetDateTime>,
-    /// The time that reading the lists of all repositories takes.
-    pub repositories: Duration,
-    /// The same for teams and groups, if any are read.
-    pub teams: Option<Duration>,
+    /// The requests that reading the lists of all repositories takes.
+    pub repository_requests: u64,
+    /// The same for teams and groups.
+    pub set_requests: u64,
     /// Whether every repository's list has all its readers.
     pub is_by_repository: bool,
 }
@@ -171,33 +137,23 @@ impl Catalog {
     }
 
     #[doc(hidden)]
-    pub async fn reading_times(
-        &self,
-        connection: Uuid,
-        checks_per_hour: u64,
-    ) -> Result<ReadingTimes, CatalogError> {
-        type Row = (Option<i64>, Option<i64>, i64, Option<i64>, Option<i64>, Option<String>);
+    pub async fn reading_times(&self, connection: Uuid) -> Result<ReadingTimes, CatalogError> {
+        type Row = (Option<i64>, Option<i64>, i64, Option<i64>, Option<i64>);
         let row: Result<Row, _> = on!(self, pool => sqlx::query_as(
             "SELECT MIN(read_at), CAST(SUM(requests) AS BIGINT), COUNT(sets), \
              (SELECT MIN(s.read_at) FROM codesearch_reader_sets s WHERE s.connection_id = $1), \
-             (SELECT CAST(SUM(s.requests) AS BIGINT) FROM codesearch_reader_sets s WHERE s.connection_id = $1), \
-             (SELECT o.kind FROM codesearch_connections o WHERE o.id = $1) \
+             (SELECT CAST(SUM(s.requests) AS BIGINT) FROM codesearch_reader_sets s WHERE s.connection_id = $1) \
              FROM codesearch_issue_readers WHERE connection_id = $1 AND source IS NOT NULL",
         )
         .bind(connection)
         .fetch_one(pool)
         .await);
-        let (oldest, requests, with_sets, oldest_set, set_requests, kind) =
+        let (oldest, requests, with_sets, oldest_set, set_requests) =
             row.map_err(CatalogError::database("reading the age of permissions"))?;
-        let (of_sets, of_repositories) =
-            kind.as_deref().and_then(|kind| Pace::of(kind, checks_per_hour)).unzip();
-        let round = |requests: Option<i64>, pace: Option<Pace>| {
-            Some(Duration::from_millis(pace?.round_millis(requests?).unsigned_abs()))
-        };
         Ok(ReadingTimes {
             oldest: oldest.into_iter().chain(oldest_set).min().map(time_of),
-            repositories: round(requests, of_repositories).unwrap_or_default(),
-            teams: round(set_requests.filter(|all| *all > 0), of_sets),
+            repository_requests: requests.unwrap_or(0).unsigned_abs(),
+            set_requests: set_requests.unwrap_or(0).unsigned_abs(),
             is_by_repository: with_sets == 0,
         })
     }

@@ -203,19 +203,17 @@ async fn wait_for_limit(
     message: &str,
     wait: Duration,
 ) -> Result<(), ManagerError> {
-    let mut wait = wait.max(MIN_LIMITED_DELAY);
-    // A limit admits about one job of documents a second. If all came back together, most would be postponed again.
-    let record = inner.catalog.record(job.repository).await?;
-    if record.is_some_and(|one| crate::collection::is_of_documents(&one.repository.tenant)) {
-        let jobs = inner.catalog.count_jobs().await?.max(1) as u64;
-        wait += Duration::from_secs(job.repository.0.as_u64_pair().1 % jobs);
-    }
+    let wait = wait.max(MIN_LIMITED_DELAY);
     let (id, next) = (job.repository, now() + duration_millis(wait).min(inner.longest_wait()));
-    inner
-        .ownership
-        .catalog_of(id)?
-        .job_failed(job, job.attempts, (LIMITED, message), Some(next))
-        .await?;
+    let catalog = inner.ownership.catalog_of(id)?;
+    catalog.job_failed(job, job.attempts, (LIMITED, message), Some(next)).await?;
+    let record = inner.catalog.record(id).await?;
+    if record
+        .is_some_and(|one| matches!(Kind::of(&one.repository), Kind::Issues | Kind::PullRequests))
+        && catalog.postpone_first_readings(id, next).await? > 0
+    {
+        inner.backlog.has_postponed_jobs.store(true, Ordering::Release);
+    }
     let message = format!("{message} (next attempt at {})", rfc3339(next));
     inner.ownership.event(id, EventKind::Paused, &message).await;
     pull_requests::note_failure(&inner.index, id).await

@@ -1,6 +1,7 @@
 //! Starts due jobs: a limited number at a time, and one per repository.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use tokio::task::JoinSet;
@@ -68,7 +69,9 @@ impl JobQueue {
     /// Reloads the list if it is empty or expired. Otherwise returns the time until it expires.
     async fn refresh(&mut self, inner: &Inner) -> Result<Option<Duration>, ManagerError> {
         let rewinds = inner.catalog.rewinds();
+        let is_stale = inner.backlog.has_postponed_jobs.swap(false, Ordering::AcqRel);
         if let Some(until) = self.until
+            && !is_stale
             && self.rewinds == rewinds
             && Instant::now() < until
             && !self.jobs.is_empty()
@@ -83,12 +86,19 @@ impl JobQueue {
             inner.ownership.owned_shards().iter().map(|shard| shard.number()).collect::<Vec<_>>()
         };
         let own = inner.cluster.as_ref().map(|_| own());
-        let jobs = inner.catalog.jobs_by_source(own.as_deref()).await?;
+        // The list is read again before these jobs are due. Thousands of them may wait for a rate limit.
+        let ahead = i64::try_from(2 * max_sleep(inner).as_millis()).unwrap_or(i64::MAX);
+        let later = now().saturating_add(ahead)..now().saturating_add(inner.longest_wait());
+        let jobs = inner.catalog.jobs_except(own.as_deref(), later).await?;
         self.jobs = self.order.order(jobs, &running);
         self.rewinds = rewinds;
         self.until = Some(Instant::now() + started.elapsed() * CACHE_FACTOR);
         Ok(None)
     }
+}
+
+fn max_sleep(inner: &Inner) -> Duration {
+    inner.cluster.as_ref().map_or(MAX_SLEEP, |cluster| cluster.config.jobs_every)
 }
 
 /// Starts due jobs and returns the time until the next check.
@@ -97,7 +107,7 @@ async fn start_due(
     jobs: &mut JoinSet<()>,
     planned: &mut JobQueue,
 ) -> Result<Duration, ManagerError> {
-    let mut sleep = inner.cluster.as_ref().map_or(MAX_SLEEP, |cluster| cluster.config.jobs_every);
+    let mut sleep = max_sleep(inner);
     if !inner.has_started() {
         return Ok(sleep);
     }

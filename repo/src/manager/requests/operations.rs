@@ -55,6 +55,7 @@ pub struct Operations<'a> {
     pub(crate) tenant: &'a str,
     /// Principal named in events; `None` if nobody signed in.
     pub(crate) by: Option<&'a str>,
+    pub(crate) has_positions: bool,
 }
 
 #[boxed]
@@ -63,7 +64,14 @@ impl<'a> Operations<'a> {
         let is_known =
             !matches!(caller.to_actor().sign_in, SignInMethod::Local | SignInMethod::Node);
         let (tenant, principal) = caller.tenant_and_principal();
-        Self { manager, tenant, by: is_known.then_some(principal) }
+        Self { manager, tenant, by: is_known.then_some(principal), has_positions: true }
+    }
+
+    /// Returns single repositories without their positions in the queue, which take a list of all jobs.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_positions(self) -> Self {
+        Self { has_positions: false, ..self }
     }
 
     pub fn visible(&self) -> Visible {
@@ -175,7 +183,9 @@ impl<'a> Operations<'a> {
         let inserted = self.manager.inner.ownership.catalog_of(id)?.insert(&new).await;
         self.manager.inner.scheduler.notify_one();
         match inserted? {
-            InsertOutcome::New(record) => Ok(self.added(record).await?.repository.id),
+            InsertOutcome::New(record) => {
+                Ok(self.without_positions().added(record).await?.repository.id)
+            }
             InsertOutcome::SameUrl(record) => Ok(record.repository.id),
             InsertOutcome::NameTaken(other) => Err(name_taken(&other)),
         }
@@ -276,7 +286,8 @@ impl<'a> Operations<'a> {
     }
 
     async fn complete(&self, record: Record) -> Result<Repository, ManagerError> {
-        let queued = self.manager.inner.queue_positions(std::slice::from_ref(&record)).await?;
+        let wanted = if self.has_positions { std::slice::from_ref(&record) } else { &[] };
+        let queued = self.manager.inner.queue_positions(wanted).await?;
         Ok(self.manager.inner.complete(record, &queued))
     }
 

@@ -1,6 +1,7 @@
 //! Work that waits for the manager's background threads.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use aeterna_index::RepositoryId;
@@ -29,6 +30,8 @@ pub(crate) struct Backlog {
     /// Holds no items; only wakes the thread of the upkeep.
     pub(crate) upkeep: WorkQueue<()>,
     pub(crate) bulk: Bulk,
+    /// Tells the scheduler that jobs in its list are no longer due.
+    pub(crate) has_postponed_jobs: AtomicBool,
 }
 
 impl Backlog {
