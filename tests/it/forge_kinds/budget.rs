@@ -72,6 +72,11 @@ fn a_refused_fetch_pauses_other_fetches_and_the_api() {
         let said = format!("{}{}", added.stdout, added.stderr);
         assert!(said.contains("requires a pause"), "{said}");
     }
+    for command in ["sync", "reindex"] {
+        let waited = server.cli(&["repo", command, &host.url("acme/one.git"), "--wait"]);
+        let said = format!("{}{}", waited.stdout, waited.stderr);
+        assert!(said.contains("the server then tries again"), "{said}");
+    }
     let connected = server.cli(&["connect", &host.url("acme"), "--kind", "github"]);
     assert!(connected.stderr.contains("takes no more requests"), "{}", connected.stderr);
     assert_eq!(host.count("/"), 1);
@@ -79,7 +84,7 @@ fn a_refused_fetch_pauses_other_fetches_and_the_api() {
 }
 
 #[test]
-fn the_repositories_of_a_large_organisation_are_polled_only_without_its_list_of_changes() {
+fn the_repositories_of_a_large_organisation_are_polled_only_without_a_limit_or_a_list_of_changes() {
     let git = Forge::start();
     let listed = |id: u32, name: String, url: String| {
         json!({
@@ -91,16 +96,22 @@ fn the_repositories_of_a_large_organisation_are_polled_only_without_its_list_of_
     let mut all = vec![listed(1, "acme/app".to_owned(), git.host.url("app/.git"))];
     all.extend((2..30).map(|id| listed(id, format!("acme/r{id}"), format!("none://r{id}"))));
     let has_list = Arc::new(AtomicBool::new(true));
-    let is_listed = Arc::clone(&has_list);
+    let has_limit = Arc::new(AtomicBool::new(false));
+    let (is_listed, is_limited) = (Arc::clone(&has_list), Arc::clone(&has_limit));
     let api = Scripted::start(move |asked, _| {
-        Answer::Json(match &*asked.path {
+        let body = match &*asked.path {
             "/api/v3/users/acme" => json!({"login": "acme", "type": "Organization"}),
             "/api/v3/orgs/acme/repos" => json!(all),
             "/api/v3/repositories/1" => all[0].clone(),
             "/api/v3/orgs/acme/issues" if is_listed.load(Ordering::Relaxed) => json!([]),
             ISSUES | "/api/v3/repos/acme/app/pulls" => json!([]),
             _ => return Answer::Status(404),
-        })
+        };
+        if is_limited.load(Ordering::Relaxed) {
+            Answer::Metered(body, 4000)
+        } else {
+            Answer::Json(body)
+        }
     });
     let settings = [PLAIN, "indexing.sync_interval_seconds=1", "forges.interval_seconds=1"];
     let server = Server::start_with(&ServerOptions::set(&settings));
@@ -109,7 +120,8 @@ fn the_repositories_of_a_large_organisation_are_polled_only_without_its_list_of_
     let url = api.url("acme");
     succeeded(&server.cli(&["connect", &url, "--kind", "github", "--issues", "--pull-requests"]));
     let counts = || [api.count(ISSUES), api.count("/pulls")];
-    soon("both are read", || !counts().contains(&0));
+    soon("both are polled without a limit", || counts()[0] > 4 && counts()[1] > 3);
+    has_limit.store(true, Ordering::Relaxed);
     soon("several scans pass without a poll", || {
         let (before, scans) = (counts(), api.count("/orgs/acme/repos"));
         soon("the scans go on", || api.count("/orgs/acme/repos") >= scans + 4);
@@ -121,4 +133,33 @@ fn the_repositories_of_a_large_organisation_are_polled_only_without_its_list_of_
     soon("both are polled", || counts()[0] > issues && counts()[1] > pulls);
     let shown = server.cli(&["connect", "show", &url]).stdout;
     assert!(shown.contains("each repository is polled for issues"), "{shown}");
+}
+
+#[test]
+fn polls_do_not_ask_again_for_a_wiki_that_does_not_exist() {
+    let git = Scripted::start(|_, _| Answer::Status(404));
+    let app = json!({
+        "id": 1, "full_name": "acme/app", "clone_url": git.url("acme/app.git"), "private": true, "fork": false,
+        "pushed_at": "2026-01-01T00:00:00Z", "has_wiki": true,
+    });
+    let api = Scripted::start(move |asked, _| {
+        Answer::Json(match &*asked.path {
+            "/api/v3/users/acme" => json!({"login": "acme", "type": "Organization"}),
+            "/api/v3/orgs/acme/repos" => json!([app]),
+            "/api/v3/repositories/1" => app.clone(),
+            ISSUES => json!([]),
+            _ => return Answer::Status(404),
+        })
+    });
+    let settings =
+        [PLAIN, "indexing.sync_interval_seconds=1", "indexing.quiet_sync_interval_seconds=3600"];
+    let server = Server::start_with(&ServerOptions::set(&settings));
+    api.add_credential(&server, "");
+    succeeded(&server.cli(&["connect", &api.url("acme"), "--kind", "github", "--issues"]));
+    soon("the first reading looks for the wiki", || git.count(".wiki.git") > 0);
+    soon("several polls pass without a request for it", || {
+        let (before, polls) = (git.count(".wiki.git"), api.count("/repositories/1"));
+        soon("the polls go on", || api.count("/repositories/1") >= polls + 3);
+        git.count(".wiki.git") == before
+    });
 }
