@@ -473,10 +473,9 @@ settings! {
     /// How people link their accounts on forges, as `[[forges.links]]` tables; see
     /// [forges.md](forges.md#linking-accounts).
     forge_links: Links = Links::default(), "forges.links", "AETERNA_FORGES_LINKS", None;
-    /// Requests per hour that a connection to GitHub or GitLab spends on checking single repositories for changes that the
-    /// forge does not list; see [rate-limits.md](rate-limits.md#checks).
-    /// The pace at which permissions are read again scales with it.
-    forge_checks_per_hour: u64 = 300, "forges.checks_per_hour", "AETERNA_FORGES_CHECKS_PER_HOUR", Some((1, 10_000_000));
+    /// Counted requests an hour up to which a credential for GitHub or GitLab reads permissions again and checks single
+    /// repositories; 0 is half of the forge's limit, if it has one. See [rate-limits.md](rate-limits.md#the-pace).
+    forge_requests_per_hour: u64 = 0, "forges.requests_per_hour", "AETERNA_FORGES_REQUESTS_PER_HOUR", Some((0, 10_000_000));
 }
 
 impl Setting for Option<ListenAddress> {
