@@ -5,7 +5,9 @@
 
 use std::sync::Arc;
 
+use aeterna_node_api::copies::FOLD_COPIES;
 use aeterna_node_api::problem::ProblemBody;
+use aeterna_node_api::search::SearchParameters;
 use aeterna_node_mcp::Tools;
 use aeterna_node_mcp::api::{Api, Call, Failure, HistoryCall};
 use aeterna_node_request::access::{authenticate, refused_at};
@@ -167,6 +169,12 @@ struct CallerApi {
 impl Api for CallerApi {
     async fn ask(&self, call: Call) -> Result<Vec<u8>, Failure> {
         self.send(uri(&call.segments(), &call.parameters()), call.body(), call.query()).await
+    }
+
+    async fn search_folded(&self, parameters: SearchParameters) -> Result<Vec<u8>, Failure> {
+        let api = self.api.clone().preferring(FOLD_COPIES);
+        let folding = Self { api, ids: self.ids.clone(), span: self.span.clone() };
+        folding.ask(Call::Search(Box::new(parameters))).await
     }
 
     async fn ask_history(&self, call: HistoryCall) -> Result<Vec<u8>, Failure> {

@@ -4,6 +4,8 @@ use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use aeterna_node_api::copies::FOLD_COPIES;
+use aeterna_node_api::search::SearchParameters;
 use aeterna_node_control::Needs;
 use aeterna_node_mcp::Tools;
 use aeterna_node_mcp::api::{Api, Call, Failure, HistoryCall};
@@ -81,6 +83,10 @@ impl Api for Local {
         self.client(needs).await?.ask(call).await
     }
 
+    async fn search_folded(&self, parameters: SearchParameters) -> Result<Vec<u8>, Failure> {
+        self.client(index_needs(&typed_query(&parameters.q))).await?.search_folded(parameters).await
+    }
+
     async fn ask_history(&self, call: HistoryCall) -> Result<Vec<u8>, Failure> {
         self.client(Needs::default()).await?.ask_history(call).await
     }
@@ -95,6 +101,12 @@ impl Api for Client {
             request = request.header(CONTENT_TYPE, "application/json").body(body);
         }
         self.bytes(request).await.map_err(|error| refusal(&error, call.query()))
+    }
+
+    async fn search_folded(&self, parameters: SearchParameters) -> Result<Vec<u8>, Failure> {
+        let request = self.request(Method::POST, &["api", "v1", "search"]).json(&parameters);
+        let request = request.header("prefer", FOLD_COPIES);
+        self.bytes(request).await.map_err(|error| refusal(&error, Some(&parameters.q)))
     }
 
     async fn ask_history(&self, call: HistoryCall) -> Result<Vec<u8>, Failure> {

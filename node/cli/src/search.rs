@@ -10,6 +10,7 @@ use std::io::{self, BufWriter, IsTerminal, Write};
 use std::path::Path;
 
 use aeterna_index::search::{GapReason, Intent, reads_as_sentence};
+use aeterna_node_api::copies::FOLD_COPIES;
 use aeterna_node_api::json as api_json;
 use aeterna_node_api::lines::{FILE_ORDER, LINES_TYPE};
 use aeterna_node_api::pasted::may_be_pasted;
@@ -105,9 +106,13 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Returns whether related results are printed after the matches, which is only the case when a person reads whole
-    /// lines.
+    /// Returns whether related results are printed after the matches.
     fn shows_related(&self) -> bool {
+        !self.args.exact && self.is_read_by_person()
+    }
+
+    /// Returns whether a terminal gets whole lines.
+    fn is_read_by_person(&self) -> bool {
         let args = self.args;
         let has_other_form = args.json
             || args.files_with_matches
@@ -116,7 +121,7 @@ impl Search<'_> {
             || args.facets
             || args.explain
             || args.grep.only_matching;
-        !args.exact && !has_other_form && io::stdout().is_terminal()
+        !has_other_form && io::stdout().is_terminal()
     }
 
     /// Returns whether all matching lines of each file are printed, as for a pipe or `count:all`.
@@ -168,8 +173,12 @@ impl Search<'_> {
         } else if QualifiedName::in_query(query).is_some() {
             body.mode = Some(if wants_related { SearchMode::Auto } else { SearchMode::Exact });
         }
-        let takes_lines = self.takes_lines(&body);
-        post(self.client, body, takes_lines, order).await
+        let takes_lines = self.takes_lines(&body) && !query.searches_dependencies();
+        let preference = match order {
+            Order::Files => Some(FILE_ORDER),
+            Order::Rank => self.is_read_by_person().then_some(FOLD_COPIES),
+        };
+        post(self.client, body, takes_lines, preference).await
     }
 
     /// Prints the server's JSON. With `count:all`, the results of all pages are joined into one
@@ -351,15 +360,15 @@ async fn post(
     client: &Client,
     mut body: SearchParameters,
     takes_lines: bool,
-    order: Order,
+    preference: Option<&str>,
 ) -> Result<SpooledAnswer, CommandError> {
     loop {
         let mut request = client.request(Method::POST, &["api", "v1", "search"]).json(&body);
         if takes_lines {
             request = request.header(ACCEPT, format!("{LINES_TYPE}, application/json"));
         }
-        if order == Order::Files {
-            request = request.header("prefer", FILE_ORDER);
+        if let Some(preference) = preference {
+            request = request.header("prefer", preference);
         }
         let problem = match client.file(request).await {
             Ok((file, Some(media_type))) if takes_lines && media_type == LINES_TYPE => {

@@ -13,6 +13,14 @@ pub trait Api: Send + Sync + 'static {
     /// Sends a request and returns the JSON body of a successful response.
     fn ask(&self, call: Call) -> impl Future<Output = Result<Vec<u8>, Failure>> + Send;
 
+    /// Searches with the header `Prefer: copies=fold`. Without it, the tool `search` shows every copy.
+    fn search_folded(
+        &self,
+        parameters: SearchParameters,
+    ) -> impl Future<Output = Result<Vec<u8>, Failure>> + Send {
+        self.ask(Call::Search(Box::new(parameters)))
+    }
+
     /// Like [`Self::ask`], for the history of a repository. Without it, the tools `commit` and `blame` fail.
     fn ask_history(
         &self,

@@ -1,6 +1,6 @@
 //! Fetches the results of a query page by page, with generated files last.
 
-use std::collections::VecDeque;
+use std::collections::{HashSet, VecDeque};
 
 use aeterna_index::search::{Intent, reads_as_sentence};
 use aeterna_node_api::origin::{FoundResult, Origin};
@@ -19,11 +19,15 @@ use super::query::{lists_files, restricted, selects};
 
 /// Maximum number of files that are shown for a pasted message or bug report.
 const MAX_PASTED: usize = 5;
+/// Maximum number of generated files that are told apart among folded results.
+const MAX_DEFERRED: usize = 500;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Content {
     /// Matching lines, each with this many lines around it.
     Lines(u64),
+    /// The same, with the copies of a file folded into one result.
+    Folded(u64),
     /// Paths only.
     None,
 }
@@ -39,12 +43,16 @@ pub struct Page {
 
 impl Page {
     pub async fn first(api: &impl Api, query: &Query, content: Content) -> Result<Self, Failure> {
-        let (found, origins) = search(api, query, parameters(query, content)).await?;
+        let (found, origins) = search(api, query, content, parameters(query, content)).await?;
         Ok(Self { query: query.clone(), content, found, origins })
     }
 
     pub fn is_empty(&self) -> bool {
         self.found.results.is_empty() && self.found.next_cursor.is_none()
+    }
+
+    pub fn has_copies(&self) -> bool {
+        self.origins.iter().any(|origin| origin.copies.is_some())
     }
 
     fn total(&self) -> Count {
@@ -68,6 +76,7 @@ pub async fn sample(api: &impl Api, query: &Query, size: i64) -> Result<SearchAn
     search(
         api,
         query,
+        Content::None,
         SearchParameters { page_size: Some(size), ..parameters(query, Content::None) },
     )
     .await
@@ -76,8 +85,10 @@ pub async fn sample(api: &impl Api, query: &Query, size: i64) -> Result<SearchAn
 
 fn parameters(query: &Query, content: Content) -> SearchParameters {
     let (context, chunks) = match content {
-        Content::Lines(0) => (None, None),
-        Content::Lines(context) => (Some(i64::try_from(context).unwrap_or(i64::MAX)), None),
+        Content::Lines(0) | Content::Folded(0) => (None, None),
+        Content::Lines(context) | Content::Folded(context) => {
+            (Some(i64::try_from(context).unwrap_or(i64::MAX)), None)
+        }
         Content::None => (None, Some(false)),
     };
     SearchParameters { q: query.text().to_owned(), context, chunks, ..SearchParameters::default() }
@@ -87,18 +98,19 @@ fn parameters(query: &Query, content: Content) -> SearchParameters {
 async fn search(
     api: &impl Api,
     query: &Query,
+    content: Content,
     mut parameters: SearchParameters,
 ) -> Result<(SearchAnswer, Vec<Origin>), Failure> {
     let may_have_related =
         Intent::from(query) == Intent::Either || QualifiedName::in_query(query).is_some();
     if parameters.mode.is_some() || !may_have_related {
-        return ask(api, parameters).await;
+        return ask(api, content, parameters).await;
     }
     parameters.mode = Some(SearchMode::Exact);
-    match ask(api, parameters.clone()).await {
+    match ask(api, content, parameters.clone()).await {
         // `aeterna mcp` may be newer than its server. A server that rejects `mode` always searches exactly.
         Err(Failure(text)) if text.contains("unknown field `mode`") => {
-            ask(api, SearchParameters { mode: None, ..parameters }).await
+            ask(api, content, SearchParameters { mode: None, ..parameters }).await
         }
         found => found,
     }
@@ -106,9 +118,13 @@ async fn search(
 
 async fn ask(
     api: &impl Api,
+    content: Content,
     parameters: SearchParameters,
 ) -> Result<(SearchAnswer, Vec<Origin>), Failure> {
-    let json = api.ask(Call::Search(Box::new(parameters))).await?;
+    let json = match content {
+        Content::Folded(_) => api.search_folded(parameters).await?,
+        Content::Lines(_) | Content::None => api.ask(Call::Search(Box::new(parameters))).await?,
+    };
     Ok((parse(&json)?, origins::in_answer(&json)?))
 }
 
@@ -116,9 +132,13 @@ async fn ask(
 pub async fn best_answers(api: &impl Api, query: &Query, size: i64) -> Result<Page, Failure> {
     let content = Content::Lines(0);
     let (mode, page_size) = (Some(SearchMode::Question), Some(size));
-    let (mut found, origins) =
-        search(api, query, SearchParameters { mode, page_size, ..parameters(query, content) })
-            .await?;
+    let (mut found, origins) = search(
+        api,
+        query,
+        content,
+        SearchParameters { mode, page_size, ..parameters(query, content) },
+    )
+    .await?;
     found.next_cursor = None;
     Ok(Page { query: query.clone(), content, found, origins })
 }
@@ -132,7 +152,7 @@ pub async fn pasted(api: &impl Api, query: &Query, content: Content) -> Option<(
     let ranges_per_file = reads_as_sentence(query).then_some(SENTENCE_RANGES);
     let asked = SearchParameters { mode, ranges_per_file, ..parameters(query, content) };
     // The exact search that follows reports errors.
-    let (found, origins) = search(api, query, asked).await.ok()?;
+    let (found, origins) = search(api, query, content, asked).await.ok()?;
     let kind = PastedKind::in_answer(&found)?;
     Some((Page { query: query.clone(), content, found, origins }, kind))
 }
@@ -183,6 +203,8 @@ pub struct Results {
     /// Number of matching lines, if all results fit on the first page.
     pub lines: Option<u64>,
     queues: VecDeque<Queue>,
+    /// Repositories and paths of the main results that move to the section of generated files.
+    deferred: HashSet<(String, String)>,
     gaps: Gaps,
 }
 
@@ -197,10 +219,24 @@ impl Results {
             few: found.next_cursor.is_none().then_some(found.results.len()),
             lines: found.next_cursor.is_none().then_some(found.stats.line_count.value),
             queues: VecDeque::new(),
+            deferred: HashSet::new(),
             gaps: Gaps::of_first_page(api, &page, answer).await,
         };
         if !page.found.related.is_empty() {
             results.append_related(page, answer);
+            return Ok(results);
+        }
+        // Separate searches would part an original from its copies, many of which count as generated.
+        if page.has_copies() {
+            results.deferred = results.generated_files(api).await?;
+            let (section, query) = (Section::Generated, page.query.clone());
+            results.push(Section::Main, page, answer);
+            results.queues.push_back(Queue {
+                section,
+                query,
+                results: VecDeque::new(),
+                next_page: None,
+            });
             return Ok(results);
         }
         match results.split(api).await? {
@@ -245,12 +281,13 @@ impl Results {
         }
         let (mode, page_size) = (Some(SearchMode::Auto), Some(1));
         let asked = SearchParameters { mode, page_size, ..parameters(query, self.content) };
-        let results: VecDeque<FoundResult> = match search(api, query, asked).await {
-            Ok((mut found, _)) => {
-                take_definitions(&mut found).into_iter().map(FoundResult::from).collect()
-            }
-            Err(error) => return answer.note(format!("no definition is shown: {error}")),
-        };
+        let results: VecDeque<FoundResult> =
+            match search(api, query, Content::Lines(0), asked).await {
+                Ok((mut found, _)) => {
+                    take_definitions(&mut found).into_iter().map(FoundResult::from).collect()
+                }
+                Err(error) => return answer.note(format!("no definition is shown: {error}")),
+            };
         self.total.value += results.len() as u64;
         let (section, query) = (Section::Definition, query.clone());
         self.queues.push_front(Queue { section, query, results, next_page: None });
@@ -259,6 +296,24 @@ impl Results {
     pub fn append_related(&mut self, page: Page, answer: &mut Answer) {
         self.total.value += page.found.related.len() as u64;
         self.push(Section::Related, page, answer);
+    }
+
+    /// Returns the generated files that match, unless no others do.
+    async fn generated_files(&self, api: &impl Api) -> Result<HashSet<(String, String)>, Failure> {
+        let generated = restricted(&self.query, &Qualifier::Is.with("generated"));
+        let Some(query) = generated.filter(|_| self.few != Some(1)) else {
+            return Ok(HashSet::new());
+        };
+        let query = query.with_option(Qualifier::Count, &MAX_DEFERRED.to_string());
+        let found = Page::first(api, &query, Content::None).await?.found;
+        let has_others =
+            self.total.relation == Relation::Gte || found.stats.document_count != self.total;
+        Ok(found
+            .results
+            .into_iter()
+            .filter(|_| has_others)
+            .map(|one| (one.repository, one.path))
+            .collect())
     }
 
     /// Searches hand-written and generated files separately, if both kinds match.
@@ -302,16 +357,27 @@ impl Results {
     ) -> Result<Option<(FoundResult, Section)>, Failure> {
         while let Some(queue) = self.queues.front_mut() {
             if let Some(result) = queue.results.pop_front() {
-                return Ok(Some((result, queue.section)));
+                let section = queue.section;
+                let is_deferred = section == Section::Main
+                    && self.deferred.contains(&(result.repository.clone(), result.path.clone()));
+                match self.queues.get_mut(1).filter(|_| is_deferred) {
+                    Some(generated) => generated.results.push_back(result),
+                    None => return Ok(Some((result, section))),
+                }
+                continue;
             }
             let Some(cursor) = queue.next_page.take() else {
                 self.queues.pop_front();
                 continue;
             };
             let first = parameters(&queue.query, self.content);
-            let (found, origins) =
-                search(api, &queue.query, SearchParameters { cursor: Some(cursor), ..first })
-                    .await?;
+            let (found, origins) = search(
+                api,
+                &queue.query,
+                self.content,
+                SearchParameters { cursor: Some(cursor), ..first },
+            )
+            .await?;
             self.gaps.note(&found, answer);
             queue.fill(found, origins);
         }

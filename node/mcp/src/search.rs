@@ -13,7 +13,6 @@ use super::cursor::Cursor;
 use super::listing::{Listing, View, write};
 use super::query::refuse_count;
 use super::results::{Content, Page, Results, best_answers, pasted, sample};
-use super::rows::Context;
 
 /// A query of words that matches fewer files than this is also searched as a question.
 const ENOUGH_FILES: usize = 3;
@@ -24,7 +23,7 @@ const QUESTION_WORDS: [&str; 7] = ["how", "what", "when", "where", "which", "who
 pub async fn search(
     api: &impl Api,
     query: &Query,
-    context: Context,
+    content: Content,
     view: &View,
     mut answer: Answer,
     from: Option<Cursor>,
@@ -33,7 +32,6 @@ pub async fn search(
     if !query.text().contains('\n') {
         refuse_count(query)?;
     }
-    let content = Content::Lines(context.before.max(context.after));
     if let Some((page, kind)) = pasted(api, query, content).await {
         note_alerts(api, &page, &mut answer).await?;
         let results = Results::of_pasted(api, page, kind, &mut answer).await?;
@@ -107,6 +105,7 @@ async fn related(api: &impl Api, page: &Page, answer: &mut Answer) -> Option<Pag
     let matched = &page.found.results;
     let has_few = matched.len() < ENOUGH_FILES && page.found.next_cursor.is_none();
     if !has_few
+        || page.has_copies()
         || page.query.searches_pull_requests()
         || Intent::from(&page.query) != Intent::Either
     {

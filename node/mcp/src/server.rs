@@ -28,6 +28,7 @@ use super::origins::refuse_pull_request;
 use super::positions;
 use super::query::tool_query;
 use super::references::references;
+use super::results::Content;
 use super::rows::Context;
 use super::search::{list, search};
 use super::tools::{Arguments, TOOLS, Task, ToolSpec};
@@ -80,7 +81,12 @@ impl<A: Api> Tools<A> {
                     },
                 };
                 let query = tool_query(text("query"));
-                let listing = search(api, &query, context, &view, answer, from).await?;
+                let around = context.before.max(context.after);
+                let content = match arguments.folds_copies() {
+                    true => Content::Folded(around),
+                    false => Content::Lines(around),
+                };
+                let listing = search(api, &query, content, &view, answer, from).await?;
                 match view {
                     View::Matches { with_owners: true, .. } => {
                         let mut filter = listing.query.required_file_filters();

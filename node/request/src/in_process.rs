@@ -36,11 +36,18 @@ pub struct InProcess {
     caller: Arc<Actor>,
     is_counted: bool,
     ignores_default_set: bool,
+    preference: Option<&'static str>,
 }
 
 impl InProcess {
     pub fn new(api: Router, caller: impl AsActor) -> Self {
-        Self { api, caller: caller.shared_actor(), is_counted: true, ignores_default_set: false }
+        Self {
+            api,
+            caller: caller.shared_actor(),
+            is_counted: true,
+            ignores_default_set: false,
+            preference: None,
+        }
     }
 
     /// Exempts the requests from the caller's limits, for a handler that bounds them itself.
@@ -51,6 +58,12 @@ impl InProcess {
     /// Makes searches with `POST /api/v1/search` ignore the caller's default set.
     pub fn without_default_set(self) -> Self {
         Self { ignores_default_set: true, ..self }
+    }
+
+    /// Sends the header `Prefer` with each request.
+    #[doc(hidden)]
+    pub fn preferring(self, preference: &'static str) -> Self {
+        Self { preference: Some(preference), ..self }
     }
 
     pub async fn file(
@@ -93,6 +106,9 @@ impl InProcess {
         let mut request = Request::builder().method(method).uri(uri);
         if body.is_some() {
             request = request.header(header::CONTENT_TYPE, "application/json");
+        }
+        if let Some(preference) = self.preference {
+            request = request.header("prefer", preference);
         }
         if !self.is_counted {
             request = request.extension(Uncounted);

@@ -14,12 +14,14 @@ use axum::http::HeaderMap;
 use crate::run::{Next, Outcome, Search};
 use crate::sink::{Inspected, Sink};
 
+pub(crate) fn prefers(headers: &HeaderMap, preference: &str) -> bool {
+    let values = headers.get_all("prefer").iter().filter_map(|value| value.to_str().ok());
+    values.flat_map(|value| value.split(',')).any(|one| one.trim().eq_ignore_ascii_case(preference))
+}
+
 /// Returns the request in file order, if the client prefers that for its first page and the query allows it.
 pub(crate) fn if_preferred(headers: &HeaderMap, request: Request) -> Request {
-    let values = headers.get_all("prefer").iter().filter_map(|value| value.to_str().ok());
-    let mut preferences = values.flat_map(|value| value.split(','));
-    let is_preferred = preferences.any(|one| one.trim().eq_ignore_ascii_case(FILE_ORDER));
-    let is_preferred = is_preferred && request.query().submodules() != Some(true);
+    let is_preferred = prefers(headers, FILE_ORDER) && request.query().submodules() != Some(true);
     match is_preferred && request.is_first_page() && FilePosition::suits(&request.query()) {
         true => request.with_file_order(Some(FilePosition::default())),
         false => request,

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
 use aeterna_index::search::{Intent, Ranked, reads_as_sentence};
+use aeterna_node_api::origin::Origin;
 use aeterna_node_api::pasted::Certainty;
 use aeterna_node_api::question::{RELATED_FAILED, RELATED_INCOMPLETE};
 use aeterna_node_api::report::Report;
@@ -247,7 +248,12 @@ fn remember_few(few: &mut Option<Vec<FileKey>>, ranked: &[Ranked]) {
             Ok(file) => files.push(file),
             Err(error) => tracing::error!(%error, "a result cannot be read"),
         }
+        let copies = Origin::from_json(result).ok().and_then(|origin| origin.copies);
+        let copies = copies.into_iter().flat_map(|copies| copies.files);
+        files
+            .extend(copies.map(|one| FileKey { repository_id: one.repository_id, path: one.path }));
     }
+    few.take_if(|files| files.len() >= ENOUGH_FILES);
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use aeterna_access::Actor;
 use aeterna_index::search::{CountMethod, new_query};
+use aeterna_node_api::copies::FOLD_COPIES;
 use aeterna_node_api::facets::{FacetCounts, FacetParameters};
 use aeterna_node_api::json;
 use aeterna_node_api::lines::LINES_TYPE;
@@ -93,6 +94,7 @@ async fn answer(
     let query = new_query(std::mem::take(&mut parameters.q));
     let request = state.request(&caller, purpose, query, parameters)?;
     let request = flags.iter().fold(request, |request, &(flag, is_set)| request.with(flag, is_set));
+    let request = request.with(Flag::FoldsCopies, file_order::prefers(headers, FOLD_COPIES));
     let request = file_order::if_preferred(headers, request);
     let (sender, body) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
     let search = Search::spawn(state, caller, request, move |search| {

@@ -232,7 +232,7 @@ async function showAllMatches(link) {
   const [file, ...others] = $$('.hit', parse(await latest()(`${link.href}&part=results`)));
   if (!file || others.length) throw new Error(`no single file: ${link.href}`);
   const hit = link.closest('.hit');
-  hit.replaceChildren($('header', hit), ...[...file.children].slice(1));
+  hit.replaceChildren($('header', hit), ...[...file.children].slice(1), ...$$('.copies', hit));
   equip(hit);
   ($('.expand', hit) ?? $('h3 a', hit)).focus({ preventScroll: true });
 }

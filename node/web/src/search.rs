@@ -19,7 +19,7 @@ use aeterna_node_api::search::{
 use aeterna_node_request::blocking;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
-use aeterna_node_request::search::Purpose;
+use aeterna_node_request::search::{Flag, Purpose};
 use aeterna_query::{AlertCode, FilePlace, PatternType, Query, with_groups};
 use askama::Template;
 use axum::http::StatusCode;
@@ -42,7 +42,7 @@ use super::searches::{read_found, request, within_limits};
 use super::start::{self, Searched};
 use super::switches::{Switch, switches};
 use super::visitor::Visitor;
-use super::{links, text};
+use super::{links, text, versions};
 
 const CONTEXT: i64 = 1;
 /// Results per page: few enough to render at each keystroke.
@@ -104,6 +104,8 @@ struct Results {
     total: String,
     /// The definitions of a qualified name.
     definitions: Html,
+    /// Which repositories have which version of a package.
+    versions: Html,
     groups: Html,
     /// The heading of the results, if the query was taken as pasted text.
     pasted: Option<&'static str>,
@@ -266,6 +268,7 @@ async fn found(
         }
         let request =
             request.with_query(phrase.as_ref().map_or(query, |phrase| phrase.together.clone()));
+        let request = request.with(Flag::FoldsCopies, true);
         let mut report = search.with(&request).answer(&mut results)?;
         report.query.get_or_insert_with(|| request.query.clone());
         Ok((report, read_found(&results), phrase.map_or(Reading::AsTyped, Reading::Phrase)))
@@ -381,6 +384,10 @@ async fn shown(
     let listing = Listing::new(visitor.is_local, query.clone(), Kind::Matches);
     let place = FilePlace::find(typed.text()).filter(|_| corrected.is_some());
     let listing = listing.at_line(place.map(|place| place.line));
+    let versions = match cursor {
+        None => versions::table(visitor, &query, &results, answer.next_cursor.is_some()).await?,
+        Some(_) => Html::default(),
+    };
     let groups = listed(listing, results, bytes).await?;
     Ok(Results {
         error: None,
@@ -389,6 +396,7 @@ async fn shown(
         switches: switches(filtered),
         definitions: listed(places, without_origins(definitions), bytes).await?,
         total: format!("{documents} in {:.0} ms", stats.duration_ms.ceil()),
+        versions,
         groups,
         pasted: None,
         exactly,

@@ -24,6 +24,8 @@ pub struct Listing {
     form: Form,
     limit: Option<u64>,
     shown: u64,
+    /// Number of files that are folded into the shown results.
+    copies: u64,
     /// Whether there are results beyond the limit.
     is_full: bool,
     /// Type of the first result.
@@ -52,6 +54,7 @@ impl Listing {
             form,
             limit,
             shown: 0,
+            copies: 0,
             is_full: false,
             kind: None,
             repositories: BTreeSet::new(),
@@ -126,6 +129,10 @@ impl Listing {
             return Ok(());
         }
         self.shown += u64::from(self.printer.result(result)?);
+        if let Some(copies) = &result.origin.copies {
+            self.printer.copies(copies)?;
+            self.copies += copies.count.value;
+        }
         if result.ranges_cut && !matches!(self.form, Form::Paths | Form::Counts) {
             self.cut.add(result);
         }
@@ -139,7 +146,12 @@ impl Listing {
         warn_of_several_repositories(&self.repositories);
         warn_of_several_pull_requests(&self.pull_requests);
         if has_more || self.is_full {
-            rest(query, count, self.kind, self.shown);
+            rest(query, count, self.kind, self.shown + self.copies);
+        }
+        if self.copies > 0 {
+            eprintln!(
+                "copies have the same file name and matching lines; add count:all to show each"
+            );
         }
         Ok(())
     }

@@ -92,6 +92,8 @@ pub enum Flag {
     WithoutDefinitions = 16,
     /// The visible repositories are those with the files of pull requests.
     SeesPullRequests = 32,
+    /// Results with the same file name and matching lines become one.
+    FoldsCopies = 128,
 }
 
 impl Request {

@@ -32,6 +32,11 @@ impl Shortcut {
         Self { cursor: None, ahead: repeats.len(), repeats }
     }
 
+    /// Leaves these results out of later pages.
+    pub fn skip(&mut self, returned: Vec<Fingerprint>) {
+        self.repeats.extend(returned);
+    }
+
     pub fn into_cursor(self) -> Option<String> {
         self.cursor
     }
@@ -54,6 +59,9 @@ impl Shortcut {
     }
 }
 
+/// The response for a page, and the place of the next page if there is one.
+pub type Filled = (SearchOutcome, Option<Shortcut>);
+
 pub struct Page<'a> {
     pub request: &'a Request,
     pub next: Next<'a>,
@@ -63,9 +71,9 @@ pub struct Page<'a> {
 }
 
 impl Page<'_> {
-    /// Sends results from `at` on until the page is full. Returns the response, and the place of the next page if there
-    /// is one. After the deadline no further search begins, and the page is shorter.
-    pub fn fill(&mut self, mut at: Shortcut) -> Result<(SearchOutcome, Option<Shortcut>), Problem> {
+    /// Sends results from `at` on until the page is full. After the deadline no further search begins, and the page is
+    /// shorter.
+    pub fn fill(&mut self, mut at: Shortcut) -> Result<Filled, Problem> {
         let started = Instant::now();
         let mut earlier: Option<SearchOutcome> = None;
         loop {
@@ -128,7 +136,7 @@ impl Page<'_> {
 }
 
 /// Adds to a response what a later search for the same page lacks.
-fn with_gaps_of(mut response: SearchOutcome, later: SearchOutcome) -> SearchOutcome {
+pub fn with_gaps_of(mut response: SearchOutcome, later: SearchOutcome) -> SearchOutcome {
     response.complete &= later.complete;
     response.elapsed += later.elapsed;
     for gap in later.skipped {

@@ -8,6 +8,8 @@
 //! names a snapshot of each shard. It stays on the server, and works while the same nodes have these snapshots.
 
 mod fill;
+mod folding;
+mod groups;
 mod store;
 
 use aeterna_index::search::{GapReason, SearchFailure, SearchOutcome};
@@ -19,7 +21,7 @@ use aeterna_repo::catalog::PositionPage;
 use axum::http::StatusCode;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use self::fill::{Page, Shortcut};
+use self::fill::{Filled, Page, Shortcut};
 use self::store::Entry;
 pub(crate) use self::store::Positions;
 use crate::gather::has_earlier_release;
@@ -42,23 +44,16 @@ pub(crate) fn fill_page(search: Search<'_>, sink: &mut dyn Sink, next: Next<'_>)
     }
     let position = Beginning::read(search)?;
     let mut page = Page { request, next, sink, sent: Vec::new() };
-    let shortcut = position.entry.shortcut.as_deref().and_then(Shortcut::decode);
-    let filled = shortcut.map(|shortcut| page.fill(shortcut));
-    let is_expired = |problem: &Problem| problem.status() == StatusCode::GONE;
-    let (mut response, next) = match filled.filter(|done| !done.as_ref().is_err_and(is_expired)) {
-        Some(filled) => filled?,
-        None => {
-            let returned = position.results()?.into_iter().chain(page.sent.iter().copied());
-            let beginning = Shortcut::restart(returned);
-            page.fill(beginning)?
-        }
-    };
-    let Some(next) = next else { return Ok(response) };
     // The client may send the cursor to any node.
     let is_mixed = || state.cluster.as_deref().is_some_and(has_earlier_release);
+    let (mut response, next) = match folding::applies(request) && !is_mixed() {
+        true => folding::fill(search, &position, &mut page)?,
+        false => position.fill(&mut page, position.shortcut(), &[])?,
+    };
+    let Some(next) = next else { return Ok(response) };
     response.next = match request.cursor.is_none() && is_mixed() {
         true => next.into_cursor(),
-        false => Position::Page(position.advance(&page.sent, &next, lacks_shards(&response)))
+        false => Position::Page(position.advance(&page, &next, lacks_shards(&response)))
             .encode(&request.query),
     };
     Ok(response)
@@ -100,6 +95,27 @@ impl<'a> Beginning<'a> {
         Ok(Self { state, owner, cursor: cursor.clone(), entry, is_first: false })
     }
 
+    fn shortcut(&self) -> Option<Shortcut> {
+        self.entry.shortcut.as_deref().and_then(Shortcut::decode)
+    }
+
+    /// Fills a page from a shortcut. If that has expired, the search starts again, and skips the earlier pages and `before`.
+    fn fill(
+        &self,
+        page: &mut Page<'_>,
+        shortcut: Option<Shortcut>,
+        before: &[Fingerprint],
+    ) -> Result<Filled, Problem> {
+        match shortcut.map(|shortcut| page.fill(shortcut)) {
+            Some(Err(problem)) if problem.status() == StatusCode::GONE => {}
+            Some(filled) => return filled,
+            None => {}
+        }
+        let returned = self.results()?.into_iter().chain(before.iter().chain(&page.sent).copied());
+        let beginning = Shortcut::restart(returned);
+        page.fill(beginning)
+    }
+
     /// Returns the results of all earlier pages.
     fn results(&self) -> Result<Vec<Fingerprint>, Problem> {
         match &self.cursor.listed {
@@ -109,8 +125,9 @@ impl<'a> Beginning<'a> {
         }
     }
 
-    /// Records the position after a page with the results `sent`, and returns its cursor.
-    fn advance(self, sent: &[Fingerprint], next: &Shortcut, lacks_shards: bool) -> PageCursor {
+    /// Records the position after a page, and returns its cursor.
+    fn advance(self, page: &Page<'_>, next: &Shortcut, lacks_shards: bool) -> PageCursor {
+        let (sent, is_folded) = (&page.sent, folding::applies(page.request));
         let Self { state, owner, cursor: PageCursor { request, id: before, listed }, .. } = self;
         let size = self.entry.size.saturating_add(sent.len() as i64 + 1);
         let parent = listed.is_none().then_some(before);
@@ -132,8 +149,8 @@ impl<'a> Beginning<'a> {
         if size <= MAX_RESTART_SIZE {
             page.results = to_text(&results);
         }
-        // On a single server, the second page finds its position in memory.
-        state.positions.store(&owner, page, state.cluster.is_some() || !self.is_first);
+        // On a single server, the second page finds its position in memory, but not the results that a lookup of copies needs.
+        state.positions.store(&owner, page, state.cluster.is_some() || !self.is_first || is_folded);
         PageCursor { request, id, listed: None }
     }
 }

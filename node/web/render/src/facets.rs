@@ -21,6 +21,8 @@ const PAGE_BYTES: usize = 36_000;
 const FOLDER_BYTES: usize = 8_000;
 /// Estimated bytes of markup around a value.
 const VALUE_MARKUP: usize = 110;
+/// Length of a name that fits on one line beside its count.
+const LINE_BYTES: usize = 20;
 /// The qualifiers that have a facet, in display order.
 const QUALIFIERS: [Qualifier; 5] = [
     Qualifier::Repository,
@@ -226,6 +228,13 @@ impl Value {
             is_chosen: false,
             exclude: None,
         }
+    }
+
+    /// Splits a long name of a repository after its owner. Only the names of folders end with a slash.
+    fn on_two_lines(&self) -> Option<(&str, &str)> {
+        self.name
+            .rsplit_once('/')
+            .filter(|(_, name)| self.name.len() > LINE_BYTES && !name.is_empty())
     }
 
     fn bytes(&self) -> usize {

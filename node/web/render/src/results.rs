@@ -11,6 +11,7 @@ use askama::Template;
 use super::changes::{self, CommitHit};
 use super::chosen::{Removable, qualified, removable};
 use super::code::{Mark, marked};
+use super::copies::CopyList;
 use super::facets::nouns_of;
 use super::html::Html;
 use super::snippets::{Line, Room, Snippets, best, definition};
@@ -68,6 +69,7 @@ struct Hit {
     is_cut: bool,
     /// Link to a search in this file alone, if the page has other files too.
     all: Option<String>,
+    copies: Option<CopyList>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -197,11 +199,16 @@ fn hit(result: &FoundResult, listing: &Listing, narrowed: Option<&Query>, room: 
             (links::with_query(&links::file_of(result), carried), marked(&outer_path, &marks))
         }
     };
+    let copies = CopyList::new(result, query, room.bytes * 2 / 3);
+    room.bytes = room.bytes.saturating_sub(copies.as_ref().map_or(0, |list| list.bytes));
     let language = result.language.as_deref().unwrap_or_default();
     let snippets = Snippets { page: &page, language, is_passage, is_brief: narrowed.is_some() };
     let (mut chunks, is_cut) = snippets.chosen_for(query.text(), &result.chunks, room);
     if chunks.is_empty() {
         chunks.extend(result.symbol.as_ref().map(|symbol| vec![definition(symbol, &page)]));
+    }
+    for line in chunks.iter_mut().flatten() {
+        line.defines = result.dependencies_in(line.number).or(line.defines.take());
     }
     let first = best(&chunks);
     let is_cut = is_cut || result.ranges_cut;
@@ -229,6 +236,7 @@ fn hit(result: &FoundResult, listing: &Listing, narrowed: Option<&Query>, room: 
         chunks: split_at_gaps(chunks),
         is_cut,
         all,
+        copies,
     }
 }
 

@@ -1,0 +1,57 @@
+//! The copies that are folded into a result: files with the same name and the same matching lines.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::report::total;
+use crate::search::Count;
+
+/// The value of the header `Prefer` that asks for folded copies.
+pub const FOLD_COPIES: &str = "copies=fold";
+/// Maximum number of copies that a result lists.
+pub const LISTED_COPIES: usize = 10;
+/// Number of copies that a line of text names.
+const NAMED_COPIES: usize = 2;
+
+/// Files with the same name and matching lines as a result. No page has them as results.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Copies {
+    /// If this is a lower bound, later pages may have further copies.
+    pub count: Count,
+    /// The first ten copies.
+    pub files: Vec<CopiedFile>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct CopiedFile {
+    /// Name of the repository, `owner/name`.
+    pub repository: String,
+    pub repository_id: String,
+    pub path: String,
+    /// The first branch or tag that has the file.
+    pub revision: String,
+    /// 1-based line of the first match.
+    pub line: u32,
+}
+
+impl Copies {
+    /// Returns `and 7 copies`.
+    pub fn label(&self) -> String {
+        let noun = if self.count.value == 1 { "copy" } else { "copies" };
+        format!("and {} {noun}", total(self.count))
+    }
+
+    /// Returns the label with the first copies. `name` must escape control characters.
+    pub fn described(&self, name: &dyn Fn(&CopiedFile) -> String) -> String {
+        let mut names = Vec::from_iter(self.files.iter().take(NAMED_COPIES).map(name));
+        if self.count.value > names.len() as u64 {
+            names.push("…".to_owned());
+        }
+        format!("{}: {}", self.label(), names.join(", "))
+    }
+}
+
+pub fn file_name(path: &str) -> &str {
+    path.rsplit('/').next().unwrap_or(path)
+}

@@ -1,0 +1,50 @@
+//! The list of copies that unfolds below a result.
+
+use aeterna_node_api::copies::{CopiedFile, file_name};
+use aeterna_node_api::origin::FoundResult;
+use aeterna_node_api::search::Relation;
+use aeterna_query::regex::escaped;
+use aeterna_query::{Qualifier, Query};
+
+use super::links;
+
+/// Estimated bytes of markup around a list, and around each of its files.
+const LIST_MARKUP: usize = 150;
+const FILE_MARKUP: usize = 60;
+
+pub struct CopyList {
+    pub label: String,
+    /// Each file with its link.
+    pub files: Vec<(CopiedFile, String)>,
+    /// Link to the matches in all files of this name, if some copies are not listed.
+    pub all: Option<String>,
+    /// Estimated size of the HTML.
+    pub bytes: usize,
+}
+
+impl CopyList {
+    /// Lists as many copies as fit into `most` bytes of HTML.
+    pub fn new(result: &FoundResult, query: &Query, most: usize) -> Option<Self> {
+        let copies = result.origin.copies.as_ref()?;
+        let (mut files, mut bytes) = (Vec::new(), LIST_MARKUP);
+        for file in &copies.files {
+            let page = links::path("file", &file.repository, file.path.as_bytes(), &file.revision);
+            let link = format!("{}#L{}", links::with_query(&page, query.text()), file.line);
+            let size = FILE_MARKUP + link.len() + file.repository.len() + file.path.len();
+            if bytes + size > most {
+                break;
+            }
+            bytes += size;
+            files.push((file.clone(), link));
+        }
+        let has_more =
+            copies.count.relation == Relation::Gte || copies.count.value > files.len() as u64;
+        let all = has_more.then(|| {
+            let name = format!("(^|/){}$", escaped(file_name(&result.path)));
+            let named = query.restricted_to(&Qualifier::Path.matching(&name));
+            links::search(named.with_option(Qualifier::Count, "all").text())
+        });
+        bytes += all.as_ref().map_or(0, String::len);
+        Some(Self { label: copies.label(), files, all, bytes })
+    }
+}
