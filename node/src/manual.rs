@@ -62,6 +62,7 @@ pub static PAGES: &[Page] = pages![
         "glossary"
         "configuration"
         "http-api"
+        "copies"
         "languages"
         "navigation-accuracy"
         "benchmarks"
