@@ -28,6 +28,11 @@ database:
   existingSecret: ""
   # Key of the URL in the Secret.
   secretKey: url
+  # Key in the Secret with the PEM certificates of the database's authorities. To use them, end the URL with
+  # ?sslmode=verify-full&sslrootcert=/etc/aeterna/database-ca.pem
+  caKey: ""
+  # Container of a proxy, with at least an image. It starts before the server, and stops after it.
+  proxy: {}
 
 # Redis that all nodes use as a cache.
 redis:
@@ -121,6 +126,19 @@ waitForGreenSeconds: 1800
 service:
   type: ClusterIP
   port: 80
+  annotations: {}
+
+# HTTPRoute of the Gateway API. The Gateway must terminate TLS. If the ingress is enabled too, links name its host.
+httpRoute:
+  enabled: false
+  # Gateways and their HTTPS listeners, such as {name: public, namespace: gateways, sectionName: https}.
+  parentRefs: []
+  # Names of the server. Links use the first.
+  hostnames: []
+  # Path of the server, such as /search.
+  path: /
+  # Time limit for a whole response; Envoy's default of 15s would cut off long ones. Use "" if the Gateway has no timeouts.
+  timeout: 3600s
   annotations: {}
 
 ingress:

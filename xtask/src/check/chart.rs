@@ -21,11 +21,15 @@ const VERSIONS: [&str; 2] = ["1.30", "1.37"];
 const HELM: tools::CondaTool =
     tools::CondaTool { program: "helm", package: "kubernetes-helm", version: "4.2.0" };
 const VALIDATOR: &str = "kubernetes-validate==1.37.0";
-/// An object of the Prometheus Operator, for which Kubernetes has no schema.
-const WITHOUT_SCHEMA: &str = "kind ServiceMonitor ";
+/// Objects of the Prometheus Operator and the Gateway API, for which Kubernetes has no schema.
+const WITHOUT_SCHEMA: [&str; 2] = ["kind ServiceMonitor ", "kind HTTPRoute "];
 /// Wrong values, and the text that the error must contain.
-const MISTAKES: [(&str, &str); 3] =
-    [("replica=3", "replica"), ("service.port=http", "/service/port"), ("image.tagg=1", "tagg")];
+const MISTAKES: [(&str, &str); 4] = [
+    ("replica=3", "replica"),
+    ("service.port=http", "/service/port"),
+    ("image.tagg=1", "tagg"),
+    ("httpRoute.enabled=true", "is required"),
+];
 
 /// Fails if the chart does not work with documented values, or accepts wrong ones.
 pub(super) fn check(root: &Path) -> Result<()> {
@@ -93,7 +97,7 @@ fn validate(files: &[PathBuf]) -> Result<()> {
     let output_text = String::from_utf8_lossy(&output.stdout);
     let problems: Vec<String> = output_text
         .lines()
-        .filter(|line| !line.contains(WITHOUT_SCHEMA))
+        .filter(|line| !WITHOUT_SCHEMA.iter().any(|kind| line.contains(kind)))
         .map(str::to_owned)
         .collect();
     super::no_problems(&problems)?;

@@ -32,12 +32,12 @@
   value: 0.0.0.0:8083
 - name: AETERNA_HTTP_SHUTDOWN_TIMEOUT_SECONDS
   value: {{ .Values.shutdownSeconds | quote }}
-# The ingress terminates TLS.
+# The ingress or the Gateway terminates TLS.
 - name: AETERNA_HTTP_BEHIND_PROXY
   value: "true"
-{{- if .Values.ingress.enabled }}
+{{- with include "aeterna.publicUrl" . }}
 - name: AETERNA_HTTP_PUBLIC_URL
-  value: https://{{ .Values.ingress.host }}{{ .Values.ingress.path | default "" | trimSuffix "/" }}
+  value: {{ . }}
 {{- end }}
 {{- with .Values.openid }}
 {{- if .issuer }}

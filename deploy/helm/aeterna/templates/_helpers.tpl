@@ -69,3 +69,17 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | quote }}
 {{- $secret := lookup "v1" "Secret" .root.Release.Namespace .name }}
 {{- dig "data" .key "" ($secret | default dict) | default (randAlphaNum 64 | b64enc) }}
 {{- end }}
+
+{{/* The URL at which people reach the server; empty without an ingress or a route. */}}
+{{- define "aeterna.publicUrl" -}}
+{{- $route := .Values.httpRoute | default dict }}
+{{- if .Values.ingress.enabled -}}
+https://{{ .Values.ingress.host }}{{ .Values.ingress.path | default "" | trimSuffix "/" }}
+{{- else if $route.enabled }}
+{{- $host := $route.hostnames | default list | first | required "httpRoute.hostnames is required: the name of the server" }}
+{{- if contains "*" $host }}
+{{- fail "the first of httpRoute.hostnames is used in links, so it cannot be a wildcard" }}
+{{- end -}}
+https://{{ $host }}{{ $route.path | default "" | trimSuffix "/" }}
+{{- end }}
+{{- end }}

@@ -42,6 +42,18 @@ imagePullSecrets:
 {{- mergeOverwrite $all (.Values.securityContext | default dict | deepCopy) | toYaml }}
 {{- end }}
 
+{{/* The proxy requests resources, because the autoscaler cannot compute a pod's usage otherwise. */}}
+{{- define "aeterna.initContainers" -}}
+{{- $all := .Values.initContainers | default list }}
+{{- with .Values.database.proxy }}
+{{- $_ := required "database.proxy.image is required" .image }}
+{{- $proxy := dict "name" "database" "restartPolicy" "Always" "resources" (dict "requests" (dict "cpu" "100m" "memory" "64Mi")) }}
+{{- $_ = set $proxy "securityContext" (include "aeterna.securityContext" $ | fromYaml) }}
+{{- $all = prepend $all (mergeOverwrite $proxy (deepCopy .)) }}
+{{- end }}
+{{- toYaml $all }}
+{{- end }}
+
 {{- define "aeterna.topologySpread" -}}
 {{- $usual := list }}
 {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}

@@ -29,6 +29,8 @@ spec:
     - name: grpc
       port: 8081
       targetPort: grpc
+      # By the port's name, a service mesh would parse and balance these calls. They are for one pod, and may use TLS.
+      appProtocol: tcp
     - name: gossip
       port: 8082
       targetPort: gossip

@@ -35,7 +35,7 @@ spec:
       enableServiceLinks: false
       terminationGracePeriodSeconds: {{ include "aeterna.gracePeriod" . }}
       topologySpreadConstraints: {{- include "aeterna.topologySpread" . | nindent 8 }}
-      {{- with .Values.initContainers }}
+      {{- with include "aeterna.initContainers" . | fromYamlArray }}
       initContainers: {{- toYaml . | nindent 8 }}
       {{- end }}
       containers:
@@ -112,6 +112,13 @@ spec:
                       path: key
                     - key: token
                       path: token
+              {{- with .Values.database.caKey }}
+              - secret:
+                  name: {{ $.Values.database.existingSecret }}
+                  items:
+                    - key: {{ . | quote }}
+                      path: database-ca.pem
+              {{- end }}
               {{- with .Values.openid.existingSecret }}
               - secret:
                   name: {{ . }}

@@ -57,6 +57,26 @@ const CASES: &[Case] = &[
         has: &["value: https://example.com/code\n", "path: /code/", "proxy-body-size: 64m"],
         lacks: &[],
     },
+    Case {
+        values: "httpRoute: {enabled: true, parentRefs: [{name: a}], hostnames: [example.com, b.example], \
+                 path: /code/, timeout: null}",
+        arguments: &[],
+        has: &["value: https://example.com/code\n", "value: \"/code/\"", "request: 3600s"],
+        lacks: &["kind: Ingress"],
+    },
+    Case {
+        values: "{database: {caKey: ca.pem, proxy: {image: b}}, initContainers: [{name: own}]}",
+        arguments: &[],
+        has: &["path: database-ca.pem", "- image: b\n", "restartPolicy: Always", "- name: own"],
+        lacks: &[],
+    },
+    // A parent chart passes `enabled` and `global` on.
+    Case {
+        values: "{enabled: true, global: {a: b}, httpRoute: null, database: {caKey: null, proxy: null}}",
+        arguments: &[],
+        has: &["appProtocol: tcp"],
+        lacks: &["HTTPRoute", "initContainers", "database-ca"],
+    },
     // Kubernetes would refuse a duplicate annotation.
     Case {
         values: "ingress: {enabled: true, host: example.com, annotations: \
