@@ -7,6 +7,10 @@ terraform {
       source  = "hashicorp/aws"
       version = "~> 6.0"
     }
+    http = {
+      source  = "hashicorp/http"
+      version = "~> 3.4"
+    }
   }
 }
 
@@ -117,6 +121,30 @@ resource "aws_db_instance" "this" {
   tags                      = var.tags
 }
 
+data "aws_partition" "this" {}
+
+data "aws_region" "this" {}
+
+locals {
+  trust_store = lookup({
+    aws-cn     = "rds-truststore.s3.cn-north-1.amazonaws.com.cn"
+    aws-us-gov = "truststore.pki.us-gov-west-1.rds.amazonaws.com"
+  }, data.aws_partition.this.partition, "truststore.pki.rds.amazonaws.com")
+}
+
+# RDS has its own authorities in each region, which systems do not trust.
+data "http" "database_ca" {
+  count = var.database_ca == null ? 1 : 0
+  url   = "https://${local.trust_store}/${data.aws_region.this.region}/${data.aws_region.this.region}-bundle.pem"
+
+  lifecycle {
+    postcondition {
+      condition     = strcontains(self.response_body, "-----BEGIN CERTIFICATE-----")
+      error_message = "Cannot download the certificates of RDS from ${self.url}. Set the variable database_ca."
+    }
+  }
+}
+
 # Pods with the chart's service account assume this IAM role.
 data "aws_iam_policy_document" "trust" {
   statement {
@@ -174,6 +202,7 @@ module "release" {
     host = aws_db_instance.this.endpoint
     name = "search"
     user = "search"
+    ca   = coalesce(var.database_ca, one(data.http.database_ca[*].response_body))
   }
   cold_storage = {
     provider = "s3"

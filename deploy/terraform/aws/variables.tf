@@ -79,6 +79,12 @@ variable "database" {
   }
 }
 
+variable "database_ca" {
+  description = "PEM certificates of the authorities of RDS. Default: the region's bundle is downloaded from AWS."
+  type        = string
+  default     = null
+}
+
 variable "deletion_protection" {
   description = "Protect the database from deletion."
   type        = bool

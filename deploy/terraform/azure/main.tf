@@ -62,9 +62,9 @@ resource "azurerm_postgresql_flexible_server" "this" {
     mode = "ZoneRedundant"
   }
 
-  # The primary and standby zones swap after a failover.
+  # The primary and standby zones swap after a failover. To shrink a disk that has grown, Terraform would replace the server.
   lifecycle {
-    ignore_changes = [zone, high_availability[0].standby_availability_zone]
+    ignore_changes = [zone, high_availability[0].standby_availability_zone, storage_mb]
   }
 
   depends_on = [azurerm_private_dns_zone_virtual_network_link.this]

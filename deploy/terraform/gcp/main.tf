@@ -21,6 +21,11 @@ resource "google_storage_bucket" "this" {
   public_access_prevention    = "enforced"
   uniform_bucket_level_access = true
 
+  # By default, Google keeps deleted objects, and so removed code, for another week.
+  soft_delete_policy {
+    retention_duration_seconds = 0
+  }
+
   # Nodes resume interrupted uploads when they return. Abandoned parts cost money until they are removed.
   lifecycle_rule {
     condition {
@@ -63,6 +68,11 @@ resource "google_sql_database_instance" "this" {
       ssl_mode        = "ENCRYPTED_ONLY"
     }
   }
+
+  # To shrink a disk that has grown, Terraform would replace the instance.
+  lifecycle {
+    ignore_changes = [settings[0].disk_size]
+  }
 }
 
 resource "google_sql_database" "this" {
@@ -90,6 +100,17 @@ resource "google_storage_bucket_iam_member" "this" {
   member = google_service_account.this.member
 }
 
+resource "google_project_iam_member" "database_proxy" {
+  project = var.project
+  role    = "roles/cloudsql.client"
+  member  = google_service_account.this.member
+
+  condition {
+    title      = "Only ${var.name}"
+    expression = "resource.name == 'projects/${var.project}/instances/${var.name}' && resource.service == 'sqladmin.googleapis.com'"
+  }
+}
+
 # Pods with the chart's service account act as this Google service account.
 resource "google_service_account_iam_member" "this" {
   service_account_id = google_service_account.this.name
@@ -104,6 +125,11 @@ module "release" {
     host = google_sql_database_instance.this.private_ip_address
     name = google_sql_database.this.name
     user = "search"
+    # The instance's certificate does not name its address, so only Google's proxy can verify it.
+    proxy = {
+      image = var.database_proxy_image
+      args  = ["--private-ip", "--port=5432", "--structured-logs", google_sql_database_instance.this.connection_name]
+    }
   }
   cold_storage = {
     provider = "gcs"

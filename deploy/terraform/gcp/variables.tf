@@ -66,6 +66,12 @@ variable "database" {
   }
 }
 
+variable "database_proxy_image" {
+  description = "Image of the Cloud SQL Auth Proxy, which runs beside each node."
+  type        = string
+  default     = "gcr.io/cloud-sql-connectors/cloud-sql-proxy:2.18.2"
+}
+
 variable "deletion_protection" {
   description = "Protect the database from deletion."
   type        = bool

@@ -7,7 +7,12 @@ output "database_password" {
 output "values" {
   description = "Values file for the Helm chart."
   value = yamlencode({
-    database       = { existingSecret = var.database_secret }
+    database = {
+      existingSecret = var.database_secret
+      secretKey      = "verified-url"
+      caKey          = var.database.ca == null ? "" : "ca.pem"
+      proxy          = var.database.proxy
+    }
     existingSecret = var.keys_secret
     coldStorage    = var.cold_storage
     serviceAccount = { annotations = var.service_account_annotations }

@@ -4,11 +4,15 @@ variable "namespace" {
 }
 
 variable "database" {
-  description = "Address, name and user of the PostgreSQL database."
+  description = "Address, name and user of the PostgreSQL database, and how nodes verify it."
   type = object({
     host = string
     name = string
     user = string
+    # PEM certificates of its authorities, unless they are public ones.
+    ca = optional(string)
+    # Container that listens on 127.0.0.1:5432, and encrypts and verifies the connection itself.
+    proxy = optional(object({ image = string, args = list(string) }))
   })
 }
 
