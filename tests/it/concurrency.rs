@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use aeterna_testkit::Random;
 use serde_json::{Value, json};
 
-use crate::harness::{Git, Reply, Server, ServerOptions, connection, escape};
+use crate::harness::{Git, Reply, Server, ServerOptions, escape, request_without_end};
 
 const FILES: usize = 60;
 const COMMITS: usize = 12;
@@ -150,10 +150,9 @@ fn searches_beyond_the_queue_are_refused_and_the_rest_answered() {
 
 #[test]
 fn a_node_at_its_connection_limit_still_answers_liveness_probes() {
-    let server = Server::start_with(&ServerOptions::set(&["http.max_connections=2"]));
-    let taken = [(); 2].map(|()| {
-        connection(server.address, "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n", "\"alive\"")
-    });
+    let settings = ["http.max_connections=2", "http.read_timeout_seconds=3600"];
+    let server = Server::start_with(&ServerOptions::set(&settings));
+    let taken = [(); 2].map(|()| request_without_end(server.address, "/api/v1/repos"));
     for path in ["/livez", "/readyz", "/metrics"] {
         let reply = server.get(path);
         assert_eq!(reply.status, 200, "{}", reply.text());

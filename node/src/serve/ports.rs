@@ -73,7 +73,9 @@ impl Ports {
         }
         let (limits, last) = (limits_of(config), Stop::default());
         let stop = starting.stop.clone();
-        let api = tokio::spawn(listener::serve(listener, tls, served, limits, stop));
+        let idle = Duration::from_secs(config.idle_timeout_seconds);
+        let api = listener::serve_with_idle_timeout(listener, tls, served, limits, idle, stop);
+        let api = tokio::spawn(api);
         let operations = probed.map(|(listener, _)| {
             // With a limit of 0, only the listener's reserved connections remain, which are enough for probes and
             // metrics.

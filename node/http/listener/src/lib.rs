@@ -4,6 +4,7 @@
 //! routers that answer them. `aeterna_node_http` describes the way of a request, and exports [`guard`], [`listener`] and
 //! [`tls`], whose public items are therefore released.
 
+mod activity;
 mod admission;
 pub mod base_path;
 pub mod context;
@@ -11,4 +12,5 @@ pub mod guard;
 pub mod layers;
 pub mod listener;
 mod overflow;
+mod slots;
 pub mod tls;

@@ -1,34 +1,35 @@
-//! Accepts connections, with limits for their number, for the time to send a request's head, and
-//! for the shutdown.
+//! Accepts connections, with limits for their number, for the time to send a request's head, for the time between
+//! requests, and for the shutdown.
 
 use std::error::Error;
 use std::io;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use aeterna_node_service::stop::Stop;
 use axum::Router;
 use axum::http::Request;
+use futures_util::TryFutureExt;
 use futures_util::future::BoxFuture;
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
-use hyper_util::server::graceful::{GracefulShutdown, Watcher};
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
 use tower::ServiceExt;
 
+use super::activity::{Activity, Connection, Timeouts, WatchedBody, WatchedStream};
 use super::overflow::OverLimit;
+use super::slots::{Slot, Slots};
 use super::tls::Tls;
 
-/// Number of connections accepted beyond the limit, for probes and metrics. They use only HTTP/1, and close after their
-/// first response.
-const EXTRA_CONNECTIONS: usize = 32;
+/// The default of `http.idle_timeout_seconds`.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(620);
 
 /// Pause after `accept` fails, as it does when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -41,7 +42,7 @@ pub struct Peer(pub SocketAddr);
 
 #[derive(Clone, Copy, Debug)]
 pub struct ListenerLimits {
-    /// Maximum number of connections, without `EXTRA_CONNECTIONS`.
+    /// Maximum number of connections, without the few extra ones for probes and metrics.
     pub connections: usize,
     /// Time limit for the head of a request; for the first one, it includes the TLS handshake.
     pub head_timeout: Duration,
@@ -57,7 +58,21 @@ pub async fn serve(
     limits: ListenerLimits,
     stop: Stop,
 ) {
-    boxed_run(Listener::Tcp(listener), tls, served, limits, stop).await;
+    serve_with_idle_timeout(listener, tls, served, limits, IDLE_TIMEOUT, stop).await;
+}
+
+/// Like [`serve`], with another limit for the time between the requests of a connection.
+#[doc(hidden)]
+pub async fn serve_with_idle_timeout(
+    listener: TcpListener,
+    tls: Option<Arc<Tls>>,
+    served: watch::Receiver<Router>,
+    limits: ListenerLimits,
+    idle: Duration,
+    stop: Stop,
+) {
+    let server = Server::new(tls, served, Timeouts { head: limits.head_timeout, idle });
+    boxed_run(Listener::Tcp(listener), server, limits, stop).await;
 }
 
 /// Like [`serve`], on a Unix socket.
@@ -67,7 +82,8 @@ pub async fn serve_socket(
     limits: ListenerLimits,
     stop: Stop,
 ) {
-    boxed_run(Listener::Unix(listener), None, served, limits, stop).await;
+    let timeouts = Timeouts { head: limits.head_timeout, idle: IDLE_TIMEOUT };
+    boxed_run(Listener::Unix(listener), Server::new(None, served, timeouts), limits, stop).await;
 }
 
 enum Listener {
@@ -79,11 +95,6 @@ enum Stream {
     Tcp(TcpStream),
     Unix(UnixStream),
 }
-
-/// Any stream, so that hyper's server is compiled only once.
-trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
-
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
 
 impl Listener {
     async fn accept(&self) -> io::Result<Stream> {
@@ -103,42 +114,32 @@ impl Listener {
 #[inline(never)]
 fn boxed_run(
     listener: Listener,
-    tls: Option<Arc<Tls>>,
-    served: watch::Receiver<Router>,
+    server: Server,
     limits: ListenerLimits,
     stop: Stop,
 ) -> BoxFuture<'static, ()> {
-    Box::pin(run(listener, tls, served, limits, stop))
+    Box::pin(run(listener, Arc::new(server), limits, stop))
 }
 
-async fn run(
-    listener: Listener,
-    tls: Option<Arc<Tls>>,
-    served: watch::Receiver<Router>,
-    limits: ListenerLimits,
-    stop: Stop,
-) {
-    let slots = Slots {
-        usual: Arc::new(Semaphore::new(limits.connections)),
-        extra: Arc::new(Semaphore::new(EXTRA_CONNECTIONS)),
-    };
-    let graceful = GracefulShutdown::new();
-    let server = Arc::new(Server::new(tls, served, limits.head_timeout, stop.drained.clone()));
+async fn run(listener: Listener, server: Arc<Server>, limits: ListenerLimits, stop: Stop) {
+    let (slots, connections) = (Slots::new(limits.connections), TaskTracker::new());
     while let Some((stream, slot)) = accept(&listener, &slots, &stop.drained).await {
-        let (server, watcher) = (Arc::clone(&server), graceful.watcher());
-        tokio::spawn(async move {
-            server.serve(stream, slot.is_extra, watcher).await;
-            drop(slot);
+        let activity = Activity::new(stop.drained.child_token());
+        let (server, admitted) = (Arc::clone(&server), slots.admit(slot, Arc::clone(&activity)));
+        connections.spawn(async move {
+            server.serve(stream, admitted.is_extra, &activity).await;
+            drop(admitted);
         });
     }
     drop(listener);
+    connections.close();
     let forced = async {
         stop.forced.cancelled().await;
         tokio::time::sleep(RESPONSE_GRACE).await;
     };
     let wait = stop.remaining(limits.shutdown_timeout).max(RESPONSE_GRACE);
     tokio::select! {
-        () = graceful.shutdown() => {}
+        () = connections.wait() => {}
         () = forced => {}
         () = tokio::time::sleep(wait) => {
             tracing::warn!(waited_seconds = wait.as_secs_f64(), "requests were still running at the shutdown timeout");
@@ -151,123 +152,74 @@ struct Server {
     served: watch::Receiver<Router>,
     usual: auto::Builder<TokioExecutor>,
     extra: auto::Builder<TokioExecutor>,
-    head_timeout: Duration,
-    drained: CancellationToken,
+    timeouts: Timeouts,
 }
 
 impl Server {
-    fn new(
-        tls: Option<Arc<Tls>>,
-        served: watch::Receiver<Router>,
-        head_timeout: Duration,
-        drained: CancellationToken,
-    ) -> Self {
+    fn new(tls: Option<Arc<Tls>>, served: watch::Receiver<Router>, timeouts: Timeouts) -> Self {
         let mut usual = auto::Builder::new(TokioExecutor::new());
-        usual.http1().timer(TokioTimer::new()).header_read_timeout(head_timeout);
-        usual.http2().timer(TokioTimer::new()).keep_alive_interval(head_timeout);
+        usual.http1().header_read_timeout(None);
+        usual.http2().timer(TokioTimer::new()).keep_alive_interval(timeouts.head);
         let mut extra = usual.clone().http1_only();
         extra.http1().keep_alive(false);
-        Self { tls, served, usual, extra, head_timeout, drained }
+        Self { tls, served, usual, extra, timeouts }
     }
 
-    /// Serves a connection until it ends. Closes it if no request arrives in time.
-    async fn serve(&self, stream: Stream, is_extra: bool, watcher: Watcher) {
-        let client = Client {
-            peer: match &stream {
-                Stream::Tcp(stream) => stream.peer_addr().ok().map(Peer),
-                Stream::Unix(_) => None,
-            },
-            is_extra,
-            has_asked: Arc::new(AtomicBool::new(false)),
-        };
-        let has_asked = Arc::clone(&client.has_asked);
-        let answered = async {
-            let stream: Box<dyn Connection> = match (stream, &self.tls) {
-                (Stream::Unix(stream), _) => Box::new(stream),
-                (Stream::Tcp(stream), None) => Box::new(stream),
-                (Stream::Tcp(stream), Some(tls)) => Box::new(tokio::select! {
-                    accepted = tls.accept(stream, is_extra) => accepted?,
-                    // The server is draining, so it would not accept a request after the handshake.
-                    () = self.drained.cancelled() => return Ok(()),
-                }),
-            };
-            self.answer(stream, client, watcher).await
-        };
-        // hyper has no timeout for the TLS handshake or for the first byte of a request, so this future provides one.
-        let silent = async {
-            tokio::time::sleep(self.head_timeout).await;
-            if has_asked.load(Ordering::Relaxed) {
-                std::future::pending::<()>().await;
-            }
-        };
+    /// Serves a connection until it ends or expires.
+    async fn serve(&self, stream: Stream, is_extra: bool, activity: &Arc<Activity>) {
         tokio::select! {
-            ended = answered => {
+            biased;
+            ended = self.answer(stream, is_extra, activity) => {
                 if let Err(error) = ended {
                     tracing::debug!(%error, "a connection ended early");
                 }
             }
-            () = silent => tracing::debug!("a connection ended without a request"),
+            () = activity.expired(self.timeouts) => tracing::debug!("dropped the connection of a silent client"),
         }
     }
 
     async fn answer(
         &self,
-        stream: Box<dyn Connection>,
-        client: Client,
-        watcher: Watcher,
+        stream: Stream,
+        is_extra: bool,
+        activity: &Arc<Activity>,
     ) -> Result<(), Box<dyn Error + Send + Sync>> {
-        let builder = if client.is_extra { &self.extra } else { &self.usual };
-        let served = self.served.clone();
+        let peer = match &stream {
+            Stream::Tcp(stream) => stream.peer_addr().ok().map(Peer),
+            Stream::Unix(_) => None,
+        };
+        let stream: Box<dyn Connection> = match (stream, &self.tls) {
+            (Stream::Unix(stream), _) => Box::new(stream),
+            (Stream::Tcp(stream), None) => Box::new(stream),
+            (Stream::Tcp(stream), Some(tls)) => Box::new(tokio::select! {
+                accepted = tls.accept(stream, is_extra) => accepted?,
+                () = activity.closing.cancelled() => return Ok(()),
+            }),
+        };
+        let stream = TokioIo::new(WatchedStream { stream, activity: Arc::clone(activity) });
+        let (served, watched) = (self.served.clone(), Arc::clone(activity));
         let service = service_fn(move |mut request: Request<Incoming>| {
-            client.has_asked.store(true, Ordering::Relaxed);
-            if let Some(peer) = client.peer {
+            let running = watched.begin_request(request.version());
+            if let Some(peer) = peer {
                 request.extensions_mut().insert(peer);
             }
-            if client.is_extra {
+            if is_extra {
                 request.extensions_mut().insert(OverLimit);
             }
             let router = served.borrow().clone();
-            router.oneshot(request)
+            let response = router.oneshot(request);
+            response.map_ok(|response| response.map(|body| WatchedBody { body, request: running }))
         });
-        watcher.watch(builder.serve_connection(TokioIo::new(stream), service)).await
-    }
-}
-
-struct Client {
-    peer: Option<Peer>,
-    is_extra: bool,
-    has_asked: Arc<AtomicBool>,
-}
-
-struct Slots {
-    usual: Arc<Semaphore>,
-    extra: Arc<Semaphore>,
-}
-
-struct Slot {
-    _permit: OwnedSemaphorePermit,
-    is_extra: bool,
-}
-
-impl Slots {
-    /// Waits for a free slot. Further connections wait in the system's backlog.
-    async fn next(&self) -> Option<Slot> {
-        let (usual, extra) = (Arc::clone(&self.usual), Arc::clone(&self.extra));
-        let (permit, is_extra) = tokio::select! {
+        let builder = if is_extra { &self.extra } else { &self.usual };
+        let mut connection = pin!(builder.serve_connection(stream, service));
+        tokio::select! {
+            // A request that has already arrived is still answered.
             biased;
-            permit = usual.acquire_owned() => (permit, false),
-            permit = extra.acquire_owned() => (permit, true),
-        };
-        Some(Slot { _permit: permit.ok()?, is_extra })
-    }
-
-    /// Exchanges an extra slot for a regular one, if one has become free.
-    fn upgrade(&self, slot: Slot) -> Slot {
-        if !slot.is_extra {
-            return slot;
+            ended = connection.as_mut() => return ended,
+            () = activity.closing.cancelled() => {}
         }
-        let usual = Arc::clone(&self.usual).try_acquire_owned();
-        usual.map_or(slot, |permit| Slot { _permit: permit, is_extra: false })
+        connection.as_mut().graceful_shutdown();
+        connection.await
     }
 }
 
@@ -287,9 +239,12 @@ async fn accept(
             () = stop.cancelled() => return None,
         };
         match accepted {
-            Ok(stream) => return Some((stream, slots.upgrade(slot))),
+            Ok(stream) => return Some((stream, slot)),
             Err(error) => {
                 tracing::warn!(%error, "cannot accept a connection");
+                if error.kind() != io::ErrorKind::ConnectionAborted {
+                    slots.close_unused();
+                }
                 tokio::time::sleep(ACCEPT_PAUSE).await;
             }
         }

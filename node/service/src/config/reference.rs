@@ -81,6 +81,7 @@ const TUNING: &[&str] = &[
     "http.max_connections",
     "http.max_body_bytes",
     "http.read_timeout_seconds",
+    "http.idle_timeout_seconds",
     "http.write_timeout_seconds",
     "http.shutdown_timeout_seconds",
     "cluster.follow_every_ms",

@@ -289,8 +289,8 @@ settings! {
     tls_certificate: OptionalText = OptionalText::default(), "http.tls_certificate", "AETERNA_HTTP_TLS_CERTIFICATE", None;
     /// PEM file of the certificate's private key, without a passphrase.
     tls_key: OptionalText = OptionalText::default(), "http.tls_key", "AETERNA_HTTP_TLS_KEY", None;
-    /// Maximum number of connections. Beyond it, 32 more are accepted, which answer `/livez`, `/readyz`,
-    /// `/metrics` and `/internal/shutdown`, and 503 to everything else.
+    /// Maximum number of connections. At the limit, a new one replaces an idle one. If none is idle, 32 more are
+    /// accepted, which answer `/livez`, `/readyz`, `/metrics` and `/internal/shutdown`, and 503 to everything else.
     max_connections: u64 = 1024, "http.max_connections", "AETERNA_HTTP_MAX_CONNECTIONS", Some((1, 65_536));
     /// Maximum size of a request body, in bytes.
     max_body_bytes: u64 = 2 * MIB, "http.max_body_bytes", "AETERNA_HTTP_MAX_BODY_BYTES", Some((KIB, GIB));
@@ -418,6 +418,10 @@ settings! {
     /// Seconds for which a node that was stopped keeps its place as a holder of its shards; 0 means six heartbeat timeouts.
     /// Use the same value on every node: the leader applies its own.
     restart_grace_seconds: u64 = 0, "cluster.restart_grace_seconds", "AETERNA_CLUSTER_RESTART_GRACE_SECONDS", Some((0, 900));
+
+    /// Seconds for which a connection stays open between requests. Keep it above the time for which a load balancer
+    /// reuses connections.
+    idle_timeout_seconds: u64 = 620, "http.idle_timeout_seconds", "AETERNA_HTTP_IDLE_TIMEOUT_SECONDS", Some((1, 86_400));
 
     /// Name the tenants in the metrics of `operations.listen`. Otherwise, all tenants but `default` are added up.
     operations_tenant_names: bool = false, "operations.tenant_names", "AETERNA_OPERATIONS_TENANT_NAMES", None;
