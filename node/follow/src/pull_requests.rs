@@ -93,8 +93,13 @@ impl Forges {
         let connection = all.into_iter().find(|one| one.id == id).ok_or_else(gone)?;
         let companion = catalog.pull_requests_of(&connection.tenant, code).await?;
         let companion = companion.ok_or_else(gone)?.repository.id;
-        // An import into a cluster changes the number of shards. The scan adds a companion in the right one.
+        // The scan adds a companion in the right shard.
         if index.number_of(companion) != index.number_of(code) {
+            tracing::warn!(
+                repository = name,
+                "the number of shards has changed, so pull requests are indexed anew, and the events of alerts about \
+                 them are deleted"
+            );
             self.manager.remove_dependent(companion).await?;
             self.request_scan(connection.id, false).await?;
             return Err(gone());

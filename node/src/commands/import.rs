@@ -73,7 +73,7 @@ async fn import(args: &ClusterImportArgs) -> Result<(), Failure> {
     for warning in &node.warnings {
         eprintln!("warning: {warning}");
     }
-    let source = Source::open(args).await?;
+    let source = Source::open(args, u32::try_from(node.config.cluster_shards)?).await?;
     let place = check_settings(&node, &source)?;
     let record = ImportRecord {
         folder: source.settings.config.data.display().to_string(),
@@ -84,8 +84,8 @@ async fn import(args: &ClusterImportArgs) -> Result<(), Failure> {
     let earlier = database.check(&record.folder).await?;
     let is_done = earlier.as_ref() == Some(&record);
     if !is_done && earlier.as_ref().is_some_and(|earlier| earlier.stamp.is_some()) {
-        return Err("the database has an import of an earlier state of this server, or for another bucket; use an \
-                    empty database and an empty bucket"
+        return Err("the database has an import of an earlier state of this server, or for another bucket or number \
+                    of shards; use an empty database and an empty bucket"
             .into());
     }
     let is_repeated = earlier.is_some_and(|earlier| earlier.cold_storage == record.cold_storage);

@@ -3,11 +3,14 @@
 //! [`Target::begin`] records the import, which keeps nodes from founding a cluster. [`Target::finish`] copies all rows
 //! and ends that record in one transaction, so an interrupted import leaves no rows.
 
+mod companions;
 mod copy;
 mod tables;
 
+use std::collections::HashMap;
 use std::path::Path;
 
+use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::DatabaseUrl;
 use sqlx::{AssertSqlSafe, Executor, SqlitePool};
@@ -61,12 +64,13 @@ from_row!(ImportRecord { folder, cold_storage, stamp });
 pub struct Snapshot {
     pub catalog: Catalog,
     pool: SqlitePool,
+    former_ids: HashMap<RepositoryId, RepositoryId>,
 }
 
 #[boxed]
 impl Snapshot {
-    /// Migrates the file, and adds the first jobs of the cluster to it.
-    pub async fn open(file: &Path) -> Result<Self, ImportError> {
+    /// Migrates the file, and prepares its ids and first jobs for a cluster with this number of shards.
+    pub async fn open(file: &Path, shards: u32) -> Result<Self, ImportError> {
         let catalog = Catalog::open(&DatabaseUrl::sqlite(file), 1, 0).await?;
         let Pool::Sqlite(pool) = catalog.pool.clone() else {
             return Err(ImportError::Unknown("a kind of database".to_owned()));
@@ -76,7 +80,17 @@ impl Snapshot {
             return Err(ImportError::Unknown(format!("the table {table}")));
         }
         sqlx::query(REQUEST_SYNCS).bind(now()).execute(&pool).await.map_err(failed())?;
-        Ok(Self { catalog, pool })
+        let former_ids = companions::place(&pool, shards).await.map_err(failed())?;
+        Ok(Self { catalog, pool, former_ids })
+    }
+
+    pub fn id_on_server(&self, id: RepositoryId) -> RepositoryId {
+        self.former_ids.get(&id).copied().unwrap_or(id)
+    }
+
+    /// Returns whether some ids only fit the number of shards that they were prepared for.
+    pub fn depends_on_shards(&self) -> bool {
+        !self.former_ids.is_empty()
     }
 
     /// Returns the number of rows that an import copies.

@@ -16,7 +16,7 @@ use crate::harness::{
     Cluster, Database, Git, Request, S3, SETTLED, Server, ServerOptions, WebhookReceiver, back_off,
     free_address, run, server,
 };
-use crate::pull_requests::fake_pull_request;
+use crate::pull_requests::{events, fake_pull_request, lines};
 use crate::released::{Release, token_variable};
 
 const LOOPBACK: &str = "alerts.private_hosts=127.0.0.1";
@@ -129,14 +129,15 @@ fn a_killed_import_is_repeated_and_alerts_report_only_new_code() {
 }
 
 #[test]
-fn pull_requests_are_followed_after_an_import_into_other_shards() {
+fn pull_requests_and_their_events_survive_an_import_into_other_shards() {
     let (database, folder) = (Database::new(), tempfile::tempdir().unwrap());
     let (data, forge) = (folder.path().join("single"), Forge::start());
     fs::create_dir(&data).unwrap();
-    let open = |number: u64, word: &str| {
+    let mut list = Vec::new();
+    let mut open = |number: u64, word: &str| {
         forge.add_branch(word, word);
-        let list = json!([fake_pull_request(&forge, number, word, "Fix")]);
-        forge.host.set_answer("/api/v1/repos/acme/app/pulls", Some(list));
+        list.push(fake_pull_request(&forge, number, word, "Fix"));
+        forge.host.set_answer("/api/v1/repos/acme/app/pulls", Some(json!(list)));
     };
     let mut server = Server::start_in(&data, &ServerOptions::set(&[PLAIN]));
     forge.host.change_account("");
@@ -144,9 +145,13 @@ fn pull_requests_are_followed_after_an_import_into_other_shards() {
     open(1, "before");
     assert_says(&mut server.command(&["connect", &forge.url(), "--pull-requests"]), 0, "");
     soon("it is indexed", || server.paths("pr:open before").len() == 1);
+    assert_says(&mut server.command(&["alert", "add", "new", "pr:open /reported|later/"]), 0, "");
+    open(2, "reported");
+    assert_says(&mut server.command(&["connect", "sync", &forge.url(), "--wait"]), 0, "");
+    events(server.address, "new", 1);
     assert_eq!(server.stop(), 0);
 
-    open(2, "later");
+    open(3, "later");
     let url = format!("database_url={}", database.url());
     let mut cluster =
         Cluster::prepare(folder.path().join("cluster"), 1, &[&url, PLAIN, "cluster.shards=7"]);
@@ -157,6 +162,8 @@ fn pull_requests_are_followed_after_an_import_into_other_shards() {
     cluster.wait_until("the new pull request is found", || {
         cluster.search(0, "pr:open later", "").json()["results"][0]["path"] == "fix.txt"
     });
+    let reported = lines(&events(cluster.nodes[0].http, "new", 2));
+    assert_eq!(reported, ["fix.txt:1:reported", "fix.txt:1:later"]);
 }
 
 #[test]

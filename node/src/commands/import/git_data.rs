@@ -53,7 +53,8 @@ impl GitData {
             for record in page.into_iter().filter(|record| !record.removed) {
                 let repository = Arc::new(record.repository);
                 let archive = catalog.archive(repository.id).await?;
-                found.add(repository, archive, (&mirrors, archives.as_ref())).await?;
+                let mirror = mirrors.join(source.snapshot.id_on_server(repository.id).to_string());
+                found.add(repository, archive, &mirror, archives.as_ref()).await?;
             }
         }
         Ok(found)
@@ -63,11 +64,11 @@ impl GitData {
         &mut self,
         repository: Arc<Repository>,
         archive: Option<Archive>,
-        (mirrors, archives): (&Path, Option<&Arc<ColdStorage>>),
+        path: &Path,
+        archives: Option<&Arc<ColdStorage>>,
     ) -> Result<(), Failure> {
         self.repositories.push(Arc::clone(&repository));
-        let path = mirrors.join(repository.id.to_string());
-        let mirror = Mirror::open(&path);
+        let mirror = Mirror::open(path);
         // A mirror beside such an archive may be partly deleted or restored.
         let is_needed = |archive: &Archive| {
             matches!(archive.phase, ArchivePhase::Archived | ArchivePhase::Restoring)

@@ -77,6 +77,13 @@ pub async fn all(
     notes.push(source.contains(&node.config.data).then(|| {
         Note::plain("A node needs an empty data folder. Rename the server's folder before a node starts on this machine.")
     }));
+    notes.push(source.snapshot.depends_on_shards().then(|| {
+        Note::plain(&format!(
+            "Keep `cluster.shards` at {}. With another number, nodes index pull requests anew, and delete the events \
+             of alerts about them.",
+            node.config.cluster_shards
+        ))
+    }));
     notes.push(shares_bucket.then(|| {
         Note::plain("The cluster takes over the server's archives in this bucket. Do not start the server again.")
     }));

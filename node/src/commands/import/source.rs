@@ -24,7 +24,7 @@ pub struct Source {
 }
 
 impl Source {
-    pub async fn open(args: &ClusterImportArgs) -> Result<Self, Failure> {
+    pub async fn open(args: &ClusterImportArgs, shards: u32) -> Result<Self, Failure> {
         let folder = args.folder.canonicalize()?;
         let data = ("data".to_owned(), folder.display().to_string());
         let flags = args.from_set.iter().cloned().chain([data]);
@@ -41,10 +41,13 @@ impl Source {
         let locks = take_locks(&folder)?;
         let temporary = TemporaryFolder::of(&folder)?;
         let copy = temporary.0.join("catalog.db");
-        let stamp = copy_catalog(&catalog, &copy).map_err(|error| {
+        let mut stamp = copy_catalog(&catalog, &copy).map_err(|error| {
             format!("cannot copy {} to {}: {error}", catalog.display(), copy.display())
         })?;
-        let snapshot = Snapshot::open(&copy).await?;
+        let snapshot = Snapshot::open(&copy, shards).await?;
+        if snapshot.depends_on_shards() {
+            stamp = format!("{stamp} for {shards} shards");
+        }
         if snapshot.catalog.has_cluster().await? {
             return Err("the folder belongs to a cluster, not to a single server".into());
         }

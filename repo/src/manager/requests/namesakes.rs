@@ -76,15 +76,13 @@ impl ShardChoice {
     }
 
     fn beside_relative(&self, index: &ShardSet) -> Option<RepositoryId> {
-        id_beside(index, self.relative?)
+        Some(id_beside(index, self.relative?))
     }
 }
 
 /// Returns a new id in the shard of another repository.
-pub(super) fn id_beside(index: &ShardSet, other: RepositoryId) -> Option<RepositoryId> {
-    let (shard, first) = (index.number_of(other), Uuid::now_v7().as_u128());
-    let ids = (0..u128::MAX).map(|step| Uuid::from_u128(first.wrapping_add(step)));
-    ids.map(RepositoryId).find(|id| index.number_of(*id) == shard)
+pub(super) fn id_beside(index: &ShardSet, other: RepositoryId) -> RepositoryId {
+    ShardSet::id_beside(other, RepositoryId(Uuid::now_v7()), index.count())
 }
 
 #[boxed]
