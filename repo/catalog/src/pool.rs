@@ -6,6 +6,7 @@
 //!
 //! sqlx's pool has none of these properties: its callers log in themselves, and it uses its connections in turn.
 
+mod address;
 mod login;
 
 use std::collections::VecDeque;
@@ -57,7 +58,7 @@ pub(super) enum Role {
 
 #[derive(Debug)]
 pub(super) struct ConnectionPool {
-    login: Login,
+    pub(super) login: Login,
     role: Role,
     most: usize,
     /// Whether the server was read-only at the last check.

@@ -4,10 +4,11 @@
 //! would then wait forever, and [`super::pool`] would never get the connection back. Here each answer
 //! has a deadline. [`super::failover`] handles failovers.
 
+mod schema;
+
 use std::future::Future;
 use std::io;
 use std::pin::pin;
-use std::str::FromStr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -17,15 +18,11 @@ use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt, TryStreamExt};
 use parking_lot::Mutex;
 use sqlx::error::BoxDynError;
-use sqlx::migrate::{Migrate, MigrateError};
 use sqlx::postgres::{
-    PgArguments, PgConnectOptions, PgConnection, PgQueryResult, PgRow, PgStatement, PgTypeInfo,
-    Postgres,
+    PgArguments, PgConnection, PgQueryResult, PgRow, PgStatement, PgTypeInfo, Postgres,
 };
 use sqlx::query::QueryAs;
-use sqlx::{
-    ConnectOptions, Connection, Either, Error, Execute, Executor, FromRow, SqlStr, Transaction,
-};
+use sqlx::{Connection, Either, Error, Execute, Executor, FromRow, SqlStr, Transaction};
 use tokio::time::{sleep, timeout};
 
 use super::availability::Availability;
@@ -33,14 +30,12 @@ use super::failover::{self, ConnectionHealth};
 use super::memory::{Change, HoldsChanges};
 use super::pool::{ConnectionPool, PING_TIMEOUT, Pooled, Role};
 use super::rewinds::Rewinds;
-use super::{CatalogError, migrations};
 
 /// Timeout for each part of an answer. It exceeds the time for which a paused node's transaction can hold locks,
 /// because a statement may have to wait for those locks.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a probe waits for the pool, whose connections may all be in use, before it also opens its own.
 const PROBE_POOL_PATIENCE: Duration = Duration::from_millis(500);
-const MIGRATION_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Begins a transaction that the server ends if its node is paused or has vanished, as its locks
 /// would block the shard's next owner. The settings apply only to the transaction, so they work
@@ -48,10 +43,6 @@ const MIGRATION_TIMEOUT: Duration = Duration::from_secs(600);
 const BEGIN: &str = "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '10s'; \
      SET LOCAL statement_timeout = '15s'";
 
-/// Serialises schema changes across nodes. The lock is held until the transaction ends.
-const LOCK_TABLES: &str = "SELECT pg_advisory_xact_lock(hashtext('codesearch_migrations'))";
-/// Behind a pooler, the session may hold another node's prepared statements, whose names would collide with sqlx's.
-const FORGET_STATEMENTS: &str = "DEALLOCATE ALL";
 /// URL parameter that turns off prepared statements when it is 0.
 const STATEMENTS: &str = "statement-cache-capacity";
 
@@ -109,57 +100,17 @@ impl Connections {
 
     /// Creates a pool that connects on demand.
     pub(super) fn to(address: &DatabaseUrl, most: u32, role: Role) -> Result<Self, Error> {
-        let options = PgConnectOptions::from_str(address.expose())?;
-        let is_off = |(name, value): (_, _)| name == STATEMENTS && value == "0";
-        let session = match options.to_url_lossy().query_pairs().any(is_off) {
-            true => Session::Transaction,
-            false => Session::Connection,
-        };
         let pool = ConnectionPool::new(address, most, role)?;
+        let session = match pool.login.parameter(STATEMENTS).as_deref() {
+            Some("0") => Session::Transaction,
+            _ => Session::Connection,
+        };
         let availability = Arc::new(Availability::new());
         Ok(Self { pool, session, taken: Arc::default(), availability })
     }
 
-    pub(super) async fn migrate(&self) -> Result<(), CatalogError> {
-        const ACTION: &str = "bringing its tables up to date";
-        let failed = || CatalogError::database(ACTION);
-        let mut lease = self.lease().await.map_err(failed())?;
-        // Read without the migration lock, because a node that was paused during its startup may hold that lock.
-        let mut applied = Vec::new();
-        for ledger in migrations::LEDGERS {
-            let mut look = lease.begin_migration().await.map_err(failed())?;
-            let listed = timeout(ANSWER_TIMEOUT, look.list_applied_migrations(ledger)).await;
-            match listed.map_err(|_| failed()(timeout_error()))? {
-                Ok(listed) => applied.extend(listed),
-                Err(error) if migrations::is_missing_table(&error) => {}
-                Err(MigrateError::Execute(error)) => return Err(failed()(error)),
-                Err(error) => return Err(error.into()),
-            }
-            with_timeout(look.rollback()).await.map_err(failed())?;
-        }
-        for migrator in migrations::postgres(&applied) {
-            let mut work = lease.begin_migration().await.map_err(failed())?;
-            let migrated = async {
-                work.execute(LOCK_TABLES).await.map_err(failed())?;
-                migrations::apply(&migrator, &mut *work).await.map_err(migrations::explain)?;
-                work.commit().await.map_err(failed())
-            };
-            let migrated = timeout(MIGRATION_TIMEOUT, migrated).await;
-            migrated.map_err(|_| failed()(timeout_error()))??;
-        }
-        Ok(())
-    }
-
-    /// Runs schema changes, on one node at a time.
-    pub(super) async fn change_tables(&self, statements: &'static str) -> Result<(), Error> {
-        let mut lease = self.lease().await?;
-        let mut work = with_timeout(lease.pooled.start()?.0.begin()).await?;
-        let changed = async {
-            work.execute(LOCK_TABLES).await?;
-            work.execute(statements).await?;
-            work.commit().await
-        };
-        timeout(MIGRATION_TIMEOUT, changed).await.unwrap_or_else(|_| Err(timeout_error()))
+    pub(super) fn hosts(&self) -> String {
+        self.pool.login.hosts()
     }
 
     pub(super) async fn lease(&self) -> Result<Lease, Error> {
@@ -225,16 +176,6 @@ impl Connections {
 }
 
 impl Lease {
-    /// Begins a transaction for sqlx's migrator. One transaction uses one session, with or without a pooler.
-    async fn begin_migration(&mut self) -> Result<Transaction<'_, Postgres>, Error> {
-        let (connection, _) = self.pooled.start()?;
-        let mut work = with_timeout(connection.begin()).await?;
-        if self.session == Session::Transaction {
-            with_timeout(work.execute(FORGET_STATEMENTS)).await?;
-        }
-        Ok(work)
-    }
-
     /// Returns the row of a short query. Closes the connection if there is no row in the time of a ping.
     pub(super) async fn fetch_or_close<T>(
         &mut self,

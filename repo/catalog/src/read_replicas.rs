@@ -3,7 +3,6 @@
 //! A replica serves a read only after replaying everything that the primary had committed when the read began, so
 //! callers see their own writes on any node. While the primary is unavailable, replicas serve possibly stale data.
 
-use std::str::FromStr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -11,7 +10,6 @@ use std::time::{Duration, Instant};
 use aeterna_repo_model::DatabaseUrl;
 use parking_lot::Mutex;
 use sqlx::Error;
-use sqlx::postgres::PgConnectOptions;
 use tokio::time::{sleep, timeout};
 
 use super::CatalogError;
@@ -88,10 +86,10 @@ impl ReadReplicas {
         }
         let failed = || CatalogError::database("preparing reads from its replicas");
         let replica = |address: &DatabaseUrl| {
-            let options = PgConnectOptions::from_str(address.expose())?;
+            let connections = Connections::to(address, most, Role::Replica)?;
             Ok(ReadReplica {
-                address: format!("{}:{}", options.get_host(), options.get_port()),
-                connections: Connections::to(address, most, Role::Replica)?,
+                address: connections.hosts(),
+                connections,
                 pause: Backoff::default(),
                 rewinds: AtomicU64::new(0),
             })

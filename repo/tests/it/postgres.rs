@@ -1,11 +1,13 @@
 //! Tests of PostgreSQL as a managed service: failovers, refused connections, and users with few
 //! rights.
 
+use std::net::TcpListener;
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
 use aeterna_repo::catalog::{Catalog, CatalogError, Fence};
 use aeterna_repo::{DatabaseUrl, ListFilter};
+use aeterna_testkit::services;
 use sqlx::{AssertSqlSafe, Connection, Executor, PgConnection};
 use tokio::task::JoinSet;
 use uuid::Uuid;
@@ -292,4 +294,18 @@ async fn falling_counters_are_a_rewind_if_the_incarnation_is_hidden() {
         run(&mut server, format!("UPDATE codesearch_shard_epochs SET changes = {changes}")).await;
         assert_eq!((catalog.total_changes().await.unwrap(), catalog.rewinds()), (changes, rewinds));
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn of_several_hosts_the_one_that_accepts_writes_is_used() {
+    let host_of =
+        |url: &str| format!("127.0.0.1:{}", url::Url::parse(url).unwrap().port().unwrap());
+    let standby = host_of(&services::require(services::POSTGRES_REPLICA));
+    let url = postgres().await;
+    let (primary, silent) = (host_of(url.expose()), TcpListener::bind("127.0.0.1:0").unwrap());
+    let hosts = format!("{},{standby},{primary}", silent.local_addr().unwrap());
+    let several = url.expose().replace(&primary, &hosts);
+    assert_ne!(several, url.expose());
+    let catalog = Catalog::open(&DatabaseUrl::new(several), 2, 5).await.unwrap();
+    inserted(&catalog, &new("a/b", "a/b")).await;
 }

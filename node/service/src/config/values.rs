@@ -161,7 +161,7 @@ impl Setting for DatabaseUrls {
             true => Ok(Self(urls)),
             false => Err(format!(
                 "expected at most {MAX_DATABASE_REPLICAS} of postgres://USER:PASSWORD@HOST/DATABASE, separated by \
-                 commas; in a password, `,` is written as %2C"
+                 commas, each with one host; in a password, `,` is written as %2C"
             )),
         }
     }

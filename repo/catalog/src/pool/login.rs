@@ -1,18 +1,30 @@
-//! Opens connections to PostgreSQL.
+//! Opens connections to PostgreSQL. Of several hosts, it chooses the one that accepts writes.
 
 use std::io;
-use std::str::FromStr;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use aeterna_repo_model::DatabaseUrl;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use sqlx::postgres::{PgConnectOptions, PgConnection};
-use sqlx::{ConnectOptions, Error};
+use sqlx::{ConnectOptions, Connection, Error};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
+use tokio::time::timeout;
 
-pub(super) struct Login {
+use super::address;
+use crate::failover::accepts_writes;
+
+/// How long a host may be silent before the next one is tried too.
+const HOST_PATIENCE: Duration = Duration::from_secs(2);
+
+pub(crate) struct Login {
     address: DatabaseUrl,
-    options: Mutex<PgConnectOptions>,
+    servers: Mutex<Vec<PgConnectOptions>>,
+    /// Position of the server that last accepted writes, which is tried first.
+    primary: AtomicUsize,
 }
 
 impl std::fmt::Debug for Login {
@@ -23,24 +35,75 @@ impl std::fmt::Debug for Login {
 
 impl Login {
     pub(super) fn new(address: &DatabaseUrl) -> Result<Self, Error> {
-        Ok(Self { address: address.clone(), options: Mutex::new(options(address)?) })
+        let servers = Mutex::new(address::servers(address)?);
+        Ok(Self { address: address.clone(), servers, primary: AtomicUsize::new(0) })
+    }
+
+    pub(crate) fn hosts(&self) -> String {
+        Vec::from_iter(self.servers.lock().iter().map(address::host_and_port)).join(",")
+    }
+
+    pub(crate) fn parameter(&self, name: &str) -> Option<String> {
+        address::parameter(self.servers.lock().first()?, name)
     }
 
     /// The caller limits the wait.
-    pub(super) async fn connect(&self) -> Result<PgConnection, Error> {
-        let known = self.options.lock().clone();
-        match connect_on_thread(known.clone()).await {
+    pub(crate) async fn connect(&self) -> Result<PgConnection, Error> {
+        let known = self.servers.lock().clone();
+        match self.connect_to_any(&known).await {
             Err(error) if is_wrong_password(&error) => {
                 // The file with the password may have changed since it was read.
-                let options = options(&self.address)?;
-                if options.to_url_lossy() == known.to_url_lossy() {
+                let servers = address::servers(&self.address)?;
+                if servers.iter().map(address::password).eq(known.iter().map(address::password)) {
                     return Err(error);
                 }
-                *self.options.lock() = options.clone();
-                connect_on_thread(options).await
+                self.servers.lock().clone_from(&servers);
+                self.connect_to_any(&servers).await
             }
             connected => connected,
         }
+    }
+
+    /// A standby is never chosen among several hosts, because it may lack changes, such as a revoked token.
+    async fn connect_to_any(&self, servers: &[PgConnectOptions]) -> Result<PgConnection, Error> {
+        if let [only] = servers {
+            return connect_on_thread(only.clone()).await;
+        }
+        let first = self.primary.load(Ordering::Relaxed);
+        let mut untried = (first..servers.len()).chain(0..first);
+        let (mut attempts, mut reasons, mut refusal) = (FuturesUnordered::new(), Vec::new(), None);
+        loop {
+            if let Some(at) = untried.next() {
+                let options = servers[at].clone();
+                attempts.push(async move { (at, connect_to_primary(options).await) });
+            }
+            let Ok(ended) = timeout(HOST_PATIENCE, attempts.next()).await else { continue };
+            let Some((at, outcome)) = ended else { break };
+            let host = address::host_and_port(&servers[at]);
+            match outcome {
+                Ok(Some(connection)) => {
+                    if self.primary.swap(at, Ordering::Relaxed) != at {
+                        tracing::info!(host, "found the database's primary");
+                    }
+                    return Ok(connection);
+                }
+                Ok(None) => reasons.push(format!("{host} is read-only")),
+                Err(error @ Error::Database(_)) if !is_transient(&error) => refusal = Some(error),
+                Err(Error::Io(error)) => reasons.push(format!("{host}: {error}")),
+                Err(error) => reasons.push(format!("{host}: {error}")),
+            }
+        }
+        let message = format!("no host accepts writes: {}", reasons.join("; "));
+        Err(refusal.unwrap_or(Error::Io(io::Error::new(io::ErrorKind::ConnectionRefused, message))))
+    }
+}
+
+/// Returns `None` if the server is read-only.
+async fn connect_to_primary(options: PgConnectOptions) -> Result<Option<PgConnection>, Error> {
+    let mut connection = connect_on_thread(options).await?;
+    match accepts_writes(&mut connection).await? {
+        true => Ok(Some(connection)),
+        false => connection.close().await.map(|()| None),
     }
 }
 
@@ -62,18 +125,6 @@ async fn connect_on_thread(options: PgConnectOptions) -> Result<PgConnection, Er
         }
     });
     receiver.await.unwrap_or(Err(Error::WorkerCrashed))
-}
-
-/// Returns the connection options. The password may be in a file, which is read each time.
-fn options(address: &DatabaseUrl) -> Result<PgConnectOptions, Error> {
-    let options = PgConnectOptions::from_str(address.expose())?;
-    let options = match address.password().map_err(Error::Io)? {
-        Some(password) => options.password(&password),
-        None => options,
-    };
-    // PgBouncer refuses connections with this setting, and the catalog has no floating-point
-    // numbers.
-    Ok(options.extra_float_digits(None))
 }
 
 fn has_code(error: &Error, codes: &[&str]) -> bool {
