@@ -111,6 +111,15 @@ pub trait ShardBackend: Send + Sync + 'static {
         held: &ShardHandle,
     ) -> impl Future<Output = Result<(), ManagerError>> + Send;
 
+    /// Like [`Self::show_copy`], but needs the catalog, and returns whether the open shard agrees with it.
+    #[doc(hidden)]
+    fn confirm_copy(
+        &self,
+        _held: &ShardHandle,
+    ) -> impl Future<Output = Result<bool, ManagerError>> + Send {
+        async { Ok(false) }
+    }
+
     fn show_newer(
         &self,
         held: &ShardHandle,

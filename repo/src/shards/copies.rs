@@ -119,7 +119,7 @@ pub(crate) async fn catch_up(shards: &Shards, shard: u32) -> bool {
         let followed = shards.followed.notified();
         let Some(held) = shards.held(shard) else { return false };
         // In this order, a copy that becomes an owned shard passes one of the checks.
-        let copy = held.with_copy_state(|copy| match copy.is_whole() {
+        let copy = held.with_copy_state(|copy| match copy.is_whole() && copy.follows_uploads() {
             true => copy.is_current_since(asked),
             false => Some(false),
         });
@@ -258,6 +258,7 @@ async fn fetch_newer(
     began: Instant,
 ) -> Result<Polled, ManagerError> {
     let (cold, before) = (&shards.config.cold, &copy.polled);
+    interruptible(shards, held, shards.check_claim()).await?;
     let after = copy.follows(held.epoch, &shards.config);
     backend.notice(held, ShardEvent::Asks { due: after.map_or(u64::MAX, |seen| seen.epoch) });
     let followed = match after {

@@ -76,8 +76,19 @@ pub(super) struct SearchedRestore {
     pub(super) is_fenced: bool,
 }
 
+/// What shows that a copy is current.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Basis {
+    Uploads,
+    /// The copy was [found on the disk](super::disk_copy). `agrees` is the result of its last comparison.
+    Catalog {
+        agrees: bool,
+    },
+}
+
 #[derive(Clone, Debug)]
 pub(crate) struct CopyState {
+    pub(super) basis: Basis,
     /// Set while the copy lacks bytes. Such a copy follows no uploads.
     pub(super) restore: Option<SearchedRestore>,
     pub(super) polled: Polled,
@@ -103,6 +114,7 @@ impl CopyState {
     pub(super) fn new(polled: Polled, commits: u64) -> Self {
         let at = polled.listed_at;
         Self {
+            basis: Basis::Uploads,
             restore: None,
             polled,
             commits,
@@ -135,6 +147,24 @@ impl CopyState {
         self.restore.is_none()
     }
 
+    /// Returns whether the copy is updated from cold storage. An owner's disk may be ahead of every upload.
+    pub(crate) fn follows_uploads(&self) -> bool {
+        self.basis == Basis::Uploads || !self.awaits_takeover
+    }
+
+    pub(crate) fn note_comparison(&mut self, agrees: bool) {
+        if self.basis != Basis::Uploads {
+            self.basis = Basis::Catalog { agrees };
+        }
+    }
+
+    pub(super) fn is_stale(&self, stale_after: Duration) -> bool {
+        match self.basis {
+            Basis::Uploads => self.behind() > stale_after,
+            Basis::Catalog { agrees } => !agrees,
+        }
+    }
+
     /// Returns whether it is time to poll. The interval grows with the time since the last upload.
     pub(super) fn is_due(&self, config: &ClusterShards) -> bool {
         // The next poll must come before the copy counts as stale.
@@ -143,7 +173,9 @@ impl CopyState {
             self.reported.is_some_and(|(at, _)| at.elapsed() < OWNER_SILENCE.min(latest));
         let longest = (every * IDLE_FACTOR).min(latest).max(every);
         let interval = (self.changed_at.elapsed() / IDLE_TIME_DIVISOR).clamp(every, longest);
-        self.is_wanted || !is_reported && self.polled_at.elapsed() >= interval
+        let is_regular = !is_reported || self.basis != Basis::Uploads;
+        self.follows_uploads()
+            && (self.is_wanted || is_regular && self.polled_at.elapsed() >= interval)
     }
 
     /// Orders polls: those that are waited for come first, then the longest overdue.
@@ -182,6 +214,7 @@ impl CopyState {
     pub(super) fn note_poll(&mut self, began: Instant, polled: Option<Polled>) {
         (self.polled_at, self.failing) = (began, polled.is_none());
         let Some(polled) = polled else { return };
+        self.basis = Basis::Uploads;
         if polled.seen != self.polled.seen {
             (self.changed_at, self.repaired) = (began, None);
         }
@@ -202,8 +235,13 @@ impl CopyState {
             follows: follows.filter(|_| !self.awaits_takeover),
             generation: self.polled.content.as_ref().map_or(0, |content| content.generation),
             current_at: self.current_at,
-            // An unfinished copy does not poll, so only the catalog shows what it lacks.
-            stale_at: self.current_at.checked_add(stale_after).filter(|_| self.is_whole()),
+            stale_at: match self.basis {
+                // An unfinished copy does not poll, so only the catalog shows what it lacks.
+                Basis::Uploads => {
+                    self.current_at.checked_add(stale_after).filter(|_| self.is_whole())
+                }
+                Basis::Catalog { agrees } => (!agrees).then_some(self.current_at),
+            },
             is_whole: self.is_whole(),
         }
     }

@@ -144,6 +144,11 @@ impl ShardPaths {
         content.is_some_and(|content| self.is_same(content))
     }
 
+    /// Returns whether the folder has a durable index of this cluster, of any age, or none at all.
+    pub(super) fn is_whole_or_empty(&self, cluster: Uuid) -> bool {
+        self.origin_of(cluster).is_some() || fs::metadata(self.folder.join(MANIFEST_FILE)).is_err()
+    }
+
     pub(crate) fn is_copy(&self, cluster: Uuid, content: &ColdManifest) -> bool {
         self.origin_of(cluster).is_some() && self.is_same(content)
     }

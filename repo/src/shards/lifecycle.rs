@@ -8,7 +8,9 @@ use tokio::time::Instant;
 use super::backend::{ShardBackend, ShardEvent};
 use super::mistakes::{Mistake, is_made};
 use super::restoring::{Holder, is_interruption};
-use super::{Activated, ShardHandle, ShardSource, ShardState, Shards, copies, folder, uploads};
+use super::{
+    Activated, ShardHandle, ShardSource, ShardState, Shards, copies, disk_copy, folder, uploads,
+};
 use crate::catalog::Fence;
 use crate::cold_storage::ColdProgress;
 use crate::{ManagerError, spans};
@@ -23,7 +25,7 @@ use crate::{ManagerError, spans};
 ///
 /// # Errors
 /// [`ManagerError::is_fenced`] is true if a later epoch is known. After any other error, activation
-/// may be tried again.
+/// may be tried again. If cold storage has failed, a folder that agrees with the catalog is searched as a copy meanwhile.
 pub async fn activate(
     backend: &impl ShardBackend,
     shards: &Shards,
@@ -59,6 +61,9 @@ pub async fn activate(
     let copied_under = copy.map_or(epoch, |copy| copy.epoch);
     held.set_opening(shards.turns.opening().await);
     let taken_over = take_over(backend, shards, &held, progress).await;
+    if let Err(error) = &taken_over {
+        disk_copy::search_after(backend, shards, &held, error).await;
+    }
     held.set_opening(None);
     let is_done = taken_over.as_ref().is_ok_and(|activated| !activated.awaits_catalog);
     if !is_done {
@@ -196,7 +201,8 @@ async fn serve_as_copy(
 /// [`release`] interrupts the download. So does [`activate`] under a later epoch, which continues it.
 ///
 /// # Errors
-/// [`ManagerError::StaleEpoch`] if a later epoch is known. If copying fails, the shard is not held.
+/// [`ManagerError::StaleEpoch`] if a later epoch is known. If copying fails, the shard is not held, unless cold
+/// storage is at fault and the folder agrees with the catalog.
 pub async fn replicate(
     backend: &impl ShardBackend,
     shards: &Shards,
@@ -222,6 +228,10 @@ pub async fn replicate(
             // The interrupting call continues the download or releases the shard.
             held.set_state(ShardState::Failed { error: error.to_string() });
             return Err(error);
+        }
+        if disk_copy::search_after(backend, shards, &held, &error).await {
+            held.set_state(ShardState::Replica);
+            return Ok(());
         }
         tracing::warn!(shard, epoch, %error, "the shard could not be copied");
         held.set_state(ShardState::Releasing);

@@ -8,6 +8,7 @@ mod backend;
 mod copies;
 mod copy_state;
 mod discard;
+mod disk_copy;
 mod folder;
 mod handle;
 mod lifecycle;

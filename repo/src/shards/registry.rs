@@ -11,7 +11,7 @@ use tokio::sync::{Mutex as AsyncMutex, Notify, OwnedMutexGuard, watch};
 // Tokio's clock, which the simulation controls.
 use tokio::time::Instant;
 
-use super::copy_state::NewestUpload;
+use super::copy_state::{Basis, NewestUpload};
 use super::handle::ShardHandle;
 use super::state::{SearchedCopy, ShardState};
 use super::table::ShardTable;
@@ -97,7 +97,8 @@ impl Shards {
     pub fn searched_copy(&self, shard: u32) -> Option<SearchedCopy> {
         let held = self.held(shard)?;
         let behind = held.behind()?;
-        Some(SearchedCopy { epoch: held.epoch, behind, is_stale: behind > self.config.stale_after })
+        let is_stale = held.with_copy_state(|copy| copy.is_stale(self.config.stale_after))?;
+        Some(SearchedCopy { epoch: held.epoch, behind, is_stale })
     }
 
     /// Lists the shards that are searched although they are not downloaded yet, sorted. After a failed download, such
@@ -140,7 +141,9 @@ impl Shards {
         let limit = MAX_BEHIND.max(self.config.stale_after);
         // In this order, a copy that becomes an owned shard passes one of the checks.
         let is_current = |held: &Arc<ShardHandle>| {
-            held.has_whole_copy() && held.behind().is_some_and(|behind| behind <= limit)
+            held.with_copy_state(|copy| copy.is_whole() && copy.basis == Basis::Uploads)
+                == Some(true)
+                && held.behind().is_some_and(|behind| behind <= limit)
                 || held.is_searched()
         };
         self.all_held().into_iter().filter(is_current).map(|held| held.shard).collect()

@@ -21,7 +21,7 @@ pub enum ShardState {
     /// The shard is searched but not indexed. It is fully uploaded and waits for another node to take it over.
     HandedOver,
     /// The shard is a copy, which is searched and follows uploads. Either another node owns it, or this node waits for
-    /// the catalog to claim it.
+    /// the catalog or cold storage to claim it.
     Replica,
     /// The shard is being released: writers are stopped, and remaining changes are uploaded.
     Releasing,
@@ -54,7 +54,8 @@ pub struct SearchedCopy {
     pub epoch: u64,
     /// Time since the copy was last known to have everything that its owner has uploaded.
     pub behind: Duration,
-    /// Whether `behind` exceeds [`stale_after`](crate::config::ClusterShards::stale_after).
+    /// Whether `behind` exceeds [`stale_after`](crate::config::ClusterShards::stale_after). A copy that could not be
+    /// compared with cold storage is stale if it differs from the catalog.
     pub is_stale: bool,
 }
 

@@ -8,6 +8,7 @@ mod disks;
 mod forges;
 mod forwards;
 mod green;
+mod hindered_starts;
 mod idle;
 mod impaired;
 mod import;

@@ -230,6 +230,12 @@ impl ShardBackend for Indexes {
         Ok(())
     }
 
+    async fn confirm_copy(&self, held: &ShardHandle) -> Result<bool, ManagerError> {
+        let rows = timeout(CATALOG_TIMEOUT, self.catalog.rows_of(held.shard)).await;
+        let rows = rows.ok().and_then(Result::ok).ok_or(ManagerError::CatalogAway)?;
+        Ok(rows.indexed.is_subset(&self.documents(held.shard)))
+    }
+
     async fn show_newer(&self, _: &ShardHandle) -> Result<(), ManagerError> {
         Ok(())
     }

@@ -170,6 +170,9 @@ impl LastComparison {
             Some(records) => compare_records(inner, &turn, records).await?,
             None => compare_all(inner, &turn, shard).await?,
         };
+        if let Some(held) = cluster.held(shard) {
+            held.change_copy_state(|state| state.note_comparison(agrees));
+        }
         if !follows() {
             return Ok(false);
         }
@@ -281,8 +284,13 @@ pub(crate) async fn show_newer(inner: &Inner, shard: u32) {
 
 /// Makes the repositories of a new copy visible to searches. They are listed from the catalog, or from the copy's index
 /// if the catalog is unavailable. Searches of other copies do not wait for this.
-pub(crate) async fn show_new(inner: &Inner, held: &ShardHandle) -> Result<(), ManagerError> {
-    let Some(cluster) = &inner.cluster else { return Ok(()) };
+///
+/// Returns whether the copy agrees with the catalog, if that answers.
+pub(crate) async fn show_new(
+    inner: &Inner,
+    held: &ShardHandle,
+) -> Result<Option<bool>, ManagerError> {
+    let Some(cluster) = &inner.cluster else { return Ok(None) };
     let (shard, rewinds) = (held.shard, inner.catalog.rewinds());
     let counters = async {
         match inner.catalog.changes().await? {
@@ -307,5 +315,5 @@ pub(crate) async fn show_new(inner: &Inner, held: &ShardHandle) -> Result<(), Ma
     last.copies.insert(shard, ComparedCopy { seen, agreed, described });
     last.due.insert(shard);
     note_change(cluster, shard);
-    Ok(())
+    Ok(seen.map(|_| agrees))
 }

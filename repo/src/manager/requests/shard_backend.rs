@@ -136,7 +136,11 @@ impl ShardBackend for Inner {
     }
 
     async fn show_copy(&self, held: &ShardHandle) -> Result<(), ManagerError> {
-        comparison::show_new(self, held).await
+        comparison::show_new(self, held).await.map(drop)
+    }
+
+    async fn confirm_copy(&self, held: &ShardHandle) -> Result<bool, ManagerError> {
+        comparison::show_new(self, held).await?.ok_or(ManagerError::CatalogAway)
     }
 
     async fn show_newer(&self, held: &ShardHandle) -> Result<(), ManagerError> {
