@@ -74,6 +74,7 @@ mod switches;
 mod tokens;
 mod tree;
 mod upstream;
+mod versions;
 mod visitor;
 
 use std::sync::Arc;

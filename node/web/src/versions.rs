@@ -44,7 +44,7 @@ async fn all_pages(visitor: &Visitor, query: &Query) -> Result<(Vec<FoundResult>
         let mut ranked = Vec::<Ranked>::new();
         let outcome = search.run(&mut ranked)?;
         let is_all = ranked.len() < MAX_FILES
-            && outcome.next_cursor.is_none()
+            && outcome.next.is_none()
             && Completeness::from(&outcome) != Completeness::Truncated;
         Ok((read_found(&ranked), is_all))
     })
