@@ -111,7 +111,7 @@ impl ClusterReport {
 pub struct ImpairedNode {
     /// Name of the node.
     pub node: String,
-    /// `incoming-calls`, `outgoing-calls`, `database` or `cold-storage`; for the answering node also `cut-off`.
+    /// `incoming-calls`, `outgoing-calls`, `database`, `cold-storage` or `disk`; for the answering node also `cut-off`.
     pub cause: String,
     /// What fails and what to check, for people.
     pub reason: String,

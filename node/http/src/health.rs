@@ -5,6 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use aeterna_node_request::Server;
+use aeterna_node_request::access::isolated;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::state::ServerState;
@@ -145,6 +147,9 @@ async fn readiness(state: &ServerState) -> Result<Ready, Problem> {
     }
     if let Some(why) = state.cluster.as_ref().and_then(|cluster| cluster.impairment()) {
         return Err(not_ready(format!("the node has stepped aside: {why}")));
+    }
+    if state.is_isolated() {
+        return Err(not_ready(isolated().detail().to_owned()));
     }
     let health = without_waiting(state.manager.health()).await;
     match &state.cluster {

@@ -307,6 +307,11 @@ pub async fn admit(State(state): State<Arc<dyn Server>>, request: Request, next:
         Requirement::Readers | Requirement::Callers => None,
         Requirement::For(action) => Some(action),
     };
+    let is_for_operators =
+        matches!(action, Some(Action::ViewCluster | Action::OperateCluster | Action::ViewMetrics));
+    if !is_for_operators && state.is_isolated() {
+        return isolated().into_response();
+    }
     // Searches and the agents' tools use POST, and have no action.
     let is_read = request.method().is_safe() || action.is_none();
     let answer = Box::pin(check_and_run(state, route, action, request, next));
@@ -477,6 +482,12 @@ pub fn forbidden(action: Action) -> Problem {
         action.name()
     );
     Problem::new(StatusCode::FORBIDDEN, "not-permitted", detail)
+}
+
+/// Returns the refusal of a node for which [`Server::is_isolated`] holds.
+pub fn isolated() -> Problem {
+    let detail = "this node reaches neither the database nor the cluster's leader, so it cannot check permissions; use another node";
+    Problem::unavailable("node-isolated", detail)
 }
 
 pub fn refused(failure: &SignInFailure) -> Response {

@@ -9,6 +9,12 @@ use aeterna_repo::RepoManager;
 pub trait Server: Send + Sync {
     fn manager(&self) -> &RepoManager;
     fn access(&self) -> &Access;
+
+    /// Returns whether access control is on, and this node has been unable for too long to learn of revoked tokens and
+    /// removed repositories.
+    fn is_isolated(&self) -> bool {
+        false
+    }
 }
 
 impl<T: Server + ?Sized> Server for Arc<T> {
@@ -19,6 +25,10 @@ impl<T: Server + ?Sized> Server for Arc<T> {
     fn access(&self) -> &Access {
         T::access(self)
     }
+
+    fn is_isolated(&self) -> bool {
+        T::is_isolated(self)
+    }
 }
 
 impl<T: Server + ?Sized> Server for &T {
@@ -28,5 +38,9 @@ impl<T: Server + ?Sized> Server for &T {
 
     fn access(&self) -> &Access {
         T::access(self)
+    }
+
+    fn is_isolated(&self) -> bool {
+        T::is_isolated(self)
     }
 }

@@ -136,4 +136,8 @@ impl Server for ServerState {
     fn access(&self) -> &Access {
         &self.access
     }
+
+    fn is_isolated(&self) -> bool {
+        self.access.is_on() && self.cluster.as_ref().is_some_and(|cluster| cluster.is_isolated())
+    }
 }

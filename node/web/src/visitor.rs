@@ -8,7 +8,8 @@ use aeterna_access::{Action, Actor};
 use aeterna_node_api::json;
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::requests::RepositoryRequest;
-use aeterna_node_request::access::SignedInActor;
+use aeterna_node_request::Server;
+use aeterna_node_request::access::{SignedInActor, isolated};
 use aeterna_node_request::client;
 use aeterna_node_request::in_process::InProcess;
 use aeterna_node_request::problem::Problem;
@@ -82,6 +83,10 @@ pub async fn admit(
     mut request: Request,
     next: Next,
 ) -> Response {
+    let page = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str);
+    if state.is_isolated() && !matches!(page, Some("/cluster" | "/help/{*page}")) {
+        return isolated().into_response();
+    }
     let cookie = cookies::session(&state.config, request.headers());
     let local = SignedInActor::find(request.extensions());
     let is_local = local.is_some();

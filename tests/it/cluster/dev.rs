@@ -127,7 +127,8 @@ fn the_demonstration_has_code_on_five_nodes_and_survives_the_kill() {
     wait_until("green again", || {
         let status = Request::new("GET", "/api/v1/cluster").send(dev.address(0)).json();
         let mut nodes = status["nodes"].as_array().into_iter().flatten();
-        nodes.any(|node| node["state"] == "dead") && status["status"] == "green"
+        nodes.any(|node| node["state"] == "dead" && node["voter"] == false)
+            && status["status"] == "green"
     });
 
     send_signal(dev.child.id(), "-INT");

@@ -12,7 +12,6 @@ use aeterna_cluster::name::NodeName;
 use aeterna_repo::catalog::{CatalogError, without_waiting};
 
 use super::Cluster;
-use super::facts::leads;
 
 /// How long a mark holds. It outlasts an election among the other nodes.
 const MARK_HOLDS: Duration = Duration::from_secs(15);
@@ -26,7 +25,7 @@ impl Cluster {
         self.checks.has_failed_calls() || !self.hears_leader()
     }
 
-    fn hears_leader(&self) -> bool {
+    pub(super) fn hears_leader(&self) -> bool {
         self.peers().values().any(|peer| peer.alive() && peer.facts.group.leads)
     }
 
@@ -42,7 +41,7 @@ impl Cluster {
     }
 
     /// Returns the members that are silent without having announced it.
-    fn dead_members(&self) -> Vec<NodeName> {
+    pub(super) fn dead_members(&self) -> Vec<NodeName> {
         let (map, peers) = (self.map(), self.peers());
         let dead = map.members().iter().filter(|(name, member)| {
             !member.leaving && peers.get(*name).is_none_or(|peer| peer.liveness == Liveness::Dead)
@@ -80,7 +79,7 @@ impl Cluster {
 
     async fn mark_others(&self) -> Result<(), CatalogError> {
         let status = self.consensus.status();
-        if !leads(&status) {
+        if !self.leads(&status) {
             return Ok(());
         }
         let mut excluded = self.dead_members();

@@ -93,7 +93,17 @@ impl Cluster {
         copies.filter(|held| !partial.contains(&held.shard)).collect()
     }
 
-    fn known_voters(&self) -> Option<KnownVoters> {
+    /// Like [`leads`], but a member that waits for its disk does not update its status.
+    pub(super) fn leads(&self, status: &consensus::Status) -> bool {
+        leads(status) && !self.has_hung_disk()
+    }
+
+    /// Returns whether the group has taken this node's vote, although its own log does not say so.
+    pub(super) fn has_lost_vote(&self, status: &consensus::Status) -> bool {
+        status.removed || self.supervisor.is_replaced()
+    }
+
+    pub(super) fn known_voters(&self) -> Option<KnownVoters> {
         let electorate =
             Some(self.consensus.status().electorate).filter(|known| known.is_settled)?;
         let ids = electorate.sets.iter().flatten().map(|id| id.0).collect();
@@ -102,13 +112,13 @@ impl Cluster {
 
     fn group_facts(&self) -> GroupFacts {
         let status = self.consensus.status();
-        if status.removed {
+        if self.has_lost_vote(&status) {
             return GroupFacts::default();
         }
         GroupFacts {
             term: status.term,
             votes: status.voters.contains_key(&status.raft_id),
-            leads: leads(&status),
+            leads: self.leads(&status),
             committed: status.committed.unwrap_or(0),
         }
     }

@@ -30,9 +30,11 @@ const COLD_STORAGE: Cause = (
     "cold-storage",
     "it cannot use cold storage, which other nodes can; check its credentials and its network",
 );
+const DISK: Cause =
+    ("disk", "its disk does not complete writes; check the volume and the kernel's log");
 const CUT_OFF: Cause =
     ("cut-off", "it is cut off from the other nodes; check its network and its clock");
-const CAUSES: [Cause; 5] = [INCOMING_CALLS, OUTGOING_CALLS, DATABASE, COLD_STORAGE, CUT_OFF];
+const CAUSES: [Cause; 6] = [INCOMING_CALLS, OUTGOING_CALLS, DATABASE, COLD_STORAGE, DISK, CUT_OFF];
 
 struct NodeServices<'a> {
     cluster: &'a Cluster,
@@ -81,6 +83,7 @@ impl Cluster {
                 Some(Impairment::OutgoingCalls) => OUTGOING_CALLS,
                 Some(Impairment::Database) => DATABASE,
                 Some(Impairment::ColdStorage) => COLD_STORAGE,
+                Some(Impairment::Disk) => DISK,
                 None if *name == self.name && self.is_excluded() => CUT_OFF,
                 None => return None,
             };

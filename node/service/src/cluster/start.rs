@@ -371,10 +371,15 @@ async fn claim_with_retries(
 /// than the last generation, even if the clock was set back. Otherwise other nodes would ignore
 /// this node as outdated.
 pub fn generation(folder: &Path) -> Result<u64, StartError> {
+    generation_after(folder, None)
+}
+
+/// Like [`generation`], and greater than that of a start which this disk may not know of.
+pub fn generation_after(folder: &Path, known: Option<u64>) -> Result<u64, StartError> {
     let path = folder.join(GENERATION_FILE);
     let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let now = u64::try_from(since.as_millis()).unwrap_or(u64::MAX);
-    let last: Option<u64> = read_json(&path)?;
+    let last = known.max(read_json(&path)?);
     let generation = last.map_or(now, |last| now.max(last.saturating_add(1)));
     // A node with a full disk still answers searches. Without the file, the time suffices unless
     // the clock is set back before the next start.

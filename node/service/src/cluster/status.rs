@@ -5,6 +5,7 @@ mod outside;
 mod reasons;
 mod rollout;
 mod summary;
+mod votes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -74,6 +75,7 @@ impl Cluster {
         let status = self.status_of(&view, &self.summary.get(&view));
         let mut report = ClusterReport::new(status, view.node_holdings(), view.missing_copies());
         (report.notes, report.impaired) = (reasons::notes(&report.status.nodes), self.impaired());
+        report.notes.extend(votes::note(&report.status));
         report
     }
 
@@ -132,10 +134,10 @@ impl Cluster {
 
     fn raft(&self) -> Raft {
         let status = self.consensus.status();
-        if !status.is_member() || status.removed {
+        if !status.is_member() || self.has_lost_vote(&status) {
             return raft_from_gossip("outside", &self.peers());
         }
-        if status.role == Role::Waiting {
+        if status.role == Role::Waiting || self.has_hung_disk() {
             return raft_from_gossip("waiting", &self.peers());
         }
         // A leader without the support of a majority cannot decide anything.

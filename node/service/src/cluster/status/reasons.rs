@@ -9,7 +9,7 @@ use aeterna_repo::DiskSpace;
 use super::StatusInputs;
 use super::summary::ShardSummary;
 use crate::certificates;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, disk_owner};
 
 impl Cluster {
     /// Returns red if no node can search some shard, yellow for all other problems, and the reasons.
@@ -69,10 +69,8 @@ impl Cluster {
             }
         }
         summary.copy_warnings.iter().cloned().for_each(&mut yellow);
-        if raft.leader.is_none() {
-            yellow(no_leader_warning(nodes, raft));
-        }
-        lost_disk_warning(raft).into_iter().for_each(&mut yellow);
+        self.raft_warnings(view, nodes, raft).into_iter().for_each(&mut yellow);
+        hung_disk_warning(view, &impaired).into_iter().for_each(&mut yellow);
         let used = |node: &Node| match node.state.as_str() {
             "dead" | "left" => 0,
             _ => DiskSpace { total: node.disk_total, free: node.disk_free }.used_percent(),
@@ -116,6 +114,17 @@ impl Cluster {
             [self.uploads_waiting(), self.cold_storage_warning(), self.clock_skew_warning()];
         troubles.into_iter().flatten().for_each(yellow);
         (health, reasons)
+    }
+
+    fn raft_warnings(&self, view: &StatusInputs, nodes: &[Node], raft: &Raft) -> Vec<String> {
+        let mut warnings =
+            Vec::from_iter(raft.leader.is_none().then(|| no_leader_warning(nodes, raft)));
+        warnings.extend(lost_disk_warning(raft));
+        warnings.extend(disk_owner::warnings(&view.peers));
+        if warnings.is_empty() {
+            warnings.extend(self.vote_warning(view, nodes));
+        }
+        warnings
     }
 
     fn database_warning(&self, view: &StatusInputs, impaired: &[ImpairedNode]) -> Option<String> {
@@ -229,6 +238,17 @@ fn lost_disk_warning(raft: &Raft) -> Option<String> {
             "{}: this Raft voter has lost its disk; until another node replaces it as a voter, no other voter \
              must lose its disk",
             raft.lost_voters.join(", ")
+        )
+    })
+}
+
+fn hung_disk_warning(view: &StatusInputs, impaired: &[ImpairedNode]) -> Option<String> {
+    let hung = view.reports().filter(|(_, held)| held.has_hung_disk).map(|(name, _)| name.as_str());
+    let names = Vec::from_iter(hung.filter(|name| impaired.iter().all(|one| one.node != *name)));
+    (!names.is_empty()).then(|| {
+        format!(
+            "{}: the disk does not complete writes, so pushes are not indexed",
+            names.join(", ")
         )
     })
 }
