@@ -13,6 +13,8 @@ use crate::network::Host;
 
 /// The HTTP port of each node, on its host's loopback.
 pub(crate) const PORT: u16 = 8080;
+/// The administrator's token, for a node that a fault starts with access control. The others ignore it.
+pub(crate) const TOKEN: &str = "the-administrator-token-of-a-chaos-run-in-a-private-network";
 /// On loopback, connecting takes this long only if the node accepts no connections.
 const CONNECT: Duration = Duration::from_millis(500);
 
@@ -27,7 +29,10 @@ pub(crate) struct Reply {
 
 impl Request {
     pub(crate) fn new(method: &str, target: impl AsRef<str>) -> Self {
-        Self(http::Request::new(method, target.as_ref()))
+        Self(
+            http::Request::new(method, target.as_ref())
+                .header("Authorization", &format!("Bearer {TOKEN}")),
+        )
     }
 
     pub(crate) fn headers(self, headers: &[(&str, &str)]) -> Self {

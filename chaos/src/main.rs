@@ -17,6 +17,7 @@ mod node;
 mod observer;
 mod patient;
 mod plot;
+mod preload;
 mod remotes;
 mod report;
 mod run;

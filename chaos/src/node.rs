@@ -58,11 +58,17 @@ impl Node {
 
     /// Starts the node, without waiting until it answers.
     pub(crate) fn start(&self) -> Result<()> {
+        self.start_with(&[])
+    }
+
+    /// Like [`Self::start`], with further environment variables.
+    pub(crate) fn start_with(&self, variables: &[(&str, &str)]) -> Result<()> {
         // The kernel kills the node when this program ends for any reason.
         let mut command = Command::new("setpriv");
         command.args(["--pdeathsig", "KILL", "--"]).arg(&self.program).arg("serve");
         command.arg("--data").arg(&self.data);
         command.env_clear().envs(self.environment.iter().cloned());
+        command.env("CHAOS_HUNG_FILE", self.hung_file()).envs(variables.iter().copied());
         command.stdin(Stdio::null());
         let process = Arc::clone(&self.process);
         let started = self.host.run(move || process.start(&mut command))?;
@@ -135,6 +141,16 @@ impl Node {
 
     pub(crate) fn free_disk(&self) -> Result<()> {
         fs::remove_file(self.data.join(FILLER)).context("cannot free a disk")
+    }
+
+    pub(crate) fn set_disk_hung(&self, is_hung: bool) -> Result<()> {
+        let file = self.hung_file();
+        let changed = if is_hung { fs::write(&file, "") } else { fs::remove_file(&file) };
+        changed.with_context(|| format!("cannot change {}", file.display()))
+    }
+
+    fn hung_file(&self) -> PathBuf {
+        self.data.with_extension("hung")
     }
 
     /// Erases the node's disk. The node must not run.

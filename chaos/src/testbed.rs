@@ -11,13 +11,13 @@ use anyhow::{Context, Result, bail};
 use parking_lot::{Mutex, RwLock};
 use serde_json::Value;
 
-use crate::disks;
 use crate::history::{Entry, History, Micros};
 use crate::http::Request;
 use crate::network::{Host, SERVERS};
 use crate::node::Node;
 use crate::remotes::{PART_BYTES, Remote};
 use crate::servers::Server;
+use crate::{disks, preload};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 pub(crate) const PEER_PORT: u16 = 8081;
@@ -38,6 +38,7 @@ pub(crate) struct Plan {
 }
 
 pub(crate) struct Testbed {
+    pub(crate) folder: PathBuf,
     pub(crate) nodes: Vec<Node>,
     pub(crate) database: Server,
     pub(crate) store: Server,
@@ -64,13 +65,16 @@ impl Testbed {
         let join: Vec<String> =
             hosts.iter().map(|host| format!("{}:{GOSSIP_PORT}", host.address)).collect();
         let join = join.join(",");
+        let library = preload::disk(&plan.folder)?;
         let node = |(number, host): (u8, Host)| {
             let name = format!("node-{number}");
-            let environment = environment(plan, &name, &host, &join, &key);
+            let mut environment = environment(plan, &name, &host, &join, &key);
+            environment.push(("LD_PRELOAD".to_owned(), library.clone()));
             Node::new(&name, host, &plan.program, &plan.folder, environment)
         };
         let nodes = (1..).zip(hosts).map(node).collect::<Result<Vec<_>>>()?;
         Ok(Arc::new(Self {
+            folder: plan.folder.clone(),
             nodes,
             database,
             store,

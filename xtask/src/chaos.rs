@@ -35,7 +35,8 @@ pub(crate) const RUN_WITH_COPIES: [&str; 5] = [
     "--seed=9",
     "--minutes=2",
     "--replicas=2",
-    "--first=no-fragments,no-calls-in,no-calls-out,no-database,no-bucket,no-peers,no-peers-in,no-peers-out,failover",
+    "--first=no-fragments,no-calls-in,no-calls-out,no-database,no-bucket,no-peers,no-peers-in,no-peers-out,failover,\
+     hung-disk,hung-leader-disk,wrong-clock,kills-in-a-row",
 ];
 
 const IP: DebianProgram = DebianProgram {

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::forge::without_forge;
 use super::lasting::{self, Loss};
 use super::subject::Placement;
-use super::{Kind, Step, failover, restore, sequence};
+use super::{Kind, Step, clock, failover, restore, sequence};
 use crate::history::{FaultRecord, Micros, Outage, Span};
 use crate::http::Request;
 use crate::network::SERVERS;
@@ -162,6 +162,10 @@ impl Fault<'_> {
             Kind::NoPeersIn => self.outlast(Loss::Peers { out: false, into: true }),
             Kind::NoPeersOut => self.outlast(Loss::Peers { out: true, into: false }),
             Kind::NoFragments => self.outlast(Loss::Fragments),
+            Kind::HungDisk => self.outlast(Loss::Disk { of_leader: false }),
+            Kind::HungLeaderDisk => self.outlast(Loss::Disk { of_leader: true }),
+            Kind::WrongClock => self.wrong_clock(),
+            Kind::KillsInARow => self.kills_in_a_row(),
             Kind::KillThenPause => self.kill_then_pause(),
             Kind::RemoveWhileCutOff => {
                 let owner = lasting::remove_while_cut_off(self.testbed, || self.strike())?;
@@ -183,6 +187,17 @@ impl Fault<'_> {
     fn kill_then_pause(&self) -> Result<Injected> {
         let (victims, detail) =
             sequence::kill_then_pause(self.testbed, self.random.clone(), || self.strike())?;
+        Ok(Injected::new(detail, &victims))
+    }
+
+    fn wrong_clock(&self) -> Result<Injected> {
+        let (victim, detail) = clock::misdate(self.testbed, self.random.clone(), || self.strike())?;
+        Ok(Injected::new(detail, &[victim]))
+    }
+
+    fn kills_in_a_row(&self) -> Result<Injected> {
+        let (victims, detail) =
+            sequence::kill_while_green(self.testbed, self.random.clone(), || self.strike())?;
         Ok(Injected::new(detail, &victims))
     }
 

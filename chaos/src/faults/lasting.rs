@@ -1,4 +1,4 @@
-//! Breaks a part of one node's network, and mends it only when the cluster serves and indexes everything again.
+//! Breaks one node's disk or a part of its network, and mends it only when the cluster serves and indexes everything again.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -21,7 +21,7 @@ const PROBES: usize = 3;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const SEARCH: Call = Call::Search { require_complete: false };
 
-/// The packets that a node loses.
+/// The packets that a node loses, or its disk.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Loss {
     CallsIn,
@@ -34,6 +34,9 @@ pub(super) enum Loss {
         into: bool,
     },
     Fragments,
+    Disk {
+        of_leader: bool,
+    },
 }
 
 impl Loss {
@@ -57,6 +60,7 @@ impl Loss {
                 packets(into, other, victim)
             }),
             Self::Fragments => victim.host.lose_fragments(is_lost),
+            Self::Disk { .. } => victim.set_disk_hung(is_lost),
         }
     }
 }
@@ -81,8 +85,9 @@ pub(super) fn outlast(
         let owner =
             |probe: &Remote| subject::placement(testbed, &probe.name()).map(|held| held.owner);
         let of_leader = probes.iter().position(|probe| owner(probe).ok() == leader);
-        probes.swap(0, of_leader.filter(|_| random.percent(50)).unwrap_or(0));
-        let place = owner(&probes[0])?;
+        let hits_leader = loss == Loss::Disk { of_leader: true };
+        probes.swap(0, of_leader.filter(|_| hits_leader || random.percent(50)).unwrap_or(0));
+        let place = if hits_leader { leader.context("nobody leads")? } else { owner(&probes[0])? };
         let victim = &testbed.nodes[place];
         let who =
             format!("{}{}", victim.name, if leader == Some(place) { ", the leader," } else { "" });
@@ -161,7 +166,7 @@ fn rejoin(testbed: &Testbed, victim: &Node) -> Result<()> {
     testbed.settle(PATIENCE).map(drop)
 }
 
-fn wait_until_aside(testbed: &Testbed, victim: &Node) -> Result<()> {
+pub(super) fn wait_until_aside(testbed: &Testbed, victim: &Node) -> Result<()> {
     let is_other = |name: &Value| name.as_str().is_some_and(|name| name != victim.name);
     let sees_it_aside = |node: &Node| {
         let map = node.get("/api/v1/cluster/shards")?.json();
@@ -173,7 +178,7 @@ fn wait_until_aside(testbed: &Testbed, victim: &Node) -> Result<()> {
     })
 }
 
-fn expect_answers(testbed: &Testbed, victim: &Node, probes: &[Remote]) -> Result<()> {
+pub(super) fn expect_answers(testbed: &Testbed, victim: &Node, probes: &[Remote]) -> Result<()> {
     let mut client = Patient::new(testbed, CLIENT, PATIENCE).avoiding(victim);
     let is_current =
         |answer: &Answer| probes.iter().all(|probe| has_current_answer(probe, &SEARCH, answer));
@@ -193,7 +198,7 @@ fn expect_answers(testbed: &Testbed, victim: &Node, probes: &[Remote]) -> Result
     })
 }
 
-fn wait(problem: &str, holds: impl Fn() -> bool) -> Result<()> {
+pub(super) fn wait(problem: &str, mut holds: impl FnMut() -> bool) -> Result<()> {
     let until = Instant::now() + PATIENCE;
     while !holds() {
         ensure!(Instant::now() < until, "after {PATIENCE:?}, {problem}");

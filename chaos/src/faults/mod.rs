@@ -1,5 +1,6 @@
 //! Defines the kinds of faults and their schedule.
 
+mod clock;
 mod failover;
 mod forge;
 mod inject;
@@ -81,6 +82,14 @@ pub(crate) enum Kind {
     RemoveWhileCutOff,
     /// The database loses its last commits: an addition, a push and a removal
     Failover,
+    /// Lasting: a node's disk completes no sync
+    HungDisk,
+    /// Lasting: the leader's disk completes no sync
+    HungLeaderDisk,
+    /// A node starts with a clock that is two years ahead, and then behind; the audit log and other data must survive
+    WrongClock,
+    /// SIGKILL of one voter after another, each as soon as a node reports green
+    KillsInARow,
 }
 
 impl Kind {

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use aeterna_cluster::consensus::DiskScheduler;
@@ -10,9 +11,11 @@ use aeterna_testkit::Random;
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use redb::StorageBackend;
+use tokio::time::sleep;
 
 /// The disk writes each sector completely or not at all.
 const SECTOR: usize = 512;
+const HUNG_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 enum Write {
     Bytes { at: usize, bytes: Vec<u8> },
@@ -149,16 +152,25 @@ impl StorageBackend for Disk {
 #[derive(Debug)]
 pub struct DiskLatency {
     state: Mutex<(Random, Duration)>,
+    is_hung: AtomicBool,
 }
 
 impl DiskLatency {
     /// Returns a scheduler that delays each disk access by up to `most`.
     pub fn new(rng: Random, most: Duration) -> Arc<Self> {
-        Arc::new(Self { state: Mutex::new((rng, most)) })
+        Arc::new(Self { state: Mutex::new((rng, most)), is_hung: AtomicBool::default() })
     }
 
     pub fn set(&self, most: Duration) {
         self.state.lock().1 = most;
+    }
+
+    pub fn set_hung(&self, is_hung: bool) {
+        self.is_hung.store(is_hung, Ordering::Relaxed);
+    }
+
+    pub fn is_hung(&self) -> bool {
+        self.is_hung.load(Ordering::Relaxed)
     }
 
     fn next(&self) -> Duration {
@@ -171,9 +183,12 @@ impl DiskLatency {
 #[async_trait]
 impl DiskScheduler for DiskLatency {
     async fn turn(&self) {
+        while self.is_hung() {
+            sleep(HUNG_POLL_INTERVAL).await;
+        }
         let wait = self.next();
         if !wait.is_zero() {
-            tokio::time::sleep(wait).await;
+            sleep(wait).await;
         }
     }
 }

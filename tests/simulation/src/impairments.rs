@@ -18,10 +18,11 @@ enum Part {
     OutgoingPackets,
     Database,
     ColdStorage,
+    Disk,
 }
 
 impl Part {
-    const ALL: [Self; 7] = [
+    const CONNECTIONS: [Self; 7] = [
         Self::IncomingCalls,
         Self::OutgoingCalls,
         Self::CallsOfOneNode,
@@ -55,6 +56,7 @@ impl Part {
             }
             Self::Database => cluster.database.set_cut(node, is_broken),
             Self::ColdStorage => cluster.store.set_cut(node, is_broken),
+            Self::Disk => cluster.slots[node].machine.latency.set_hung(is_broken),
         }
     }
 }
@@ -70,7 +72,14 @@ pub fn impair(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()> {
     let owners = owners(cluster);
     let leader = leader(cluster).filter(|leader| owners.contains(leader) && rng.permille(500));
     let Some(node) = leader.or(owners.first().copied()) else { return Ok(()) };
-    impair_one(cluster, Part::ALL[rng.index(Part::ALL.len())], node)
+    impair_one(cluster, Part::CONNECTIONS[rng.index(Part::CONNECTIONS.len())], node)
+}
+
+/// Makes every access to one node's Raft log wait.
+pub fn hang_disk(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()> {
+    let any = rng.index(cluster.slots.len());
+    let node = leader(cluster).filter(|_| rng.permille(500)).unwrap_or(any);
+    impair_one(cluster, Part::Disk, node)
 }
 
 fn impair_one(cluster: &mut Cluster, part: Part, node: usize) -> anyhow::Result<()> {

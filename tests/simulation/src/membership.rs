@@ -41,16 +41,18 @@ pub struct CheckResults {
     cannot_call: BTreeSet<NodeName>,
     has_store: bool,
     has_passed: bool,
+    has_hung_disk: bool,
 }
 
 impl CheckResults {
-    pub fn of(checks: &Checks) -> Self {
+    pub fn of(checks: &Checks, has_hung_disk: bool) -> Self {
         let mut report = Holdings::default();
         checks.report(&mut report);
         Self {
             cannot_call: report.cannot_call,
             has_store: report.reaches_cold_storage,
             has_passed: report.has_passed_checks,
+            has_hung_disk,
         }
     }
 }
@@ -77,6 +79,7 @@ impl NodeReport {
         holdings.cannot_call.clone_from(&self.checks.cannot_call);
         holdings.reaches_cold_storage = self.checks.has_store;
         holdings.has_passed_checks = self.checks.has_passed;
+        holdings.has_hung_disk = self.checks.has_hung_disk;
         Arc::new(holdings)
     }
 }

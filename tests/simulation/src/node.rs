@@ -93,6 +93,7 @@ pub struct RunningNode {
     pub ending: Arc<Shutdown>,
     pub heartbeats: Arc<Heartbeats>,
     checks: Arc<Checks>,
+    disk: Arc<DiskLatency>,
 }
 
 impl RunningNode {
@@ -230,7 +231,9 @@ pub async fn run(setup: Setup, begun: Arc<Mutex<Option<RunningNode>>>) {
         },
     ));
     let ending = Shutdown::begin();
-    let running = RunningNode { consensus, router, host, supervisor, ending, heartbeats, checks };
+    let disk = Arc::clone(&setup.latency);
+    let running =
+        RunningNode { consensus, router, host, supervisor, ending, heartbeats, checks, disk };
     let node = Node {
         answers: ControlService {
             consensus: Arc::clone(&running.consensus),
@@ -325,7 +328,7 @@ async fn beat(
             map_version: process.router.map().version(),
             serving,
             disk: process.host.report(),
-            checks: CheckResults::of(&process.checks),
+            checks: CheckResults::of(&process.checks, process.disk.is_hung()),
         });
         for other in (0..nodes).filter(|other| *other != number) {
             calls.send_heartbeat(other, &message);

@@ -12,14 +12,14 @@ use parking_lot::Mutex;
 
 use crate::cluster::{Cluster, NORMAL_NETWORK_LATENCY, THREAD_PREFIX, record_panics, take_panic};
 use crate::faults::{BAD_DATABASE, BAD_STORE, Fault, Plan};
-use crate::impairments::impair;
+use crate::impairments::{hang_disk, impair};
 use crate::machine::{MachineState, NORMAL_CLOCK_RATE, NORMAL_DISK_LATENCY, cloned};
 use crate::mistakes::{Mistake, is_made};
 use crate::network::host_name;
 use crate::node::HEARTBEAT_TIMEOUT;
 use crate::randomness;
 use crate::remote::LinkQuality;
-use crate::scenarios::{lose_database, restart_all, wait_until};
+use crate::scenarios::{lose_database, pass, restart_all, wait_until};
 
 const FAULT_PHASE: Duration = Duration::from_secs(30);
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(120);
@@ -111,6 +111,12 @@ fn simulate(seed: u64) -> anyhow::Result<Report> {
     if cluster.checker.failure().is_none() && injector.rng.permille(100) {
         lose_database(&mut cluster, &mut injector.rng)?;
         heal(&mut cluster)?;
+    } else if cluster.checker.failure().is_none() && injector.rng.permille(100) {
+        hang_disk(&mut cluster, &mut injector.rng)?;
+        heal(&mut cluster)?;
+    }
+    if cluster.checker.failure().is_none() && size.nodes > 3 && injector.rng.permille(150) {
+        kill_in_a_row(&mut cluster, &mut injector.rng)?;
     }
     wait_until(&mut cluster, "after everything has healed", Cluster::undeleted)?;
     let checker = Arc::clone(&cluster.checker);
@@ -181,6 +187,29 @@ fn leave_together(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()>
                 .checker
                 .fail(format!("{TAKEOVER_TIMEOUT:?} after {names} left together: {left}"));
         }
+    }
+    return_all(cluster);
+    heal(cluster)
+}
+
+/// Kills one voter after another until two nodes are left. Each vote must move at about the time at which the copies do.
+fn kill_in_a_row(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()> {
+    for killed in 1..=cluster.slots.len() - 2 {
+        let begun = cluster.now;
+        wait_until(cluster, "before a kill", |cluster| {
+            healthy_voters(cluster).is_none().then(|| "fewer than three voters run".to_owned())
+        })?;
+        if cluster.now > begun + HEARTBEAT_TIMEOUT * 2 {
+            cluster
+                .checker
+                .fail(format!("a vote moved {:?} after the shards", cluster.now - begun));
+        }
+        let Some((leader, (one, other))) = healthy_voters(cluster) else { break };
+        let victim = [leader, one, other][rng.index(3)];
+        cluster.checker.log(|| format!("voter {victim} is killed"));
+        cluster.crash(victim, FOREVER, false)?;
+        pass(cluster, HEARTBEAT_TIMEOUT)?;
+        wait_until(cluster, "after a kill", |cluster| cluster.pending_takeover(killed))?;
     }
     return_all(cluster);
     heal(cluster)
