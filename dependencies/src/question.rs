@@ -100,7 +100,8 @@ impl Question {
 
     pub(crate) fn is_about(&self, ecosystem: Ecosystem, package: &str) -> bool {
         match ecosystem {
-            Ecosystem::Npm | Ecosystem::Go => package == self.name,
+            Ecosystem::Go => package == self.name,
+            Ecosystem::Npm => is_written_as(package, &self.name),
             Ecosystem::Python | Ecosystem::Cargo => {
                 let initial =
                     |name: &str| name.bytes().next().map(|byte| byte.to_ascii_lowercase());
@@ -114,7 +115,7 @@ impl Question {
                 (group == asked.0 || group.contains('$'))
                     && match artifact.split_once("_$") {
                         Some((stem, _)) => asked.1.rsplit_once('_').is_some_and(|at| at.0 == stem),
-                        None => artifact == asked.1,
+                        None => is_written_as(artifact, asked.1),
                     }
             }
         }
@@ -163,6 +164,11 @@ impl Question {
     }
 }
 
+/// Advisories capitalise names that are in lower case, as in "Lodash".
+fn is_written_as(package: &str, asked: &str) -> bool {
+    package == asked || package.bytes().eq(asked.bytes().map(|byte| byte.to_ascii_lowercase()))
+}
+
 fn parse_constraint(text: &str) -> Result<Constraint, InvalidQuestion> {
     match Constraint::parse(text) {
         Some(constraint) if constraint.is_satisfiable() => Ok(constraint),
@@ -182,13 +188,14 @@ fn is_name(name: &str) -> bool {
             && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_./~".contains(&byte))
     };
     name.len() <= MAX_NAME_BYTES
-        && !name.ends_with('/')
+        && !name.ends_with(['/', '.'])
         && match (name.strip_prefix('@'), name.split_once(':')) {
             (Some(scoped), _) => scoped.contains('/') && is_part(scoped),
             (None, Some((group, artifact))) => {
-                // `lodash:4.17.21` is a mistake, and must not look like an absent package.
+                // `lodash:4.17.21` and `npm:lodash` must not look like absent packages.
                 let is_version = artifact.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
-                is_part(group) && is_part(artifact) && !is_version
+                let is_scheme = matches!(group, "npm" | "pypi" | "cargo" | "go" | "pkg");
+                is_part(group) && is_part(artifact) && !is_version && !is_scheme
             }
             (None, None) => is_part(name),
         }

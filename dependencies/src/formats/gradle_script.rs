@@ -227,6 +227,9 @@ pub(super) fn manifest(
             _ => "",
         };
         let Some(found) = dependency(function, &tokens[position..]) else { continue };
+        if found.place.trim().is_empty() {
+            continue;
+        }
         let at = tree::offset(text, found.place);
         if last.replace(at) == Some(at) || function == "exclude" || !out.wants(&found.package) {
             continue;

@@ -16,6 +16,7 @@ fn package_json_has_aliases_and_overrides() {
         "2 ^1.2 direct; 3 0.9.0 direct; 4 unknown direct; 5 1.3.0; 6 1.4.0; 7 1.5.0"
     );
     assert_eq!(ask("a@unknown", &files), "4 unknown direct");
+    assert_eq!(ask("A", &files), ask("a", &files));
     assert_eq!(ask("@s/a", &files), "6 9.0.0");
     assert_eq!(ask("b", &files), "");
     let installed = ("node_modules/@s/a/package.json", r#"{"name": "@s/a", "version": "1.0.0"}"#);

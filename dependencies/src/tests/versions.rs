@@ -64,7 +64,20 @@ fn tags_and_places_are_unknown_versions() {
 #[test]
 fn a_mistaken_question_is_refused() {
     for text in [
-        "", "@s", "a*", "a==1", "a:1.0", "g:a:1", "a@", "a@<", "a@latest", "a@1..2", "a@>2,<1",
+        "",
+        "@s",
+        "a*",
+        "a.",
+        "npm:a",
+        "pkg:npm/a@1",
+        "a==1",
+        "a:1.0",
+        "g:a:1",
+        "a@",
+        "a@<",
+        "a@latest",
+        "a@1..2",
+        "a@>2,<1",
         "a@1||",
     ] {
         assert!(Question::parse(text).is_err(), "{text}");
