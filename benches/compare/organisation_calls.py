@@ -94,7 +94,7 @@ def python_uses(text: str) -> Uses:
     nodes: list[ast.AST] = []
     with suppress(SyntaxError, ValueError), warnings.catch_warnings(action="ignore"):
         nodes = list(ast.walk(ast.parse(text)))
-    imported = {}
+    imported: dict[str, str] = {}
     for node in nodes:
         if isinstance(node, ast.Import):
             imported |= {one.asname or one.name.partition(".")[0]: one.name for one in node.names}
