@@ -41,6 +41,8 @@ COMPARED_PATTERNS = 12
 MAX_COMPARED_MATCHES = 20_000
 WORST_SHOWN = 5
 CALLS_OF_LANGUAGE = 20
+FIRST_PLACES = 10
+FOLDED = {"Prefer": "copies=fold"}
 ZOEKT_PAGE = {"MaxDocDisplayCount": 50, "ChunkMatches": True, "NumContextLines": 1, "MaxWallTime": 3 * 10**9}
 
 # The label of each line of the table, and a cell for each program.
@@ -60,6 +62,7 @@ class Side:
     queries: Sequence[str]
     is_zoekt: bool = False
     before_each: Callable[[], None] | None = None
+    headers: dict[str, str] = field(default_factory=dict)
     processor: dict[str, list[float]] = field(default_factory=dict)
     elapsed: dict[str, list[float]] = field(default_factory=dict)
 
@@ -72,7 +75,7 @@ class Side:
                 if self.before_each:
                     self.before_each()
                 used, started = self.server.seconds(), time.perf_counter()
-                answers[query] = request(connection, path, {}, body)
+                answers[query] = request(connection, path, self.headers, body)
                 self.elapsed.setdefault(query, []).append((time.perf_counter() - started) * 1000)
                 time.sleep(TRAILING_SECONDS)
                 self.processor.setdefault(query, []).append((self.server.seconds() - used) * 1000)
@@ -111,6 +114,23 @@ def every_match(server: Deployment, pattern: Pattern) -> list[tuple[str, int, in
         for chunk in file["chunks"]
         for one in chunk["ranges"]
     ]
+
+
+def freed_places(server: Deployment, queries: Sequence[str]) -> str:
+    """Counts the first results that are folded into one group with an earlier result."""
+    freed = places = 0
+    with closing(server.connect(0)) as connection:
+        for query in queries:
+            whole, folded = (json.loads(request(connection, api_path(query), headers, None))["results"] for headers in ({}, FOLDED))
+            originals = {
+                (copy["repository"], copy["path"]): (result["repository"], result["path"])
+                for result in folded
+                for copy in result.get("copies", {}).get("files", [])
+            }
+            first = [(result["repository"], result["path"]) for result in whole[:FIRST_PLACES]]
+            places += len(first)
+            freed += len(first) - len({originals.get(file, file) for file in first})
+    return f"{freed} of {places}"
 
 
 @dataclass
@@ -207,6 +227,15 @@ class Measurement:
         yield "a mistyped name, with its advice ÷ a right one", self.costs(wrong, right)
         yield "the advice offers the right name", [f"{count} of {len(names)}" for count in offered]
 
+    def folding(self) -> Lines:
+        servers, names = self.serve(self.variant), self.samples.names
+        shared = [name for name in names if json.loads(servers[0].fetch(api_path(f"{name} is:vendored")))["results"]]
+        for kind, queries in (("names", names), ("names that vendored code has too", shared)):
+            if queries:
+                yield f"{len(queries)} {kind}: first ten places that are freed", [freed_places(server, queries) for server in servers]
+                folded, whole = ([Side(server, queries, headers=headers) for server in servers] for headers in (FOLDED, {}))
+                yield f"{len(queries)} {kind}: folded ÷ whole", self.costs(folded, whole)
+
     def zoekt(self) -> Lines:
         zoekt = self.running.enter_context(serve_zoekt(self.organisation))
         servers, names = self.serve(self.variant), self.samples.names
@@ -296,6 +325,7 @@ ROWS: dict[str, Callable[[Measurement], Lines]] = {
     "long-lines": Measurement.long_lines,
     "evicted": Measurement.evicted,
     "mistyped": Measurement.mistyped,
+    "folding": Measurement.folding,
     "zoekt": Measurement.zoekt,
     "nodes": Measurement.nodes,
     "copies": Measurement.copies,
