@@ -133,12 +133,13 @@ impl Catalog {
         later: Range<i64>,
     ) -> Result<Vec<(JobSource, Job)>, CatalogError> {
         let Some(of_shards) = shard_condition(shards) else { return Ok(Vec::new()) };
+        // Without the plus sign, SQLite would read the whole index for its order.
         let sql = format!(
             "SELECT j.repository_id, j.kind, j.request, j.attempts, j.next_attempt_at, \
              COALESCE(r.tenant, ''), COALESCE(r.url, '') FROM codesearch_jobs j \
              LEFT JOIN codesearch_repositories r ON r.id = j.repository_id \
              WHERE (j.next_attempt_at < $1 OR j.next_attempt_at >= $2) {of_shards} \
-             ORDER BY j.next_attempt_at, j.repository_id",
+             ORDER BY +j.next_attempt_at, j.repository_id",
         );
         let rows: Result<Vec<PlannedRow>, _> = on!(self, pool => {
             sqlx::query_as(AssertSqlSafe(sql)).bind(later.start).bind(later.end).fetch_all(pool).await
