@@ -93,10 +93,11 @@ impl Pace {
         Some(self.for_own_rounds()?.saturating_mul(period.as_secs()).div_ceil(HOUR).max(1))
     }
 
-    /// Returns the least time in which the allowance pays for reading unchanged lists.
-    pub(crate) fn time_for(&self, requests: u64) -> Duration {
+    /// Returns the least time in which the allowance pays for the unchanged lists of repositories. Sets take up to half of it.
+    pub(crate) fn time_for(&self, requests: u64, sets_per_hour: u64) -> Duration {
         let per_hour = self.for_own_rounds().filter(|_| !self.are_repeats_free());
-        Duration::from_secs(per_hour.map_or(0, |per_hour| requests.saturating_mul(HOUR) / per_hour))
+        let left = per_hour.map(|all| all - sets_per_hour.min(all / 2));
+        Duration::from_secs(left.map_or(0, |left| requests.saturating_mul(HOUR) / left))
     }
 
     pub(crate) fn is_listing_costly(&self) -> bool {
@@ -162,6 +163,7 @@ mod tests {
         assert_eq!(pace.turn(MIN_TURN), Some(170));
         (pace.spent.requests, pace.spent.rounds) = ([(0, 2050)].into(), [(0, 1000)].into());
         assert_eq!(pace.turn(MIN_TURN), Some(100));
+        assert_eq!([500, 9000].map(|sets| pace.time_for(3000, sets).as_secs() / HOUR), [3, 4]);
         pace.spent.demands.insert("other".to_owned(), DEMAND);
         assert_eq!(pace.turn(MIN_TURN), Some(50));
         pace.spent.fetches.insert(0, 9000);

@@ -9,7 +9,7 @@ use aeterna_repo::catalog::forge_budgets::{Spending, time_until};
 use aeterna_repo::catalog::{Connection, now, time_of};
 use time::OffsetDateTime;
 
-use super::pace::{HOUR, Pace, shortest_rounds};
+use super::pace::{HOUR, Pace, hourly, shortest_rounds};
 use super::{Accounts, Share};
 use crate::feeds::{FEW_REPOSITORIES, FeedStates, PAGE};
 use crate::{Forges, filter_of};
@@ -152,9 +152,9 @@ impl Forges {
             return Ok(());
         }
         let times = self.manager.catalog().reading_times(connection.id).await?;
-        let [_, shortest] = shortest_rounds(kind);
-        let round =
-            pace.time_for(times.set_requests + times.repository_requests).max(shortest).as_secs();
+        let [of_sets, shortest] = shortest_rounds(kind);
+        let sets = hourly(times.set_requests, of_sets.max(self.scan_period()));
+        let round = pace.time_for(times.repository_requests, sets).max(shortest).as_secs();
         let oldest = times.oldest.map_or(0, |at| self.age(at, wait));
         budget.permissions_seconds = Some(polled.max(round).max(oldest));
         if round > HOUR && !connection.has_webhook {
