@@ -188,9 +188,10 @@ impl Git<'_> {
 
     fn program(&self) -> Command {
         let mut command = Command::new(self.program);
-        command.env_clear();
-        if let Some(path) = std::env::var_os("PATH") {
-            command.env("PATH", path);
+        // After `env_clear` or a change of PATH, the standard library forks, which costs time in proportion to the server's
+        // memory. This way it uses `posix_spawn`.
+        for (name, _) in std::env::vars_os().filter(|(name, _)| name != "PATH") {
+            command.env_remove(name);
         }
         command
             .env("GIT_CONFIG_NOSYSTEM", "1")
