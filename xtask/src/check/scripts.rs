@@ -130,12 +130,12 @@ fn python(files: &[&Path]) -> Result<Vec<Command>> {
     let mut ruff = Command::new(tools::pypi_tool(&RUFF)?.join(RUFF.program));
     ruff.args(["check", "--isolated", "--no-cache"]).args(files);
     let mut commands = vec![ruff];
-    // One run for each file, because mypy refuses two modules with the same name.
-    for file in sources(files) {
+    // One run for each folder, because mypy refuses two modules with the same name.
+    for folder in sources(files).chunk_by(|a, b| a.parent() == b.parent()) {
         let (python, packages) = tools::python_packages(&MYPY.replace("==", "-"), &[MYPY])?;
         let mut mypy = Command::new(python);
         mypy.env("PYTHONPATH", packages).args(["-m", "mypy"]);
-        mypy.args(MYPY_OPTIONS.split_whitespace()).arg(file);
+        mypy.args(MYPY_OPTIONS.split_whitespace()).args(folder);
         commands.push(mypy);
     }
     Ok(commands)
