@@ -63,6 +63,10 @@ pub(super) fn owners(situation: &Situation) -> Vec<Command> {
         return Vec::new();
     }
     let nodes = nodes(situation);
+    // Another node could neither fetch a shard nor fence it, whereas a holder that returns searches its disk.
+    if lacks_cold_storage(situation) {
+        return aborts(situation, &nodes);
+    }
     let moving = situation.map.shards().iter().filter(|shard| shard.moving_to.is_some()).count();
     let room = situation.rules.moves_at_once.saturating_sub(moving);
     let mut plan = Plan::default();
@@ -81,6 +85,20 @@ pub(super) fn owners(situation: &Situation) -> Vec<Command> {
     commands.extend(assign(&takeovers(situation)));
     commands.extend(aborts(situation, &nodes));
     commands
+}
+
+/// Returns whether cold storage fails at least half of the live nodes, and no other is known to reach it. A node that has
+/// just started reports no failure yet, and one without the database passes no check.
+fn lacks_cold_storage(situation: &Situation) -> bool {
+    let (mut failing, mut unchecked) = (0_usize, 0_usize);
+    for (name, _) in situation.peers.iter().filter(|(_, peer)| peer.alive()) {
+        match situation.memory.reports().holdings.get(name) {
+            Some(report) if !report.reaches_cold_storage => failing += 1,
+            Some(report) if report.reaches_database && !report.has_passed_checks => unchecked += 1,
+            Some(_) | None => return false,
+        }
+    }
+    failing >= unchecked.max(1)
 }
 
 pub(super) fn context(situation: &Situation) -> Context {

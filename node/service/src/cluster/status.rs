@@ -332,7 +332,7 @@ impl StatusInputs {
                 ("suspected", Some(format!("{owner}, which is slow to answer or gone")))
             }
             (Some(owner), Some(_), Some(_)) if served.is_none() => {
-                let what = "to take it over, which needs the database; meanwhile it is searched";
+                let what = "to take it over, which needs the database and cold storage; meanwhile it is searched";
                 ("read-only", Some(format!("{owner} {what}")))
             }
             (Some(_), Some(_), Some(_)) => ("serving", copies::awaited(&self.copies_of(number))),

@@ -94,6 +94,25 @@ fn nodes_that_have_not_checked_cold_storage_prove_nothing() {
 }
 
 #[test]
+fn a_dead_node_keeps_its_shards_until_another_can_fetch_them() {
+    for copies in [1, 2] {
+        let mut disks = Disks::checked(3, copies);
+        let before = disks.placement();
+        (0..3).for_each(|node| disks.report(node).reaches_cold_storage = false);
+        disks.world.silence(1);
+        disks.run(secs(60));
+        // This is the report of a node that has just started.
+        let report = disks.report(2);
+        (report.reaches_cold_storage, report.has_passed_checks) = (true, false);
+        disks.run(secs(2));
+        assert_eq!(disks.placement(), before);
+        disks.heal();
+        disks.run(secs(60));
+        assert!(disks.world.owned(1).is_empty());
+    }
+}
+
+#[test]
 fn a_failing_node_gets_no_shards_of_a_dead_one() {
     let mut disks = Disks::checked(4, 1);
     let before = disks.world.owned(2);
