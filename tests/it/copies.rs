@@ -6,7 +6,9 @@ use std::net::SocketAddr;
 use serde_json::{Value, json};
 
 use crate::access::{ADMINISTRATOR, Guarded, signed};
-use crate::harness::{Cluster, Git, Request, Server, escape};
+use crate::credentials::PLAIN;
+use crate::forges::{Forge, succeeded};
+use crate::harness::{Cluster, Git, Request, Server, ServerOptions, escape};
 use crate::mcp::Agent;
 use crate::questions::on_terminal;
 use crate::requests::wait_until;
@@ -60,6 +62,9 @@ fn copies_fold_and_unfold_for_people_and_agents_but_not_for_programs() {
         assert!(page.contains(text), "{text}: {page}");
     }
 
+    let corrected = server.get(&format!("/search?q={}", escape("NewTally || absent"))).text();
+    assert!(corrected.contains("<summary>and 7 copies<"), "{corrected}");
+
     let check = |text: String, is_folded: bool| {
         assert_eq!(text.contains("\nand 7 copies: "), is_folded, "{text}");
         assert_eq!(text.matches("func NewTally").count(), if is_folded { 1 } else { 8 }, "{text}");
@@ -112,6 +117,26 @@ fn each_file_appears_once_across_nodes_and_pages() {
 }
 
 #[test]
+fn a_fork_is_not_the_original() {
+    let (forge, server) = (Forge::start(), Server::start_with(&ServerOptions::set(&[PLAIN])));
+    forge.git.write("tally.go", LIBRARY.as_bytes());
+    forge.git.commit("the library");
+    let folder = forge.git.path();
+    std::os::unix::fs::symlink(folder.join(".git"), folder.with_file_name("fork.git")).unwrap();
+    let mut fork = forge.repository(1, "acme/fork");
+    (fork["fork"], fork["clone_url"]) = (json!(true), json!(forge.host.url("fork.git")));
+    forge.has(&[fork, forge.repository(2, "acme/meter")]);
+    forge.add_credential(&server, "");
+    succeeded(&server.cli(&["connect", &forge.url(), "--wait"]));
+    wait_until("folded", || {
+        let is_first =
+            server.search("NewTally", "").json()["results"][0]["repository"] == "acme/fork";
+        let answer = folded(server.address, "");
+        is_first && answer["results"][0]["copies"]["files"][0]["repository"] == "acme/fork"
+    });
+}
+
+#[test]
 fn hidden_copies_are_neither_counted_nor_the_original() {
     let guarded = Guarded::start();
     let all = [library(), service("east", 3, 2), service("west", 4, 0)];
@@ -158,7 +183,7 @@ fn only_code_of_other_people_is_vendored() {
 fn a_flag_offers_the_line_that_defines_it() {
     let files: [(&str, &[u8]); 6] = [
         ("README.md", b"Pass --web.config.file, or set \"only.in.prose\".\n"),
-        ("a.go", b"x := flags.GetString(\"web.config.file\")\nmode := \"quiet\"\n"),
+        ("a.go", b"x := flags.GetString(\"web.config.file\")\nmode := \"quiet\"\n// flag.Bool(\"quiet\")\n"),
         ("web/flag.go", b"file := app.Flag(\n\t\"web.config.file\",\n)\n"),
         ("cli.js", b"yargs.option('verbose', {})\n"),
         ("main.rs", b"#[arg(short, long)]\npub dry_run: bool,\n"),

@@ -270,6 +270,17 @@ async fn found(
             request.with_query(phrase.as_ref().map_or(query, |phrase| phrase.together.clone()));
         let request = request.with(Flag::FoldsCopies, true);
         let mut report = search.with(&request).answer(&mut results)?;
+        // Corrected results have no field for copies.
+        if let Some(corrected) = report
+            .answer
+            .corrected
+            .as_mut()
+            .filter(|one| one.results.len() > 1 && one.results[0].change.is_none())
+        {
+            let meant = request.with_query(request.query().for_text(&corrected.query));
+            let meant = meant.with_purpose(Purpose::Correction);
+            corrected.next_cursor = search.with(&meant).run(&mut results)?.next;
+        }
         report.query.get_or_insert_with(|| request.query.clone());
         Ok((report, read_found(&results), phrase.map_or(Reading::AsTyped, Reading::Phrase)))
     })
@@ -332,7 +343,9 @@ async fn shown(
         query = typed.for_text(&meant);
         corrected = Some((links::search(&meant), meant));
         remove_repeated(&mut answer.related, &others);
-        results = without_origins(others);
+        if results.is_empty() {
+            results = without_origins(others);
+        }
         answer = SearchAnswer { stats, next_cursor, ..answer };
         // The corrected results are already on the page, so a link to them is unnecessary.
         answer.alerts.iter_mut().for_each(|alert| alert.rewrite = None);

@@ -30,6 +30,7 @@ impl Request {
         (engine.page_size, engine.limits.documents) = (results, results);
         (engine.facets, engine.explain, engine.require_complete) = (false, false, false);
         Self { purpose: Purpose::Probe, output: Output::Json, ..probe }
+            .with(Flag::FoldsCopies, false)
     }
 
     /// Returns the search for one kind of `type:any`. Its facets have all values, so that they can be added up.

@@ -20,6 +20,7 @@ const FILES: usize = 30;
 const MATCHES: usize = 10;
 const TIME_LIMIT: Duration = Duration::from_secs(1);
 const SHOWN_BYTES: usize = 120;
+const COMMENTS: [&str; 4] = ["//", "/*", "* ", "# "];
 /// Parts of the words before the name of a flag, where it is defined and where it is only read.
 const DEFINING: [&str; 8] = ["flag", "opt", "arg", "long", "var(", "varp(", "name:", "define_"];
 const READING: [&str; 9] =
@@ -68,7 +69,7 @@ struct Line<'a> {
     defines: bool,
 }
 
-/// Returns the matching lines of a program, except those that read a flag.
+/// Returns the matching lines of a program, except comments and those that read a flag.
 fn lines_of<'a>(result: &'a SearchResult, name: &str) -> Vec<Line<'a>> {
     let language = result.language.as_deref().and_then(Language::from_name);
     let is_program = language.is_some_and(|one| one.language_type() == LanguageType::Programming);
@@ -78,7 +79,8 @@ fn lines_of<'a>(result: &'a SearchResult, name: &str) -> Vec<Line<'a>> {
         for (text, number) in chunk.content.lines().zip(chunk.start.line..) {
             let before = text.rsplit_once(name).map_or(text, |(before, _)| before).to_lowercase();
             let is_match = chunk.ranges.iter().any(|range| range.end.line == number);
-            if is_match && !READING.iter().any(|word| before.contains(word)) {
+            let is_comment = COMMENTS.iter().any(|start| text.trim_start().starts_with(start));
+            if is_match && !is_comment && !READING.iter().any(|word| before.contains(word)) {
                 let near = above.to_lowercase() + &before;
                 let defines = DEFINING.iter().any(|word| near.contains(word));
                 lines.push(Line { result, number, text: text.trim(), defines });

@@ -39,7 +39,7 @@ const MAX_POSITION_SIZE: i64 = 10_000;
 
 /// Returns whether the client wants folded copies, and the results are lines of files. `count:` asks for a number of files.
 pub(super) fn applies(request: &Request) -> bool {
-    if !request.has(Flag::FoldsCopies) || request.purpose() != Purpose::Page || !request.chunks {
+    if !request.has(Flag::FoldsCopies) || request.purpose() == Purpose::Pipe || !request.chunks {
         return false;
     }
     let query = request.query();

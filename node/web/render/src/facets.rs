@@ -22,7 +22,7 @@ const FOLDER_BYTES: usize = 8_000;
 /// Estimated bytes of markup around a value.
 const VALUE_MARKUP: usize = 110;
 /// Length of a name that fits on one line beside its count.
-const LINE_BYTES: usize = 20;
+const LINE_BYTES: usize = 17;
 /// The qualifiers that have a facet, in display order.
 const QUALIFIERS: [Qualifier; 5] = [
     Qualifier::Repository,
