@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use aeterna_query::tree::Filter;
 
-use super::segment::Finder;
+use super::finder::Finder;
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::RepositoryId;

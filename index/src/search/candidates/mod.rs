@@ -4,6 +4,7 @@ pub(super) mod context;
 mod deferred;
 pub(super) mod file_order;
 pub(super) mod filters;
+pub(super) mod finder;
 pub(super) mod first_window;
 pub(super) mod order;
 pub(super) mod owners;

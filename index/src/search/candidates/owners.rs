@@ -1,6 +1,6 @@
 //! Answers `file:has.owner(…)`.
 
-use super::segment::Finder;
+use super::finder::Finder;
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::owners::is_owner;

@@ -3,7 +3,8 @@
 //! Pull requests that have the same file share its document, but each of them gets its own result. So these filters only
 //! select candidates, and verification evaluates the query once for each pull request.
 
-use super::segment::{Finder, SegmentCandidates};
+use super::finder::Finder;
+use super::segment::SegmentCandidates;
 use crate::PullRequest;
 use crate::bits::Bits;
 use crate::search::results::finding::Finding;

@@ -3,7 +3,7 @@
 //! They are not removed from the candidates, because windows and cursors count candidates. The order of the results would
 //! then depend on whether a shortcut was worth reading.
 
-use super::segment::Finder;
+use super::finder::Finder;
 use super::units::sifted_again;
 use crate::IndexError;
 use crate::bits::Bits;

@@ -272,9 +272,6 @@ pub(crate) fn compile(query: &Query) -> Result<Compiled, SearchFailure> {
         languages: required_languages(&root).unwrap_or_default(),
     };
     compiled.expr = compiled.lower(root, true)?;
-    if compiled.dependencies {
-        compiled.require_manifests()?;
-    }
     compiled.wording = Wording::new(&compiled.expr, &compiled.atoms, query);
     compiled.every_symbol()?;
     compiled.select_kind();
@@ -351,7 +348,7 @@ impl Compiled {
         })
     }
 
-    pub(crate) fn add(&mut self, atom: Atom) -> Expr {
+    fn add(&mut self, atom: Atom) -> Expr {
         self.atoms.push(atom);
         Expr::Atom(self.atoms.len() - 1)
     }
@@ -482,9 +479,6 @@ impl Compiled {
 
     pub(crate) fn plan_text(&self) -> String {
         let lines = self.atoms.iter().map(|atom| {
-            if atom.selects_manifests() {
-                return "the paths of manifests and lock files".to_owned();
-            }
             let scope = match (&atom.symbol, atom.in_content, atom.in_path) {
                 _ if atom.owner.is_some() => "owners",
                 (Some(_), ..) => "symbol",

@@ -1,10 +1,10 @@
 //! Turns packages into atoms.
 
-use aeterna_dependencies::{Entry, Question, path_pattern};
+use aeterna_dependencies::{Entry, Question};
 use aeterna_query::tree::{Case, Matcher, Pattern, Scope};
 use aeterna_query::{ErrorCode, ValueOf};
 
-use crate::search::compile::query::{Atom, Compiled, Expr};
+use crate::search::compile::query::{Atom, Compiled};
 use crate::search::results::response::SearchFailure;
 use crate::search::verify::structure::Refinement;
 
@@ -36,11 +36,6 @@ impl Atom {
     pub(crate) fn package(&self) -> Option<&Package> {
         self.refinement.as_ref()?.package.as_ref()
     }
-
-    /// Returns whether this is the atom that [`Compiled::require_manifests`] has added.
-    pub(crate) fn selects_manifests(&self) -> bool {
-        self.pattern.scope == Scope::Dependency
-    }
 }
 
 impl Compiled {
@@ -61,21 +56,6 @@ impl Compiled {
         let mut refinement = Box::<Refinement>::default();
         refinement.package = Some(Package { question, required: Vec::new() });
         Ok(Atom { refinement: Some(refinement), ..self.atom(name, positive)? })
-    }
-
-    /// Restricts the whole query to the paths of manifests and lock files.
-    pub(crate) fn require_manifests(&mut self) -> Result<(), SearchFailure> {
-        let paths = Matcher::Regex(path_pattern());
-        let mut atom = self.atom(Pattern::new(paths, Case::Sensitive, Scope::Path, 0..0), false)?;
-        // Unlike a `path:`, it says nothing about the submodules to search.
-        atom.pattern.scope = Scope::Dependency;
-        let mut all = vec![self.add(atom)];
-        match std::mem::replace(&mut self.expr, Expr::All) {
-            Expr::And(children) => all.extend(children),
-            other => all.push(other),
-        }
-        self.expr = Expr::And(all);
-        Ok(())
     }
 
     /// Keeps only the entries with this package or version.

@@ -5,6 +5,7 @@
 //! so one document is read for each selected revision that has it.
 
 mod compile;
+mod paths;
 mod readers;
 mod results;
 mod revisions;
@@ -12,12 +13,12 @@ mod unread;
 mod verify;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
-use aeterna_dependencies::{Entry, context_pattern};
-use regex::bytes::Regex;
+use aeterna_dependencies::Entry;
 
 pub(crate) use self::compile::Package;
+pub use self::paths::affects_dependencies;
 pub(crate) use self::readers::Readers;
 pub(crate) use self::unread::{UNREAD_MANIFESTS, reason};
 use crate::document::RevisionName;
@@ -41,10 +42,4 @@ pub(crate) struct Manifests {
     found: BTreeMap<(u32, usize), Arc<[Found]>>,
     /// The first few documents that could not be read, each with the cause.
     unread: BTreeSet<(u32, String)>,
-}
-
-/// Returns whether a file can affect the answer to `type:dependency`.
-pub fn affects_dependencies(path: &[u8]) -> bool {
-    static PATHS: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(&context_pattern()).ok());
-    PATHS.as_ref().is_none_or(|paths| paths.is_match(path))
 }

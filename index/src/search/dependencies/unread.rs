@@ -2,10 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use aeterna_dependencies::kind;
+
 use super::Manifests;
 use crate::bits::Bits;
 use crate::document::OmitReason;
-use crate::search::candidates::segment::Finder;
+use crate::rounds::complete;
+use crate::search::candidates::finder::Finder;
 use crate::search::compile::query::Atom;
 use crate::search::gaps::gap::{Gap, GapReason};
 use crate::search::results::response::SKIPPED_ITEMS;
@@ -27,10 +30,11 @@ impl Manifests {
         if matches!(reason, OmitReason::Symlink | OmitReason::Submodule) {
             return;
         }
+        let documents = complete(finder.manifests_among(documents));
         let may_have_package = |document: &u32| {
             let path = String::from_utf8_lossy(finder.view.path(*document));
             let mut packages = finder.query.atoms.iter().filter_map(Atom::package);
-            packages.any(|package| package.question.may_be_in(&path))
+            kind(&path).is_some() && packages.any(|package| package.question.may_be_in(&path))
         };
         for document in documents.iter().filter(may_have_package).take(SKIPPED_ITEMS) {
             self.add_unread(document, reason.explain().to_owned());

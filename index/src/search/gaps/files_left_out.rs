@@ -12,7 +12,8 @@ use aeterna_query::tree::{Filter, Scope};
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::{OmitReason, RepositoryId};
-use crate::search::candidates::segment::{Finder, SegmentCandidates};
+use crate::search::candidates::finder::Finder;
+use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::compile::query::{Atom, CompiledFilter};
 use crate::search::gaps::gap::{Gap, GapItem, GapReason};
 use crate::search::results::response::{Alert, SKIPPED_ITEMS};
@@ -76,18 +77,14 @@ impl Finder<'_, '_> {
             self.query.atoms.iter().enumerate().filter(is_place).collect();
         for (reason, documents) in self.loaded.segment.omitted(self.view) {
             let is_submodule = *reason == OmitReason::Submodule && self.query.reports_submodules;
-            if !is_submodule && *reason != OmitReason::LfsPointer {
+            // A search for dependencies names its pointers among the unread manifests.
+            let is_pointer = *reason == OmitReason::LfsPointer && !self.query.dependencies;
+            if !is_submodule && !is_pointer {
                 continue;
             }
             let (mut paths, mut all) = (paths.to_vec(), documents.clone());
             let (mut named, mut unnamed) = (Bits::none(all.len()), Bits::none(all.len()));
             all.and(left);
-            // Any submodule may have manifests.
-            if is_submodule
-                && let Some(number) = self.query.atoms.iter().position(Atom::selects_manifests)
-            {
-                paths[number].or(&all);
-            }
             for document in all.iter() {
                 let path = self.view.path(document);
                 if !is_submodule && has_binary_name(path) {

@@ -1,0 +1,30 @@
+//! Selects manifests and lock files by their paths.
+
+use std::sync::LazyLock;
+
+use aeterna_dependencies::context_pattern;
+use regex::bytes::{Regex, RegexBuilder};
+
+use crate::bits::Bits;
+use crate::search::candidates::finder::Finder;
+
+/// Returns whether a file can affect the answer to `type:dependency`.
+pub fn affects_dependencies(path: &[u8]) -> bool {
+    static PATHS: LazyLock<Option<Regex>> =
+        LazyLock::new(|| RegexBuilder::new(&context_pattern()).unicode(false).build().ok());
+    PATHS.as_ref().is_none_or(|paths| paths.is_match(path))
+}
+
+impl Finder<'_, '_> {
+    /// Tests each path, because manifests have too many names for the trigrams of paths to exclude much.
+    pub(crate) async fn manifests_among(&self, documents: &Bits) -> Bits {
+        if self.view.may_be_cold() {
+            self.view.fetch_paths(&Vec::from_iter(documents.iter().map(|one| one..one + 1))).await;
+        }
+        let mut found = Bits::none(documents.len());
+        for document in documents.iter().filter(|one| affects_dependencies(self.view.path(*one))) {
+            found.insert(document);
+        }
+        found
+    }
+}
