@@ -9,11 +9,14 @@ use super::lex::{Form, Name, PatternType, Term, Token};
 use super::qualifiers::Qualifier;
 use super::query::Query;
 use super::structure::{ValueOf, ValueTerm, terms};
-use super::tree::{Matcher, Node, Pattern, Scope};
+use super::tree::{Filter, Matcher, Node, Pattern, Scope};
 
 const TYPE: &str = "dependency";
 pub(super) const TERM: &str = "type:dependency";
 const COMPARISONS: [char; 5] = ['<', '>', '=', '^', '~'];
+/// Languages that people name to select an ecosystem, although its lock files are in other languages.
+const SOURCE_LANGUAGES: [&str; 8] =
+    ["Go", "Java", "JavaScript", "Kotlin", "Python", "Rust", "Scala", "TypeScript"];
 
 pub(super) fn is_dependency_type(term: &Term) -> bool {
     term.name == Name::Known(Qualifier::Type) && term.value.text.eq_ignore_ascii_case(TYPE)
@@ -71,6 +74,9 @@ impl Interpreter<'_> {
         let reason = match form {
             Form::Slashes => "is a regular expression; name each package, joined by `OR`",
             Form::Bare if is_operator => "is no operator; write `OR`, `AND` or `NOT`",
+            Form::Bare if text.starts_with('-') => {
+                "looks like an option; to exclude a package, write `NOT` before its name"
+            }
             Form::Bare if is_version(text.trim_start_matches('@')) => {
                 "is a version; join it to its package without spaces, as in `lodash@>=4,<4.17.23`"
             }
@@ -105,6 +111,17 @@ impl Interpreter<'_> {
         };
         if let Some(term) = terms(tokens).find(is_foreign) {
             return refused(term, "does not apply to `type:dependency`");
+        }
+        for (filter, position) in &self.filters {
+            if matches!(filter, Filter::Language(name) if SOURCE_LANGUAGES.contains(name)) {
+                let message = "`lang:` tests the language of a manifest itself, such as JSON; \
+                    leave it out, or select files with `path:`";
+                return Err(QueryError::new(
+                    ErrorCode::NotSupportedHere,
+                    position.clone(),
+                    message,
+                ));
+            }
         }
         if let Some(pattern) = negated_version(root, false) {
             let message = "a negated version would also hide the other versions in its file; \
@@ -187,6 +204,8 @@ mod tests {
             ("lodash type:diff", "type:diff"),
             ("lodash type:any", "type:any"),
             ("lodash sym:x", "sym:x"),
+            ("serde lang:rust", "lang:rust"),
+            ("lodash -ms", "-ms"),
             ("repo:a", TERM),
             ("lodash OR repo:a", TERM),
         ] {
