@@ -4,6 +4,7 @@
 mod branches;
 mod filters;
 mod flags;
+mod modules;
 mod offers;
 mod owners;
 mod unindexed;
@@ -52,6 +53,10 @@ pub fn advise(search: Search<'_>, answer: &mut SearchAnswer) {
             ..alert("other-query", message.to_owned())
         }
     }));
+    // The results of one package can hide that another has none.
+    if typed.searches_dependencies() && (is_empty || typed.packages().len() > 1) {
+        advisor.offer_modules(answer);
+    }
     let word = (is_empty || typed.may_have_commit_id()).then(|| typed.only_word()).flatten();
     if let Some(word) = &word {
         advisor.offer_commit(word, is_empty, answer);
