@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use aeterna_cluster::gossip::{Membership, Peer};
 use aeterna_cluster::name::NodeName;
@@ -19,6 +19,8 @@ use super::StartError;
 const FILE: &str = "owner.json";
 /// How long a node with another name than its disk listens for the original.
 const GOSSIP_WAIT: Duration = Duration::from_secs(10);
+/// For this long, the last heartbeats of a node that was killed and renamed may still be on their way.
+const ECHO: Duration = Duration::from_secs(3);
 
 /// The node that last ran on a disk.
 #[derive(PartialEq, Eq, Serialize, Deserialize)]
@@ -46,7 +48,12 @@ impl DiskOwner {
     pub async fn check_gone(&self, membership: &Membership, data: &Path) -> Result<(), StartError> {
         let Self { name, raft_id } = self;
         let mut peers = membership.peers();
-        let is_original = |peer: &Peer| peer.alive() && peer.facts.raft_id == *raft_id;
+        let begun = Instant::now();
+        let is_original = |peer: &Peer| {
+            peer.alive()
+                && peer.facts.raft_id == *raft_id
+                && peer.heartbeat_age + ECHO < begun.elapsed()
+        };
         let heard = async { peers.wait_for(|peers| peers.values().any(is_original)).await.is_ok() };
         if tokio::time::timeout(GOSSIP_WAIT, heard).await != Ok(true) {
             tracing::warn!(

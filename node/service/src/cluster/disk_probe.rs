@@ -44,12 +44,12 @@ fn write(path: &Path) -> io::Result<()> {
 /// fails has ended too: the manager reports disks that are full or read-only.
 async fn write_all(files: Vec<PathBuf>) {
     let (done, ended) = oneshot::channel();
-    let writing = move || _ = done.send(files.iter().try_for_each(|file| write(file)));
+    let writing = move || _ = done.send(Vec::from_iter(files.iter().map(|file| write(file))));
     let written = match std::thread::Builder::new().name("disk-probe".to_owned()).spawn(writing) {
-        Ok(_) => ended.await.unwrap_or(Ok(())),
-        Err(error) => Err(error),
+        Ok(_) => ended.await.unwrap_or_default(),
+        Err(error) => vec![Err(error)],
     };
-    if let Err(error) = written {
+    for error in written.into_iter().filter_map(Result::err) {
         tracing::debug!(%error, "cannot probe the disk");
     }
 }
