@@ -49,9 +49,9 @@ class Call:
         return "definitions?" + urlencode({"repo": self.file.repository, "path": self.file.path, "line": self.line, "column": self.column})
 
     def destination(self, answer: Any) -> str:
-        """The repository of the first sure or likely definition, after those in the caller's own `vendor` folder."""
+        """The repository of the first sure or likely definition, after those in the caller's own vendored copy."""
         for place in answer["results"]:
-            is_own_copy = place["repository"] == self.file.repository and "/vendor/" in f"/{place['path']}"
+            is_own_copy = place["repository"] == self.file.repository and re.search(r"(^|/)_?vendor/", place["path"])
             if place["confidence"] in ("sure", "likely") and not is_own_copy:
                 return str(place["repository"])
         return "nothing"

@@ -71,8 +71,11 @@ impl Project {
         let has_aliases = |text: &str| text.contains("package =") || text.contains("\"npm:");
         if self.ecosystem == Ecosystem::Python {
             // A project's name often contains that of its module, as with `PyYAML` and `acme-billing`.
+            let words = [format!("-{top}-"), format!("-py{top}-")];
+            let has_module =
+                |package: &str| words.iter().any(|word| format!("-{package}-").contains(word));
             let all = self.dependencies().map(|(package, _)| package);
-            names.extend(all.filter(|package| *package != top && package.contains(&top)));
+            names.extend(all.filter(|package| *package != top && has_module(package)));
         } else if self.texts().any(has_aliases) {
             let renamed =
                 self.dependencies().find(|(package, key)| *package != top && normalize(key) == top);

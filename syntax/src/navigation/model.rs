@@ -32,7 +32,7 @@ pub(crate) const RECEIVER: usize = u32::MAX as usize;
 pub(crate) const LAST: usize = RECEIVER - 1;
 
 /// A set of namespaces. A name can refer to a binding only if their sets intersect.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Space(u8);
 
 impl Space {
@@ -149,6 +149,8 @@ pub(crate) struct Signature {
     pub(crate) optional: usize,
     pub(crate) is_variadic: bool,
     pub(crate) result: ExprId,
+    /// The object with the properties that JavaScript code assigns to the function.
+    pub(crate) properties: ExprId,
 }
 
 impl Signature {

@@ -9,7 +9,7 @@ use crate::languages::is_vendored;
 use crate::navigation::builder::{Builder, MaybeNode};
 use crate::navigation::files::{FileId, Paths, ancestors, before, folder, join, last_component};
 use crate::navigation::model::{
-    EXTERNAL, ExprId, INDEX, ITEM, ROOT, Role, ScopeKind, Space, UNKNOWN,
+    EXTERNAL, Expr, ExprId, INDEX, ITEM, ROOT, Role, ScopeKind, Space, UNKNOWN,
 };
 use crate::navigation::resolver::{FileNo, Meaning, Query, Resolver, Wanted};
 
@@ -397,6 +397,14 @@ fn type_parameters(b: &mut Builder<'_>, node: Node<'_>) {
 fn define_function(b: &mut Builder<'_>, node: Node<'_>, decorators: &[&str]) {
     let receiver = (b.is_in_type() && !decorators.contains(&"staticmethod")).then(|| b.this());
     let function = function(b, node, receiver);
+    // A module's `__getattr__` usually imports the names that it offers.
+    if b.scope == ROOT
+        && b.text(node.field("name")) == "__getattr__"
+        && let Expr::Function(signature) = b.file.expr(function)
+    {
+        let names = b.add(Expr::Object(signature.scope));
+        b.current().bases.push(names);
+    }
     let is_property =
         decorators.iter().any(|it| it.ends_with("property") || it.ends_with(".setter"));
     let value = if is_property { b.result_of(function) } else { function };

@@ -211,6 +211,11 @@ impl Resolver<'_> {
         }
     }
 
+    pub(super) fn property(&mut self, file: FileNo, function: ExprId, query: Query<'_>) -> Meaning {
+        let properties = self.value(file, self.signature(file, function).properties);
+        self.member(&properties, query).found_or(|| Meaning::Unknown)
+    }
+
     fn call(&mut self, file: FileNo, callee: &Value, arguments: &[ExprId]) -> Value {
         match callee {
             Value::Function(owner, function, given) => {

@@ -399,7 +399,8 @@ impl Resolver<'_> {
 
     pub(super) fn member(&mut self, of: &Value, query: Query<'_>) -> Meaning {
         self.step(|it| match of {
-            Value::Unknown | Value::Function(..) => Meaning::Unknown,
+            Value::Unknown => Meaning::Unknown,
+            Value::Function(file, function, _) => it.property(*file, *function, query),
             Value::External | Value::Tuple(_) => Meaning::External,
             Value::Package(..) if query.is_operator() => Meaning::External,
             Value::Package(file, path) => (it.rules(*file).package_member)(it, *file, path, query),
@@ -414,7 +415,7 @@ impl Resolver<'_> {
                 if Some(all.hits().len()) > most { all.doubted() } else { all }
             }
             Value::Scope(file, scope, arguments) => {
-                let key = (*file, *scope, query.name.to_owned());
+                let key = (*file, *scope, query.name.to_owned(), query.space);
                 // `Box<Box<T>>` leads to the same scope twice.
                 if !it.is_prelude(*file) && !it.visiting.insert(key.clone()) {
                     return Meaning::Absent;

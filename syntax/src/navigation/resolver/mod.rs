@@ -140,7 +140,7 @@ pub struct Resolver<'a> {
     /// The imports, globs and members that are being resolved. They are tracked to detect cycles.
     following: Vec<Place>,
     expanding: Vec<(FileNo, ScopeId)>,
-    visiting: HashSet<(FileNo, ScopeId, String)>,
+    visiting: HashSet<(FileNo, ScopeId, String, Space)>,
 }
 
 /// How a name is used, which limits the definitions that it can refer to.

@@ -84,15 +84,15 @@ pub(super) fn package_member(
 /// Returns the nearest module or trait with a name that the root has in unread code, such as the body of a macro.
 fn declared_in_macro(resolver: &mut Resolver<'_>, root: FileNo, query: Query<'_>) -> Meaning {
     let (parsed, name) = (resolver.parsed(root), query.name);
-    let is_unread = |name: &str| {
-        parsed.name_id(name).is_some_and(|id| {
-            let mut uses = parsed.occurrences.iter().filter(|it| it.name == id);
-            uses.any(|it| matches!(parsed.expr(it.expr), Expr::Guess(_)))
-        })
+    let unread = |name: &str| -> Vec<u32> {
+        let Some(id) = parsed.name_id(name) else { return Vec::new() };
+        let uses = parsed.occurrences.iter().filter(|it| it.name == id);
+        uses.filter(|it| matches!(parsed.expr(it.expr), Expr::Guess(_)))
+            .map(|it| it.start)
+            .collect()
     };
-    if !query.space.meets(TYPE) || STANDARD.contains(&name) || !is_unread(name) {
-        return Meaning::Absent;
-    }
+    let may_be_item = query.space.meets(TYPE) && !STANDARD.contains(&name);
+    let Some(last) = unread(name).pop().filter(|_| may_be_item) else { return Meaning::Absent };
     if name.starts_with(char::is_uppercase) {
         let files = resolver.search(root, Wanted::defining(name, &Paths::Any));
         let traits = files.iter().flat_map(|&file| {
@@ -104,14 +104,17 @@ fn declared_in_macro(resolver: &mut Resolver<'_>, root: FileNo, query: Query<'_>
     }
     let paths = Paths::Suffix(vec![format!("src/{name}/mod.rs"), format!("src/{name}.rs")]);
     let found = resolver.find(root, Wanted::at(&paths));
-    // A module of another crate must come with the name of that crate.
+    // A module of another crate follows the name of that crate.
     let own = folder(&resolver.id(root).path);
-    let named = found.iter().find(|id| {
-        let top = id.path.rsplit_once("src/").unwrap_or_default().0;
-        own.strip_suffix("src") == Some(top)
-            || is_unread(&last_component(top.trim_end_matches('/')).replace('-', "_"))
+    let gaps = found.iter().filter_map(|id| {
+        let top = id.path.rsplit_once("src/")?.0;
+        if own.strip_suffix("src") == Some(top) {
+            return Some((0, id));
+        }
+        let starts = unread(&last_component(top.trim_end_matches('/')).replace('-', "_"));
+        Some((starts.into_iter().rev().find_map(|start| last.checked_sub(start))?, id))
     });
-    named.and_then(|id| resolver.load(id)).map_or(Meaning::Absent, Meaning::file)
+    gaps.min().and_then(|nearest| resolver.load(nearest.1)).map_or(Meaning::Absent, Meaning::file)
 }
 
 pub(super) fn global(resolver: &mut Resolver<'_>, from: FileNo, query: Query<'_>) -> Meaning {

@@ -1,5 +1,7 @@
 //! TypeScript and JavaScript: imports and exports, and the files that they name.
 
+use std::collections::{BTreeMap, HashSet};
+
 use aeterna_dependencies::Ecosystem;
 use tree_sitter::Node;
 
@@ -8,7 +10,7 @@ use crate::SymbolKind;
 use crate::navigation::builder::{Builder, MaybeNode};
 use crate::navigation::files::{Paths, ancestors, folder, join, relative};
 use crate::navigation::imports::split_package;
-use crate::navigation::model::{Expr, ExprId, UNKNOWN};
+use crate::navigation::model::{Expr, ExprId, ROOT, UNKNOWN};
 use crate::navigation::resolver::{FileNo, Resolver, Wanted};
 
 const DEFAULT_EXPORT: &str = "default";
@@ -80,30 +82,39 @@ pub(super) fn import(resolver: &mut Resolver<'_>, from: FileNo, module: &str) ->
     Some(file)
 }
 
-/// Reads a file. If `module.exports` is the function `f`, a top-level assignment to `f.a` defines the export `a`.
+/// Reads a file. At its top level, an assignment to `f.a` defines a property of the function `f`.
 pub(super) fn read_program(b: &mut Builder<'_>, node: Node<'_>) {
     b.read_parts(node);
-    let assignments =
-        || node.parts().filter_map(|it| it.first()).filter(|it| it.is("assignment_expression"));
-    let export = assignments().find(|it| b.text(it.field("left")) == "module.exports");
-    let Some(exported) = export.field("right").filter(|it| it.is("identifier")) else { return };
-    let value = b.declared(b.text(exported)).map_or(UNKNOWN, |it| b.file.binding(it).value);
-    if !matches!(b.file.expr(value), Expr::Function(_)) {
-        return;
-    }
-    let own =
-        assignments().filter(|it| b.text(it.field("left").field("object")) == b.text(exported));
-    let mut names: Vec<_> = own.filter_map(|it| it.field("left").field("property")).collect();
-    names.retain(|&name| b.text(name) != DEFAULT_EXPORT && b.declared(b.text(name)).is_none());
-    let is_name =
-        |start: u32| names.binary_search_by_key(&(start as usize), Node::start_byte).is_ok();
-    b.file.occurrences.retain(|it| !is_name(it.start));
-    let members = b.object(Vec::new(), |b| {
-        for &name in &names {
-            b.define(name, Some(SymbolKind::Property), VALUE, UNKNOWN);
+    let mut functions: BTreeMap<ExprId, Vec<(Node<'_>, bool)>> = BTreeMap::new();
+    let expressions = node.parts().filter_map(|it| it.first());
+    for assignment in expressions.filter(|it| it.is("assignment_expression")) {
+        let left = assignment.field("left");
+        let owner = b.declared(b.text(left.field("object")));
+        let owner = owner.map_or(UNKNOWN, |it| b.file.binding(it).value);
+        if let (Expr::Function(_), Some(name)) = (b.file.expr(owner), left.field("property"))
+            && !matches!(b.text(name), DEFAULT_EXPORT | "prototype")
+        {
+            let is_alias = b.text(name) == b.text(assignment.field("right"));
+            functions.entry(owner).or_default().push((name, is_alias));
         }
-    });
-    b.current().bases.push(members);
+    }
+    let starts: HashSet<usize> = functions.values().flatten().map(|it| it.0.start_byte()).collect();
+    b.file.occurrences.retain(|it| !starts.contains(&(it.start as usize)));
+    for (function, names) in functions {
+        let properties = b.object(Vec::new(), |b| {
+            for (name, is_alias) in names {
+                if is_alias {
+                    let value = b.within(ROOT, |b| b.name(name, VALUE));
+                    b.alias(b.text(name), value);
+                } else {
+                    b.define(name, Some(SymbolKind::Property), VALUE, UNKNOWN);
+                }
+            }
+        });
+        if let Some(Expr::Function(signature)) = b.file.exprs.get_mut(function as usize) {
+            signature.properties = properties;
+        }
+    }
 }
 
 pub(super) fn read_import(b: &mut Builder<'_>, node: Node<'_>) {
