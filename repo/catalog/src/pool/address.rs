@@ -22,7 +22,10 @@ pub(super) fn servers(address: &DatabaseUrl) -> Result<Vec<PgConnectOptions>, Er
     let server = |base: String| {
         let options = PgConnectOptions::from_str(&format!("{base}?{}", parameters.kept.join("&")));
         let mut options = options.map_err(|error| match error {
-            Error::Configuration(reason) => invalid(&format!("{reason}; {FORM}")),
+            Error::Configuration(reason) => match reason.downcast::<Error>() {
+                Ok(of_parameter) => *of_parameter,
+                Err(reason) => invalid(&format!("{reason}; {FORM}")),
+            },
             error => error,
         })?;
         if let Some(password) = &password {
