@@ -133,14 +133,13 @@ def milliseconds(server: Deployment, question: str) -> float:
 
 def explain(entry: Locked, text: str, known: list[Locked]) -> str:
     """Looks in the lock file for the cause of a difference."""
-    name, version = re.escape(entry.package).replace(r"\-", "[-_]"), re.escape(entry.version)
+    name, version = re.escape(entry.package), re.escape(entry.version)
     is_linked = re.search(rf'"node_modules/{name}": {{\s+"resolved": .*\s+"link": true', text)
     has_other_version = any((one.file, one.package) == (entry.file, entry.package) for one in known)
     if entry in known:
-        is_own_table = re.search(rf'(?m)^name = "{name}"\n(version = .*\n)?(dependencies|source = {{ (editable|virtual))', text)
         is_own_object = re.search(rf'"(?![^"]*node_modules/)[^"]*": {{\s+"name": "{name}"|"resolved": "{name}"', text)
-        if is_own_table or is_own_object or is_linked or entry.version == "0.0.0-use.local":
-            return "syft lists a project of the workspace itself"
+        if is_own_object or is_linked or entry.version == "0.0.0-use.local":
+            return "syft lists an npm project in its own lock file"
     elif is_linked:
         return "syft does not follow a link to its version"
     elif '"lockfileVersion": 1,' in text and re.search(rf'(?m)^( {{8,}}|\t{{4,}})"{name}": {{\s+"version": "{version}"', text):

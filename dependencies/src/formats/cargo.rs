@@ -93,7 +93,7 @@ pub(super) fn lock(text: &str, out: &mut Listing<'_>) -> Result<(), Unread> {
     packages.extend(root.get("root").field("name").map(|name| (name, root.get("root"))));
     let versions: HashMap<_, _> =
         packages.iter().map(|row| (row.0, row.1.field("version"))).collect();
-    let (mut used, mut direct) = (HashSet::new(), HashSet::new());
+    let mut direct = HashSet::new();
     let mut has_projects = false;
     for &(owner, package) in &packages {
         let is_project = !package.has("source") && package.has("dependencies");
@@ -106,7 +106,6 @@ pub(super) fn lock(text: &str, out: &mut Listing<'_>) -> Result<(), Unread> {
                 .get(name)
                 .ok_or_else(|| Unread::invalid_at("reference", text, reference.at))?;
             let version = words.next().or(*only);
-            used.insert((name, version));
             if is_project && owner.len() <= MAX_PACKAGE_BYTES {
                 direct.insert((name, version));
                 out.pin(Owner::Crate(owner.to_owned()), None, version);
@@ -115,15 +114,9 @@ pub(super) fn lock(text: &str, out: &mut Listing<'_>) -> Result<(), Unread> {
     }
     for (name, package) in packages {
         let key = (name, package.field("version"));
-        // A project of the workspace counts only if something depends on it.
-        if package.has("source") || !package.has("dependencies") || used.contains(&key) {
-            out.lock(
-                name,
-                package.get("name").at,
-                key.1,
-                has_projects.then(|| direct.contains(&key)),
-            );
-        }
+        let is_direct = direct.contains(&key);
+        let is_known = is_direct || has_projects && package.has("source");
+        out.lock(name, package.get("name").at, key.1, is_known.then_some(is_direct));
     }
     if !has_projects {
         out.members.push(String::new());

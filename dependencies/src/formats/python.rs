@@ -165,14 +165,13 @@ pub(super) fn lock(text: &str, out: &mut Listing<'_>) -> Result<(), Unread> {
     out.members.push(String::new());
     for (name, package) in packages {
         let is_direct = direct.contains(name);
-        if is_direct || project_folder(package).is_none() {
-            out.lock(
-                name,
-                package.get("name").at,
-                package.field("version"),
-                has_projects.then_some(is_direct),
-            );
-        }
+        let is_known = is_direct || has_projects && project_folder(package).is_none();
+        out.lock(
+            name,
+            package.get("name").at,
+            package.field("version"),
+            is_known.then_some(is_direct),
+        );
     }
     Ok(())
 }

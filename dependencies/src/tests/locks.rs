@@ -89,7 +89,7 @@ fn a_crate_inherits_from_its_workspace() {
     assert_eq!(ask("a-b", &files), "3 1.2.0 direct Cargo.lock");
     assert_eq!(ask("a-b", &files[1..]), "2 1.2.0 Cargo.lock; 3 0.1.0");
     assert_eq!(ask("a-b", &files[2..]), "2 0.1.0 indirect; 3 1.2.0 direct");
-    assert_eq!(ask("m", &files[2..]), "");
+    assert_eq!(ask("m", &files[2..]), "1 0.1.0");
     let excluded = ("fuzz/Cargo.toml", "package.name = 'fuzz'\ndependencies.a_b = '1'");
     assert_eq!(ask("a-b", &[excluded, files[2]]), "2 ^1 direct");
 }
