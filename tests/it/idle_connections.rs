@@ -93,3 +93,11 @@ fn idle_connections_do_not_delay_a_shutdown() {
         [connection(server.address, "GET /li", ""), http1(&server), http2(&server, u8::MAX)];
     assert_eq!(server.stop(), 0);
 }
+
+#[test]
+fn an_answer_before_the_end_of_the_body_announces_that_the_connection_closes() {
+    let server = Server::start();
+    let head = "HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 1\r\n\r\n";
+    connection(server.address, &format!("POST /nothing {head}"), "connection: close");
+    assert_open(&mut connection(server.address, &format!("POST /api/v1/search {head}x"), "400"));
+}

@@ -14,3 +14,4 @@ pub mod listener;
 mod overflow;
 mod slots;
 pub mod tls;
+mod unread_body;

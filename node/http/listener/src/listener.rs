@@ -27,6 +27,7 @@ use super::activity::{Activity, Connection, Timeouts, WatchedBody, WatchedStream
 use super::overflow::OverLimit;
 use super::slots::{Slot, Slots};
 use super::tls::Tls;
+use super::unread_body::BodyWatch;
 
 /// The default of `http.idle_timeout_seconds`.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(620);
@@ -207,8 +208,11 @@ impl Server {
                 request.extensions_mut().insert(OverLimit);
             }
             let router = served.borrow().clone();
-            let response = router.oneshot(request);
-            response.map_ok(|response| response.map(|body| WatchedBody { body, request: running }))
+            let (request, body_watch) = BodyWatch::start(request);
+            router.oneshot(request).map_ok(|mut response| {
+                body_watch.close_if_unread(response.headers_mut());
+                response.map(|body| WatchedBody { body, request: running })
+            })
         });
         let builder = if is_extra { &self.extra } else { &self.usual };
         let mut connection = pin!(builder.serve_connection(stream, service));
