@@ -24,6 +24,7 @@ const OLDEST: u32 = 15;
 pub(crate) const PACKAGE: &str = "postgresql";
 const FOLDER_PREFIX: &str = "aeterna-test-postgres-";
 const REPLICA_PREFIX: &str = "aeterna-test-replica-";
+const COPY_PREFIX: &str = "aeterna-test-copy-";
 const SNAPSHOT: &str = "snapshot";
 const USER: &str = "aeterna";
 const START_DEADLINE: Duration = Duration::from_secs(60);
@@ -94,6 +95,19 @@ impl Postgres {
         )?;
         replica.start_first(account.as_ref(), self.password.clone())?;
         Ok(replica)
+    }
+
+    /// Starts another server on loopback, whose data folder `restore` fills with a backup of this one.
+    pub(crate) fn start_copy(&self, restore: impl FnOnce(&Path) -> Result<()>) -> Result<Self> {
+        // The server is then ready only when it accepts changes.
+        let settings = vec!["hot_standby=off".to_owned()];
+        let folder = Folder::new(COPY_PREFIX)?;
+        let mut copy = Self::new(folder, IpAddr::V4(Ipv4Addr::LOCALHOST), None, settings)?;
+        let account = account()?;
+        copy.give_to(account.as_ref(), &copy.folder)?;
+        restore(&copy.data())?;
+        copy.start_first(account.as_ref(), self.password.clone())?;
+        Ok(copy)
     }
 
     fn start_as(address: IpAddr, network: Option<&str>, settings: Vec<String>) -> Result<Self> {

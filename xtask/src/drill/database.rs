@@ -69,7 +69,7 @@ impl DatabaseBackups {
         self.run(&["restore"])
     }
 
-    /// Restores into the empty data folder of another server, which must not add to the archive.
+    /// Restores into the data folder of another server, which must not add to the archive.
     pub(super) fn restore_copy(&self, data: &Path) -> Result<()> {
         self.run(&["restore", "--archive-mode=off", &format!("--pg1-path={}", data.display())])
     }

@@ -3,12 +3,11 @@
 use std::path::Path;
 
 use aeterna_testkit::cluster::node_settings;
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 
-use super::{Drill, SIZE, contents, database};
+use super::{Drill, SIZE, contents};
 use crate::children;
 use crate::cluster::node::{Launch, Node};
-use crate::postgres::Postgres;
 
 const BUCKET: &str = "staging";
 const RECOVER: [&str; 3] = ["cluster", "recover", "--yes"];
@@ -20,20 +19,15 @@ impl Drill {
         self.world.uploaded()?;
         self.bucket.back_up()?;
 
-        let mut copy = Postgres::start()?;
-        copy.stop()?;
-        database::lose(&copy.data())?;
-        self.database.restore_copy(&copy.data())?;
-        copy.revive()?;
-        self.s3()?.make_bucket(BUCKET)?;
+        let (postgres, s3) = self.world.servers().context("the cluster has no servers")?;
+        let copy = postgres.start_copy(|data| self.database.restore_copy(data))?;
+        s3.make_bucket(BUCKET)?;
         self.bucket.restore_into(BUCKET)?;
 
-        let postgres = self.postgres()?;
-        let (url, address) = (postgres.url().to_owned(), postgres.address().to_string());
-        let own_database = ("DATABASE_URL", url.replace(&address, &copy.address().to_string()));
+        let own_database = ("DATABASE_URL", copy.url().to_owned());
         let own_bucket = ("COLD_STORAGE_BUCKET", BUCKET.to_owned());
-        let mut original = self.s3()?.environment().to_vec();
-        original.push(("DATABASE_URL", url));
+        let mut original = s3.environment().to_vec();
+        original.push(("DATABASE_URL", postgres.url().to_owned()));
 
         let mut node = Node::new(1, &self.folder.join("staging"))?;
         let settings =
