@@ -79,15 +79,15 @@ fn copies_fold_and_unfold_for_people_and_agents_but_not_for_programs() {
 
 #[test]
 fn more_copies_than_a_page_has_leave_their_places_to_other_results() {
-    let (server, git) = (Server::start(), service("east", 230, 4));
+    let (server, git) = (Server::start(), service("east", 230, 3));
     server.add_whole(&git.url());
     // On a busy machine, a lookup can run out of time.
     wait_until("folded", || {
-        let answer = folded(server.address, "&pageSize=5");
+        let answer = folded(server.address, "&pageSize=4");
         let results = answer["results"].as_array().unwrap();
         let has_all =
             |one: &Value| one["copies"]["count"] == json!({"value": 229, "relation": "eq"});
-        results.len() == 5 && results.iter().any(has_all)
+        results.len() == 4 && results.iter().any(has_all)
     });
 }
 

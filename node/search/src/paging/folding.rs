@@ -70,8 +70,10 @@ pub(super) fn fill(
     };
     let mut groups = Groups::new(request.context_lines);
     let (mut response, mut rest) = fill_places(&mut groups, position.shortcut())?;
+    // A first page is made at each keystroke, and its last few places are not worth another search.
+    let enough = if position.is_first { size - size / 5 } else { size };
     for _ in 0..MAX_REFILLS {
-        let has_room = groups.places() < size && groups.places() < groups.ids.len();
+        let has_room = groups.places() < enough && groups.places() < groups.ids.len();
         let has_time = search.started.elapsed() < search.time_left();
         let Some(mut at) = rest.take_if(|_| has_room && has_time) else { break };
         // The next results are probably more of the same copies.
