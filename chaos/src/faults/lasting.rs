@@ -140,10 +140,10 @@ fn overcome(
         };
         Ok((what, begun.elapsed()))
     };
-    let mut client = Patient::new(testbed, CLIENT, PATIENCE).avoiding(victim);
-    let mut push = |probe: &mut Remote| {
+    let client = || Patient::new(testbed, CLIENT, PATIENCE).avoiding(victim);
+    let push = |probe: &mut Remote| {
         let call = Call::Sync(probe.name());
-        subject::push(testbed, &mut client, probe, &call)
+        subject::push(testbed, &mut client(), probe, &call)
     };
     // This push goes to a shard of the broken node, before any node has noticed.
     let (pushed, reaction) = std::thread::scope(|scope| {
@@ -153,7 +153,7 @@ fn overcome(
     let (what, after) = reaction.map_err(|_| anyhow!("the watch of the node panicked"))??;
     pushed?;
     probes.iter_mut().take(PROBES).try_for_each(push)?;
-    subject::add_probe(testbed, &mut client, probes)?;
+    subject::add_probe(testbed, &mut client(), probes)?;
     expect_answers(testbed, victim, probes)?;
     Ok(format!("{what} after {after:.1?}; all was indexed and found after {:.1?}", begun.elapsed()))
 }
