@@ -74,7 +74,7 @@ fn a_lock_file_decides_a_declared_range() {
     let repositories = server.search(&format!("{AFFECTED} select:repo"), "").json();
     assert_eq!(repositories["results"].as_array().unwrap().len(), 2);
     let offer = |word: &str| {
-        server.search(&format!("type:dependency {word}"), "").json()["alerts"][0]["rewrite"].take()
+        server.search(&format!("type:dependency {word}"), "").json()["alerts"][0]["rewrite"].clone()
     };
     assert_eq!(offer("golang.org/x/net/http2/h2c@<1"), "type:dependency golang.org/x/net@<1");
     assert_eq!(offer("golang.org/x/net@<0.1"), Value::Null);
