@@ -348,7 +348,8 @@ fn voters_that_stop_do_not_wait_long_for_successors_that_get_no_log() {
 
 #[test]
 fn a_voter_that_stopped_gracefully_is_replaced_after_a_minute() {
-    let mut world = TestCluster::settled(4, 8);
+    let mut world = TestCluster::settled(4, 0);
+    world.rules.copies = 2;
     stop(&mut world, 1);
     world.run(secs(5));
     world.peers.get_mut(&name(1)).unwrap().liveness = Liveness::Left;
