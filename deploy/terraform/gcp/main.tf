@@ -101,6 +101,7 @@ resource "google_storage_bucket_iam_member" "this" {
 }
 
 resource "google_project_iam_member" "database_proxy" {
+  count   = var.database_proxy_image == null ? 0 : 1
   project = var.project
   role    = "roles/cloudsql.client"
   member  = google_service_account.this.member
@@ -126,7 +127,8 @@ module "release" {
     name = google_sql_database.this.name
     user = "search"
     # The instance's certificate does not name its address, so only Google's proxy can verify it.
-    proxy = {
+    verify = var.database_proxy_image != null
+    proxy = var.database_proxy_image == null ? null : {
       image = var.database_proxy_image
       args  = ["--private-ip", "--port=5432", "--structured-logs", google_sql_database_instance.this.connection_name]
     }

@@ -67,9 +67,9 @@ variable "database" {
 }
 
 variable "database_proxy_image" {
-  description = "Image of the Cloud SQL Auth Proxy, which runs beside each node."
+  description = "Image of the Cloud SQL Auth Proxy, version 2, which runs beside each node. Without it, nodes do not verify the database."
   type        = string
-  default     = "gcr.io/cloud-sql-connectors/cloud-sql-proxy:2.18.2"
+  default     = null
 }
 
 variable "deletion_protection" {

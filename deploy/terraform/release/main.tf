@@ -29,7 +29,7 @@ locals {
     (var.database_secret) = merge(
       {
         verified-url = local.verified_url
-        # Only for pods with the values of 0.4.0 and earlier, which have neither the authorities nor the proxy.
+        # For pods that have neither the authorities nor the proxy, such as those with the values of 0.4.0.
         url = "${local.login}@${var.database.host}/${var.database.name}?sslmode=require"
       },
       var.database.ca == null ? {} : { "ca.pem" = var.database.ca },

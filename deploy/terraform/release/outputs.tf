@@ -9,7 +9,7 @@ output "values" {
   value = yamlencode({
     database = {
       existingSecret = var.database_secret
-      secretKey      = "verified-url"
+      secretKey      = var.database.verify ? "verified-url" : "url"
       caKey          = var.database.ca == null ? "" : "ca.pem"
       proxy          = var.database.proxy
     }

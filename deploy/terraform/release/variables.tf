@@ -9,6 +9,8 @@ variable "database" {
     host = string
     name = string
     user = string
+    # If false, the connection is only encrypted.
+    verify = optional(bool, true)
     # PEM certificates of its authorities, unless they are public ones.
     ca = optional(string)
     # Container that listens on 127.0.0.1:5432, and encrypts and verifies the connection itself.
