@@ -54,7 +54,9 @@ fn a_rolling_restart_ends_with_the_placement_that_it_began_with() {
                 if changes_leader {
                     disks.change_leader();
                 }
-                disks.run(secs(if is_orderly { 15 } else { 5 }));
+                // Nobody waits for a single copy, so the vote moves once the node counts as dead.
+                let absence = if copies == 1 { 15 } else { 20 };
+                disks.run(secs(if is_orderly { absence } else { 5 }));
                 disks.start(number);
                 assert!(disks.is_green(), "{case}");
                 assert_eq!(disks.placement(), before, "{case}");
