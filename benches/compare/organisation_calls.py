@@ -173,10 +173,11 @@ class Calls:
         definition = re.compile(DEFINITIONS[language].replace("NAME", call.name))
         return call if any(call.name in text and definition.search(text) for text in map(self.text, members)) else None
 
-    def sample(self, seed: int, each: int) -> list[Call]:
-        """Returns up to `each` calls for each language. No repository calls the same name of a library twice."""
+    def sample(self, seed: int, count: int) -> list[Call]:
+        """Later languages make up for one with too few calls. No repository calls the same name of a library twice."""
         sample: list[Call] = []
-        for language, sources in self.sources.items():
+        for done, (language, sources) in enumerate(self.sources.items()):
+            each = (count - len(sample)) // (len(self.sources) - done)
             generator = random.Random(seed)
             found: dict[tuple[str, str, str], Call] = {}
             for _ in range(MAX_DRAWS // 20 if sources else 0):

@@ -40,7 +40,7 @@ FEW_NAMES = 40
 COMPARED_PATTERNS = 12
 MAX_COMPARED_MATCHES = 20_000
 WORST_SHOWN = 5
-CALLS_OF_LANGUAGE = 20
+CALLS = 100
 FIRST_PLACES = 10
 FOLDED = {"Prefer": "copies=fold"}
 ZOEKT_PAGE = {"MaxDocDisplayCount": 50, "ChunkMatches": True, "NumContextLines": 1, "MaxWallTime": 3 * 10**9}
@@ -172,7 +172,7 @@ class Measurement:
         yield "their segments", segment_counts(whole, plain)
 
     def imports(self) -> Lines:
-        calls = Calls(self.organisation).sample(self.samples.seed, CALLS_OF_LANGUAGE)
+        calls = Calls(self.organisation).sample(self.samples.seed, CALLS)
         require(calls, "no repository calls another")
         servers = self.serve(self.variant)
         right: list[list[str]] = [[] for _ in servers]
