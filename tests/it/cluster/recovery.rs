@@ -65,11 +65,13 @@ fn one_survivor_of_three_voters_recovers_the_cluster() {
     assert_eq!(running.code, 2, "{running:?}");
     assert!(running.stderr.contains("another process of this node runs"), "{running:?}");
     assert!(!running.stderr.contains("move it away"), "{running:?}");
-    cluster.kill(survivor);
-    let needless = recover(&cluster, survivor, &["--yes"]);
+    // The check takes so long that the stopped node loses its shards, and the survivor needs some below.
+    cluster.kill(other);
+    let needless = recover(&cluster, other, &["--yes"]);
     assert_eq!(needless.code, 2, "{needless:?}");
     assert!(needless.stderr.contains("there is nothing to recover"), "{needless:?}");
-    cluster.start_again(survivor);
+    cluster.start_again(other);
+    cluster.settled(other, 3);
     cluster.settled(survivor, 3);
 
     // Two of three voters are lost. Searches continue with the last shard map, and all changes stop.
