@@ -54,16 +54,29 @@ fn a_rolling_restart_ends_with_the_placement_that_it_began_with() {
                 if changes_leader {
                     disks.change_leader();
                 }
-                // Nobody waits for a single copy, so the vote moves once the node counts as dead.
-                let absence = if copies == 1 { 15 } else { 20 };
-                disks.run(secs(if is_orderly { absence } else { 5 }));
+                disks.run(secs(if is_orderly { 20 } else { 5 }));
                 disks.start(number);
                 assert!(disks.is_green(), "{case}");
                 assert_eq!(disks.placement(), before, "{case}");
-                assert_eq!(disks.world.voters(), [100, 101, 102], "{case}");
             }
             assert_eq!(disks.run(secs(100)), 0, "{case}");
             assert!(copies == 1 || disks.downloads == 0, "{case}: {}", disks.downloads);
+        }
+    }
+}
+
+#[test]
+fn a_quick_restart_changes_no_voter() {
+    for (copies, is_orderly) in [(1, true), (2, true), (2, false)] {
+        let mut disks = Disks::new(5, 24, copies);
+        for number in 0..3 {
+            match is_orderly {
+                true => disks.stop(number),
+                false => disks.kill(number),
+            }
+            disks.run(secs(if is_orderly { 15 } else { 5 }));
+            disks.start(number);
+            assert_eq!(disks.world.voters(), [100, 101, 102], "{copies} copies, {is_orderly}");
         }
     }
 }
