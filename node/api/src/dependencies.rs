@@ -32,6 +32,7 @@ pub struct Dependency {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 #[schema(as = VersionPrecision)]
+#[non_exhaustive]
 pub enum Precision {
     Exact,
     /// A declared range allows a matching version, and no lock file decides.
