@@ -377,6 +377,8 @@ fn the_route_is_guarded_as_the_others_are() {
     let answer = post(&initialize()).send(address);
     assert_eq!(answer.status, 200, "{}", answer.text());
     assert_eq!(answer.json()["result"]["serverInfo"]["name"], "aeterna");
+    let instructions = answer.json()["result"]["instructions"].as_str().unwrap().to_owned();
+    assert!(instructions.contains("`definitions`") && instructions.len() < 600, "{instructions}");
     assert_eq!(answer.header("mcp-session-id"), None, "any node can answer the next request");
 
     let rebound = post(&initialize()).header("Host", "evil.example").send(address);

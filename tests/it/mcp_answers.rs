@@ -400,10 +400,13 @@ fn what_an_answer_prints_and_what_a_shell_takes_name_a_file() {
         "./src/../src/a.txt",
         "owner/shop/src/a.txt",
         "owner/shop:./src/a.txt",
-        "/home/ann/shop/src/a.txt",
         "owner/shop:src/a.txt (40 lines)",
     ] {
         assert_eq!(read(file), whole, "{file}");
+    }
+    for file in ["/home/ann/shop/src/a.txt", "../src/a.txt"] {
+        let warning = format!("Guessed owner/shop:src/a.txt for {file}, which may differ");
+        assert_eq!(read(file), format!("{warning}\n{whole}"));
     }
     assert!(read("src/a.txt:3-5 (related, not exact)").contains("(lines 3-5 of 40)"));
     assert!(read("owner/shop:src/a.txt:20").contains("(lines 10-30 of 40)"));
@@ -418,6 +421,62 @@ fn what_an_answer_prints_and_what_a_shell_takes_name_a_file() {
     assert!(folder.ends_with("; did you mean owner/shop:src?"), "{folder}");
     let extra = shop.call("list", &json!({"wait_for_previous": true}));
     assert_eq!(extra, "owner/shop\nNote: ignored: wait_for_previous");
+}
+
+#[test]
+fn a_file_is_listed_as_its_outline() {
+    let class = "class Cart:\n    def add(self):\n        pass\n";
+    let shop = Shop::with(&[("lessor.go", LEASE), ("cart.py", class), ("a.txt", "a\nb\n")]);
+    let list = |path: &str| shop.call("list", &json!({"path": path}));
+    assert_eq!(list("cart.py"), "owner/shop:cart.py (3 lines)\n1-3 class Cart\n 2-3 add()");
+    let go = list("owner/shop:lessor.go");
+    let end =
+        "\n3-5 struct lessor\n7-13 lessor.Revoke()\n15-17 lessor.RevokeAll()\n19 fake.Revoke()";
+    assert!(go.ends_with(end), "{go}");
+    assert!(list("a.txt").contains("no definitions found"));
+}
+
+#[test]
+fn a_broad_search_is_brief_and_its_cursors_lose_nothing() {
+    let text = format!("{}room for a needle and a thread\n", numbered(12));
+    let paths = Vec::from_iter((0..12).map(|at| format!("{at}.txt")));
+    let shop = Shop::with(&Vec::from_iter(paths.iter().map(|path| (&**path, &*text))));
+    for query in ["needle", "thread needle"] {
+        let mut answers = shop.agent.call_to_the_end("search", &json!({"query": query}));
+        let first = answers[0].clone();
+        assert!(answers.len() == 2 && first.len() < 2_000, "{first}");
+        for (_, cursor) in first.lines().filter_map(|line| line.split_once("file: cursor ")) {
+            let rest = json!({"query": query, "cursor": cursor, "tokens": 900});
+            answers.push(shop.call("search", &rest));
+        }
+        let whole = shop.call("search", &json!({"query": query, "tokens": 4000}));
+        let (mut found, mut expected) = (plain(&answers), plain(&[whole]));
+        found.sort();
+        expected.sort();
+        assert_eq!((found.len(), found), (12 * 13, expected));
+    }
+    let best = shop.search("thread needle");
+    assert_eq!(best.matches("a thread").count(), best.matches("owner/shop:").count(), "{best}");
+}
+
+#[test]
+fn a_sentence_gets_a_whole_function_and_a_vendored_copy_one_line() {
+    let sentence = "find the code that cancels an expired voucher";
+    let manual = sentence.replace(' ', &"\nparagraph\n".repeat(20));
+    let steps = "    step()\n".repeat(33);
+    let code = format!("def cancel_expired_voucher(voucher):\n{steps}    done()\n");
+    let mut files = vec![("voucher.py", &*code), ("vendor/old/voucher.py", &*code)];
+    files.extend(["docs/a.md", "docs/b.md", "docs/c.md"].map(|path| (path, &*manual)));
+    let shop = Shop::with(&files);
+    let answer = shop.search(sentence);
+    assert!(
+        answer.starts_with("owner/shop:voucher.py (related") && answer.contains("done()"),
+        "{answer}"
+    );
+    let defined = shop.definitions("cancel_expired_voucher");
+    assert_eq!((defined.matches("def ").count(), defined.matches("done()").count()), (2, 1));
+    let copy = json!({"name": "cancel_expired_voucher", "filter": "path:vendor/"});
+    assert!(shop.call("definitions", &copy).contains("done()"));
 }
 
 #[test]

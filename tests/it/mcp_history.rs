@@ -66,4 +66,13 @@ fn an_agent_reads_why_a_line_has_changed() {
     crate::forges::soon("the commit is found by its id", || {
         agent.call("search", &json!({"query": lower})).unwrap().contains("starved the other queues")
     });
+    for agent in [agent, Agent::over_stdio(server.command(&["mcp"]))] {
+        let commits = |order: &str| {
+            let arguments = json!({"query": "type:diff LIMIT", "order": order});
+            let answer = agent.call("search", &arguments).unwrap();
+            Some(answer.find(&first)? < answer.find(&lower)?)
+        };
+        crate::forges::soon("both changes are indexed", || commits("newest").is_some());
+        assert_eq!(commits("oldest"), commits("newest").map(|is_first| !is_first));
+    }
 }

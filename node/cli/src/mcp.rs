@@ -1,14 +1,15 @@
 //! `aeterna mcp`: tools for coding agents on standard input and output. Nothing else may be written to the output.
 
 use std::io::{self, IsTerminal};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use aeterna_node_api::copies::FOLD_COPIES;
+use aeterna_node_api::order::OrderedSearch;
 use aeterna_node_api::search::SearchParameters;
-use aeterna_node_control::Needs;
+use aeterna_node_control::{Needs, Session};
 use aeterna_node_mcp::Tools;
-use aeterna_node_mcp::api::{Api, Call, Failure, HistoryCall};
+use aeterna_node_mcp::api::{Api, Call, Checkout, Failure, HistoryCall};
 use clap::Args;
 use reqwest::Method;
 use reqwest::header::CONTENT_TYPE;
@@ -61,11 +62,14 @@ async fn serve(tools: Tools<impl Api>) -> Result<Exit, CommandError> {
 struct Local(PathBuf);
 
 impl Local {
-    async fn client(&self, needs: Needs) -> Result<Client, Failure> {
+    async fn session(&self, needs: Needs) -> Result<Session, Failure> {
         let late = "the folder is still being indexed; try again in a moment";
         let session = timeout(INDEXING_WAIT, local::session(&self.0, needs, (false, false))).await;
-        let client =
-            local::client(&session.map_err(|_| Failure(late.to_owned()))?.map_err(failure)?);
+        session.map_err(|_| Failure(late.to_owned()))?.map_err(failure)
+    }
+
+    async fn client(&self, needs: Needs) -> Result<Client, Failure> {
+        let client = local::client(&self.session(needs).await?);
         Ok(client.map_err(failure)?.reopening(&self.0, needs))
     }
 }
@@ -90,6 +94,24 @@ impl Api for Local {
     async fn ask_history(&self, call: HistoryCall) -> Result<Vec<u8>, Failure> {
         self.client(Needs::default()).await?.ask_history(call).await
     }
+
+    async fn search_ordered(&self, search: OrderedSearch) -> Result<Vec<u8>, Failure> {
+        let needs = index_needs(&typed_query(&search.parameters.q));
+        self.client(needs).await?.search_ordered(search).await
+    }
+
+    fn local_folder(&self) -> Option<&Path> {
+        Some(&self.0)
+    }
+
+    fn in_folder(&self, folder: &Path) -> Option<Self> {
+        Some(Self(folder.to_owned()))
+    }
+
+    async fn checkouts(&self) -> Result<Vec<Checkout>, Failure> {
+        let all = self.session(Needs::default()).await?.repositories;
+        Ok(all.into_iter().map(|one| Checkout::new(one.name, one.root)).collect())
+    }
 }
 
 impl Api for Client {
@@ -107,6 +129,11 @@ impl Api for Client {
         let request = self.request(Method::POST, &["api", "v1", "search"]).json(&parameters);
         let request = request.header("prefer", FOLD_COPIES);
         self.bytes(request).await.map_err(|error| refusal(&error, Some(&parameters.q)))
+    }
+
+    async fn search_ordered(&self, search: OrderedSearch) -> Result<Vec<u8>, Failure> {
+        let request = self.request(Method::POST, &["api", "v1", "search"]).json(&search);
+        self.bytes(request).await.map_err(|error| refusal(&error, Some(&search.parameters.q)))
     }
 
     async fn ask_history(&self, call: HistoryCall) -> Result<Vec<u8>, Failure> {

@@ -15,6 +15,7 @@ pub const BYTES_PER_TOKEN: usize = 3;
 const ENDING_BYTES: usize = 200;
 const MAX_NOTES_BYTES: usize = 500;
 const NOTE_PUNCTUATION_BYTES: usize = 8;
+const INCOMPLETE: &str = "incomplete: ";
 
 /// The rows of a file or folder, below a title such as `owner/name:path`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,8 +44,11 @@ impl Row {
     }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Answer {
+    /// Whether the agent has left the size open, so that a broad search may be shortened.
+    pub may_be_brief: bool,
+    preface: String,
     text: String,
     limit: usize,
     title: Option<String>,
@@ -57,7 +61,23 @@ impl Answer {
     pub fn new(tokens: u64) -> Self {
         let tokens = usize::try_from(tokens).unwrap_or(usize::MAX);
         let limit = tokens.saturating_mul(BYTES_PER_TOKEN).saturating_sub(ENDING_BYTES);
-        Self { text: String::new(), limit, title: None, lines: HashSet::new(), notes: Vec::new() }
+        Self {
+            may_be_brief: false,
+            preface: String::new(),
+            text: String::new(),
+            limit,
+            title: None,
+            lines: HashSet::new(),
+            notes: Vec::new(),
+        }
+    }
+
+    /// Adds a line above the results that says which files they are from. Unlike a note, it is never truncated.
+    pub fn preface(&mut self, line: Option<String>) {
+        let Some(line) = line else { return };
+        self.limit = self.limit.saturating_sub(line.len() + 1);
+        self.preface.push_str(&line);
+        self.preface.push('\n');
     }
 
     /// Adds a group without its first `skipped` rows. Returns the index of the first row that does not fit, or `None`
@@ -128,9 +148,17 @@ impl Answer {
         }
     }
 
+    /// Adds a note right after the gaps, so that it is truncated last.
+    pub fn warning(&mut self, note: String) {
+        if !self.notes.contains(&note) {
+            let gaps = self.notes.iter().take_while(|note| note.starts_with(INCOMPLETE)).count();
+            self.notes.insert(gaps, note);
+        }
+    }
+
     /// Notes why results may be missing. Such notes come first, so that truncation cannot remove them all.
     pub fn gap(&mut self, reason: String) {
-        let note = format!("incomplete: {reason}");
+        let note = format!("{INCOMPLETE}{reason}");
         if !self.notes.contains(&note) {
             self.notes.insert(0, note);
         }
@@ -161,8 +189,7 @@ impl Answer {
             self.text.push_str(&format!("Note: {notes}\n"));
         }
         self.text.push_str(ending);
-        self.text.truncate(self.text.trim_end().len());
-        self.text
+        self.preface + self.text.trim_end()
     }
 }
 
@@ -204,6 +231,7 @@ mod tests {
                 rows: next.unwrap_or_default(),
                 digest: u32::MAX,
                 is_for_one_file: true,
+                is_brief: true,
             };
             let text = match next {
                 Some(_) => answer.cut("1 of at least 100000 files", cursor),
@@ -227,7 +255,13 @@ mod tests {
         let mut answer = Answer::new(MIN_TOKENS);
         let rows = answer.add(group("title", &rows), 0).unwrap();
         answer.note("x".repeat(2 * MAX_NOTES_BYTES));
-        let cursor = Cursor { results: 100_000, rows, digest: u32::MAX, is_for_one_file: true };
+        let cursor = Cursor {
+            results: 100_000,
+            rows,
+            digest: u32::MAX,
+            is_for_one_file: true,
+            is_brief: true,
+        };
         let text = answer.cut("100000 of at least 100000 results so far", cursor);
         assert!(text.len() <= MIN_TOKENS as usize * BYTES_PER_TOKEN, "{}", text.len());
         assert!(text.contains("Note: xxxxxxxxxx"), "{text}");

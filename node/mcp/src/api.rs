@@ -1,9 +1,11 @@
 //! Requests from the tools to the HTTP API.
 
 use std::fmt;
+use std::path::{Path, PathBuf};
 
 use aeterna_node_api::json;
 use aeterna_node_api::navigation::{Lookup, PositionParameters};
+use aeterna_node_api::order::OrderedSearch;
 use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_api::search::SearchParameters;
 use serde::de::DeserializeOwned;
@@ -27,6 +29,50 @@ pub trait Api: Send + Sync + 'static {
         _call: HistoryCall,
     ) -> impl Future<Output = Result<Vec<u8>, Failure>> + Send {
         std::future::ready(Err(Failure("this connection cannot read the history".to_owned())))
+    }
+
+    /// Searches the history in another order. Without it, the argument `order` fails.
+    #[doc(hidden)]
+    fn search_ordered(
+        &self,
+        _search: OrderedSearch,
+    ) -> impl Future<Output = Result<Vec<u8>, Failure>> + Send {
+        std::future::ready(Err(Failure("this connection cannot change the order".to_owned())))
+    }
+
+    /// Returns the folder whose project the API searches, if it is that of the local server.
+    #[doc(hidden)]
+    fn local_folder(&self) -> Option<&Path> {
+        None
+    }
+
+    /// Returns the local server's API for another folder.
+    #[doc(hidden)]
+    fn in_folder(&self, _folder: &Path) -> Option<Self>
+    where
+        Self: Sized,
+    {
+        None
+    }
+
+    /// Returns the repositories of the local folder's project.
+    #[doc(hidden)]
+    fn checkouts(&self) -> impl Future<Output = Result<Vec<Checkout>, Failure>> + Send {
+        std::future::ready(Ok(Vec::new()))
+    }
+}
+
+/// A repository of the local server, and the folder with its files.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+pub struct Checkout {
+    pub(crate) repository: String,
+    pub(crate) root: PathBuf,
+}
+
+impl Checkout {
+    pub fn new(repository: String, root: PathBuf) -> Self {
+        Self { repository, root }
     }
 }
 

@@ -1,5 +1,6 @@
 //! Replaces a query that has no results with a corrected query, and tells the agent about the correction.
 
+use aeterna_node_api::order::Order;
 use aeterna_node_api::pasted::{PASTED_TEXT, PastedKind};
 use aeterna_node_api::saved::DEFAULT_SET;
 use aeterna_node_api::search::SearchNotice;
@@ -17,6 +18,8 @@ use super::results::{Content, Page, sample};
 const MAX_SUGGESTIONS: usize = 3;
 /// Code of the alert about a qualifier that selects nothing.
 const MATCHES_NOTHING: &str = "matches-nothing";
+/// Code of the alert about repositories whose index may be outdated.
+const STALE: &str = "stale";
 
 /// Returns the first page of a query. If that page is empty, returns the first page of the first correction with
 /// results.
@@ -27,10 +30,12 @@ pub async fn first_page(
     answer: &mut Answer,
 ) -> Result<Page, Failure> {
     refuse_count(typed)?;
+    let in_order =
+        |text: String| tool_query(text).with_oldest_first(Order::of(typed) == Order::Oldest);
     let mut page = Page::first(api, typed, content).await?;
     // The qualifiers of a malformed query count as text, so the server cannot tell which of them selects nothing.
     if page.is_empty() && page.found.corrected.is_none() && typed.is_literal() {
-        let phrase = tool_query(as_phrase(typed.text()));
+        let phrase = in_order(as_phrase(typed.text()));
         refuse_count(&phrase)?;
         page = Page::first(api, &phrase, content).await?;
     }
@@ -38,7 +43,7 @@ pub async fn first_page(
         return Ok(page);
     }
     for (query, note) in corrections(&page).into_iter().take(MAX_SUGGESTIONS) {
-        let query = tool_query(query);
+        let query = in_order(query);
         refuse_count(&query)?;
         let corrected = Page::first(api, &query, content).await?;
         if !corrected.is_empty() {
@@ -94,9 +99,16 @@ pub async fn note_alerts(api: &impl Api, page: &Page, answer: &mut Answer) -> Re
         {
             note.push_str(&format!(" (try: {rewrite})"));
         }
-        answer.note(note);
+        note_alert(&alert.code, note, answer);
     }
     Ok(())
+}
+
+pub fn note_alert(code: &str, note: String, answer: &mut Answer) {
+    match code {
+        STALE => answer.warning(format!("{STALE}: {note}")),
+        _ => answer.note(note),
+    }
 }
 
 fn is(alert: &SearchNotice, code: AlertCode) -> bool {

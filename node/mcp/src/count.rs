@@ -6,6 +6,7 @@ use aeterna_query::Query;
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Call, Failure, ask};
+use super::correct::note_alert;
 use super::query::tool_query;
 use super::results::sample;
 use super::tools::Arguments;
@@ -43,7 +44,7 @@ pub async fn count(
     }
     for alert in alerts {
         let rewrite = alert.rewrite.map(|query| format!(" (try: {query})"));
-        answer.note(alert.message + &rewrite.unwrap_or_default());
+        note_alert(&alert.code, alert.message + &rewrite.unwrap_or_default(), &mut answer);
     }
     let rows = values.iter().map(|one| Row::plain(format!("{} {}", one.matches, one.label())));
     let shown = answer.add(Group { title, rows }, 0).unwrap_or(values.len());

@@ -13,6 +13,8 @@ use super::api::Failure;
 
 /// Prefix of a cursor that continues within a single file.
 const ONE_FILE: &str = "f";
+/// Prefix of a cursor into a result of a brief answer. It follows [`ONE_FILE`].
+const BRIEF: &str = "b";
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Cursor {
@@ -23,12 +25,15 @@ pub struct Cursor {
     pub digest: u32,
     /// Whether the output ends after the next result.
     pub is_for_one_file: bool,
+    /// Whether the rows are in the order of a brief answer.
+    pub is_brief: bool,
 }
 
 impl fmt::Display for Cursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let prefix = if self.is_for_one_file { ONE_FILE } else { "" };
-        write!(f, "{prefix}{}.{}.{:08x}", self.results, self.rows, self.digest)
+        let brief = if self.is_brief { BRIEF } else { "" };
+        write!(f, "{prefix}{brief}{}.{}.{:08x}", self.results, self.rows, self.digest)
     }
 }
 
@@ -37,12 +42,14 @@ impl FromStr for Cursor {
 
     fn from_str(text: &str) -> Result<Self, Failure> {
         let is_for_one_file = text.starts_with(ONE_FILE);
-        let mut parts = text.strip_prefix(ONE_FILE).unwrap_or(text).split('.');
+        let rest = text.strip_prefix(ONE_FILE).unwrap_or(text);
+        let is_brief = rest.starts_with(BRIEF);
+        let mut parts = rest.strip_prefix(BRIEF).unwrap_or(rest).split('.');
         let mut next = || parts.next().unwrap_or_default();
         let (results, rows, digest) = (next().parse(), next().parse(), next());
         match (results, rows, u32::from_str_radix(digest, 16), parts.next()) {
             (Ok(results), Ok(rows), Ok(digest), None) => {
-                Ok(Self { results, rows, digest, is_for_one_file })
+                Ok(Self { results, rows, digest, is_for_one_file, is_brief })
             }
             _ => Err(Failure(format!(
                 "`{text}` is not a valid cursor: copy it from the previous response, or omit it"
@@ -81,7 +88,7 @@ mod tests {
 
     #[test]
     fn cursors_are_parsed_and_other_texts_are_refused() {
-        let cursor = Cursor { results: 37, rows: 2, digest: 0xab, is_for_one_file: false };
+        let cursor = Cursor { results: 37, rows: 2, digest: 0xab, ..Cursor::default() };
         let of_file = Cursor { is_for_one_file: true, ..cursor };
         for (cursor, text) in [(cursor, "37.2.000000ab"), (of_file, "f37.2.000000ab")] {
             assert_eq!(cursor.to_string(), text);

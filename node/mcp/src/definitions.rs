@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
+use aeterna_index::languages::is_vendored;
 use aeterna_index::symbols::SymbolKind;
 use aeterna_node_api::search::{SearchResult, Symbol};
 use aeterna_query::regex::escaped;
@@ -24,15 +25,30 @@ const MAX_WHOLE: usize = 4;
 /// A type or module with more lines is shown as a list of its members.
 const MAX_TYPE_LINES: u32 = 60;
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Names {
     /// The names without qualifiers; `None` selects all definitions.
     wanted: Option<Vec<String>>,
+    /// The containers and names of the definitions outside of vendored files.
+    originals: BTreeSet<(Option<String>, String)>,
 }
 
 impl Names {
     pub fn exactly(names: Vec<String>) -> Self {
-        Self { wanted: Some(names) }
+        Self { wanted: Some(names), ..Self::default() }
+    }
+
+    fn remember_originals(&mut self, page: &Page) {
+        let own = page.found.results.iter().filter(|one| !is_vendored(one.path.as_bytes()));
+        let symbols = own.flat_map(|one| self.symbols(one));
+        self.originals = symbols.map(|one| (one.container.clone(), one.name.clone())).collect();
+    }
+
+    /// Whether a file is vendored, and each of its selected definitions is also found in a file that is not.
+    pub fn is_copy(&self, result: &SearchResult) -> bool {
+        let has_original =
+            |one: &Symbol| self.originals.contains(&(one.container.clone(), one.name.clone()));
+        is_vendored(result.path.as_bytes()) && self.symbols(result).all(has_original)
     }
 
     fn selects(&self, symbol: &Symbol) -> bool {
@@ -47,7 +63,7 @@ impl Names {
     }
 
     fn all<'a>(&'a self, page: &'a Page) -> impl Iterator<Item = &'a Symbol> {
-        page.found.results.iter().flat_map(|result| self.symbols(result))
+        page.found.results.iter().filter(|one| !self.is_copy(one)).flat_map(|one| self.symbols(one))
     }
 
     /// Returns the first line of each selected definition, under a heading that names its enclosing type.
@@ -89,12 +105,13 @@ pub async fn definitions(
     let typed = split_list(text)?;
     let content = Content::Lines(context);
     let bare: Vec<String> = typed.iter().map(|name| split_name(name).1).collect();
-    let names = Names::exactly(bare.clone());
+    let mut names = Names::exactly(bare.clone());
     let mut queries = vec![exact_query(&typed), exact_query(&bare)];
     queries.dedup_by(|one, other| one.text() == other.text());
     for query in queries {
         let page = first_page(api, &filtered(&query, filter)?, content, &mut answer).await?;
         let has_more = page.found.next_cursor.is_some();
+        names.remember_originals(&page);
         let count = names.all(&page).count();
         if count == 0 && !has_more {
             answer.note(format!("no definition is named exactly {}", typed.join(" or ")));
@@ -116,7 +133,7 @@ pub async fn definitions(
     }
     let similar = tool_query(any_of(bare.iter().map(|name| symbol(name))));
     let page = first_page(api, &filtered(&similar, filter)?, content, &mut answer).await?;
-    show(api, page, &View::Signatures(Names { wanted: None }), answer, from).await
+    show(api, page, &View::Signatures(Names::default()), answer, from).await
 }
 
 async fn show(
@@ -199,6 +216,30 @@ pub fn enclosing(source: &Source, path: &str, lines: impl Iterator<Item = u32>) 
         let text = printer.line(definition.line).unwrap_or_default();
         printer.add(numbers, note, container_heading(container, path, text));
     }
+    printer.rows
+}
+
+/// Extends a passage to the whole function around its middle, if that has at most `most` lines. Otherwise the passage
+/// gets the function's name and lines.
+pub fn completed(source: &Source, mut passage: Vec<Row>, most: u32) -> Vec<Row> {
+    let mut numbers = BTreeSet::from_iter(passage.iter().filter_map(|row| row.line));
+    let owners = numbers.iter().skip(numbers.len() / 2).filter_map(|line| source.owner(*line));
+    let function =
+        owners.map(|index| &source.definitions[index]).find(|one| one.kind.is_callable());
+    let Some(function) = function else { return passage };
+    let (first, last) = (*function.extent.start(), *function.extent.end());
+    if numbers.contains(&function.line) && numbers.contains(&last) {
+        return passage;
+    }
+    if last.saturating_sub(first) >= most {
+        let scope = format!("in {} {first}-{last}", source.qualified_name(function));
+        let inner = passage.iter_mut().filter(|row| row.line >= Some(first));
+        inner.for_each(|row| row.scope = Some(scope.clone()));
+        return passage;
+    }
+    numbers.extend(first..=last);
+    let mut printer = Printer::new(source);
+    printer.add(numbers, None, None);
     printer.rows
 }
 

@@ -7,7 +7,7 @@
 //!   takes an [`api::Call`] or an [`api::HistoryCall`], and returns JSON or an [`api::Failure`].
 //!
 //! A tool that searches takes three steps: `correct` chooses the query to run, `results` fetches its pages, and
-//! `listing` writes them into an `answer`.
+//! `listing` writes them into an `answer`. For the files on a disk, `worktrees` first chooses the checkout.
 //!
 //! # Example
 //!
@@ -32,6 +32,7 @@
 mod answer;
 pub mod api;
 mod blame;
+mod brevity;
 mod commit;
 mod correct;
 mod count;
@@ -45,6 +46,7 @@ mod locate;
 mod mistyped;
 mod notebook;
 mod origins;
+mod outline;
 mod patch;
 mod positions;
 mod query;
@@ -56,5 +58,6 @@ mod server;
 mod shorten;
 mod source;
 mod tools;
+mod worktrees;
 
 pub use server::Tools;

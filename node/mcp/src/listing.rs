@@ -14,6 +14,7 @@ use aeterna_query::Query;
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Failure};
 use super::blame::body;
+use super::brevity::{Brevity, FEW_LINES, is_primary};
 use super::cursor::{Cursor, Digest, outdated};
 use super::definitions::{self, Names};
 use super::origins::{self, Described};
@@ -21,7 +22,9 @@ use super::query::known_prefix;
 use super::references::Uses;
 use super::results::{Content, Results, Section};
 use super::rows::{self, Context, one_line};
-use super::shorten::{best_first, best_line, best_passage_first, shorten, with_most_words};
+use super::shorten::{
+    best_first, best_line, best_passage_first, most_words_first, shorten, with_most_words,
+};
 use super::source::Sources;
 
 /// With more results than this, each file shows at most [`FEW_MATCHES`] lines.
@@ -32,9 +35,8 @@ const FEW_MATCHES: usize = 10;
 const MANY_MATCHES: usize = 30;
 /// Maximum number of matching lines shown per generated file.
 const GENERATED_MATCHES: usize = 2;
-/// Up to this many matching lines fit into an answer of the default size. In such a search, only files with more than
-/// [`MANY_MATCHES`] rows are shortened.
-const FEW_LINES: u64 = 100;
+/// The best passage for a question is extended to its function if that has at most this many lines.
+const SHORT_FUNCTION: u32 = 40;
 /// Number of top results of `search` whose lines are labelled with their enclosing function.
 const FILES_WITH_SCOPES: usize = 3;
 /// With more results than this, no functions are labelled, since the agent is probably choosing among files.
@@ -77,7 +79,7 @@ impl View {
         }
         match self {
             // A passage is shown whole, including lines that have no word of the question.
-            _ if section == Section::Related => Some(rows::matches(result, u64::MAX)),
+            _ if section == Section::Related => Some(rows::passage(result)),
             Self::Matches { context, .. } | Self::Enclosing(context)
                 if !result.origin.dependencies.is_empty() =>
             {
@@ -107,6 +109,10 @@ impl View {
             Self::Signatures(names) => names.signatures(result, context),
             Self::Definitions(names) => {
                 let signatures = names.signatures(result, context)?;
+                if names.is_copy(result) {
+                    let title = format!("{} (vendored: first line only)", signatures.title);
+                    return Some(Group { title, ..signatures });
+                }
                 let Some(source) = sources.read(api, result, answer).await else {
                     return Some(signatures);
                 };
@@ -128,6 +134,13 @@ impl View {
             (_, Section::Generated, _) => Some(GENERATED_MATCHES),
             (Self::Uses { .. }, ..) | (_, _, Some(..=FEW_FILES)) => Some(MANY_MATCHES),
             _ => Some(FEW_MATCHES),
+        }
+    }
+
+    fn brevity(&self, results: &Results) -> Brevity {
+        match self {
+            Self::Matches { with_owners: false, .. } | Self::Enclosing(_) => Brevity::of(results),
+            _ => Brevity::Full,
         }
     }
 
@@ -173,6 +186,9 @@ pub async fn write(
     mut answer: Answer,
     from: Option<Cursor>,
 ) -> Result<Listing, Failure> {
+    let is_brief = from.map_or(answer.may_be_brief, |from| from.is_brief);
+    let brevity = if is_brief { view.brevity(&results) } else { Brevity::Full };
+    let (is_first_answer, mut has_primary) = (from.is_none(), false);
     let from = from.unwrap_or_default();
     let context = match results.content {
         Content::Lines(context) | Content::Folded(context) => context,
@@ -186,7 +202,7 @@ pub async fn write(
     let prefix = known_prefix(&results.query).filter(|_| !matches!(view, View::Paths));
     let (has_words, mut has_passage) = (phrase_of_words(&results.query).is_some(), false);
     // With `patterntype:question`, every passage is shown whole.
-    let is_brief = Intent::from(&results.query) != Intent::Question;
+    let has_one_passage = Intent::from(&results.query) != Intent::Question;
     while let Some((result, section)) = results.next(api, &mut answer).await? {
         let (position, files_before, before) = (count, files, digest);
         files += 1 + result.origin.copies.as_ref().map_or(0, |copies| copies.count.value);
@@ -200,24 +216,43 @@ pub async fn write(
         let revision = origin
             .as_deref()
             .or_else(|| versions.revision_to_name(&result).filter(|_| commit.is_none()));
-        let is_further_passage =
-            section == Section::Related && is_brief && std::mem::replace(&mut has_passage, true);
+        let is_passage = section == Section::Related && has_one_passage;
+        let is_further_passage = is_passage && std::mem::replace(&mut has_passage, true);
+        let is_secondary = has_primary && !is_primary(&result.path);
+        has_primary |= is_primary(&result.path);
         if position < from.results {
             continue;
+        }
+        let so_far = format!("{files_before} of {} results so far", total(results.total));
+        if is_first_answer
+            && !matches!(section, Section::Pasted(_) | Section::Related)
+            && brevity.ends_at(answer.size())
+        {
+            rest = Some((so_far, Cursor { results: position, digest: before.short(), ..from }));
+            break;
         }
         let group = view
             .group(api, (&result, section, context), has_words, &mut sources, &mut answer)
             .await;
-        let group = group.map(|group| match is_further_passage {
+        let mut group = group.map(|group| match is_further_passage {
             true => best_line(&result, group),
             false if results.few == Some(1) => with_message(&result, group),
             false => group,
         });
+        let is_best_passage = is_passage && position == 0;
+        if let Some(group) = group.as_mut().filter(|_| is_best_passage)
+            && let Some(source) = sources.read(api, &result, &mut answer).await
+        {
+            let most = if matches!(view, View::Enclosing(_)) { u32::MAX } else { SHORT_FUNCTION };
+            group.rows = definitions::completed(&source, std::mem::take(&mut group.rows), most);
+        }
         let length = group.as_ref().map(|group| group.rows.len());
         let hides_nothing = section == Section::Main
             && results.lines.is_some_and(|lines| lines <= FEW_LINES)
             && length.is_some_and(|length| length <= MANY_MATCHES);
         let cap = view.cap(section, results.few).filter(|_| !hides_nothing);
+        let has_matches = section == Section::Main && matches!(view, View::Matches { .. });
+        let cap = brevity.cap(position == 0, is_secondary).filter(|_| has_matches).or(cap);
         // A cursor can point to a row within a result, so the digest also covers the number of rows and their limit.
         let within = digest.with(&[&format!("{length:?} {cap:?}")]);
         let cursor = |rows, is_for_one_file| Cursor {
@@ -225,6 +260,7 @@ pub async fn write(
             rows,
             digest: if rows > 0 { within } else { before }.short(),
             is_for_one_file,
+            is_brief: brevity != Brevity::Full && rows > 0,
         };
         let skipped = if position == from.results { from.rows } else { 0 };
         if !is_checked && cursor(skipped, from.is_for_one_file) != from {
@@ -235,6 +271,9 @@ pub async fn write(
         if let Some(cap) = cap {
             let worths = LineWorths::new(&result.chunks, results.query.text());
             match context {
+                0 if brevity == Brevity::Keywords => {
+                    rows = most_words_first(&result, &worths, rows, cap)
+                }
                 0 => rows = best_first(&worths, rows, cap),
                 _ => best_passage_first(&worths, &mut rows, cap, context),
             }
@@ -242,7 +281,9 @@ pub async fn write(
                 shorten(&mut rows, cap, context, |rows| cursor(rows, true));
             }
         }
-        if view.names_scopes(section, position, results.few)
+        let is_best_for_keywords = brevity == Brevity::Keywords && has_matches && position == 0;
+        if (view.names_scopes(section, position, results.few) || is_best_for_keywords)
+            && !is_best_passage
             && result.origin.dependencies.is_empty()
             && rows.iter().any(|row| row.line.is_some())
             && let Some(source) = sources.read(api, &result, &mut answer).await
@@ -268,22 +309,13 @@ pub async fn write(
         if let Some(revision) = revision {
             title.push_str(&format!(" (revision {})", one_line(revision)));
         }
-        title.push_str(match section {
-            Section::Pasted(PastedKind::Frames) => " (related: stack trace)",
-            Section::Pasted(PastedKind::Similar) => " (related: weak fit for this message)",
-            Section::Pasted(PastedKind::Report) => " (related: fits this report)",
-            Section::Pasted(_) => " (related: prints this message)",
-            Section::Definition => " (related: definition)",
-            Section::Main => "",
-            Section::Generated => " (generated)",
-            Section::Related => " (related, not exact)",
-        });
+        title.push_str(if is_further_passage { " (related)" } else { remark(section) });
         described.add(&result, &mut title);
         rows.extend(copies_of(&result, &mut answer));
         if let Some(rows) = answer.add(Group { title, rows }, skipped) {
             let shown = match from.is_for_one_file {
                 true => "The file has more matches".to_owned(),
-                false => format!("{files_before} of {} results so far", total(results.total)),
+                false => so_far,
             };
             rest = Some((shown, cursor(rows, from.is_for_one_file)));
             break;
@@ -296,6 +328,19 @@ pub async fn write(
         Ok(Listing { answer, query: results.query, rest, owners })
     } else {
         Err(outdated())
+    }
+}
+
+fn remark(section: Section) -> &'static str {
+    match section {
+        Section::Pasted(PastedKind::Frames) => " (related: stack trace)",
+        Section::Pasted(PastedKind::Similar) => " (related: weak fit for this message)",
+        Section::Pasted(PastedKind::Report) => " (related: fits this report)",
+        Section::Pasted(_) => " (related: prints this message)",
+        Section::Definition => " (related: definition)",
+        Section::Main => "",
+        Section::Generated => " (generated)",
+        Section::Related => " (related, not exact)",
     }
 }
 

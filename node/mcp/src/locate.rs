@@ -8,6 +8,7 @@ use aeterna_query::{Qualifier, Query};
 use super::api::{Api, Failure, Location};
 use super::query::tool_query;
 use super::results::sample;
+use super::rows::short_line;
 
 /// Maximum number of leading folders that are dropped from an absolute path.
 const MAX_DROPPED: usize = 12;
@@ -58,6 +59,19 @@ pub fn normal(path: &str) -> String {
         }
     }
     parts.join("/")
+}
+
+/// Returns a warning if [`locate`] has dropped leading folders of a name, so that the location may be another file.
+pub fn guess(name: &str, found: &Location) -> Option<String> {
+    let Location { repository, path, .. } = found;
+    let written = name.split_once(':').map_or(name, |(_, inner)| inner);
+    // The added folder is lost if `..` leads out of the repository.
+    let whole = normal(&format!(":/{written}"));
+    let is_exact = [format!(":/{path}"), format!(":/{repository}/{path}")]
+        .iter()
+        .any(|one| normal(one) == whole);
+    (!is_exact)
+        .then(|| short_line(&format!("Guessed {repository}:{path} for {name}, which may differ")))
 }
 
 async fn repositories(api: &impl Api, query: &Query) -> Result<Vec<String>, Failure> {

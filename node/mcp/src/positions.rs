@@ -7,11 +7,11 @@ use aeterna_node_api::navigation::{
 use aeterna_node_api::visitors::NOT_SIGNED_IN;
 
 use super::answer::{Answer, Group, Row};
-use super::api::{Api, Call, Failure, Location, ask};
+use super::api::{Api, Call, Failure, ask};
 use super::correct::first_page;
 use super::cursor::{Cursor, Digest, outdated};
 use super::definitions::{Names, container_heading, exact_query, split_list};
-use super::locate::locate;
+use super::locate::{guess, locate};
 use super::query::{filtered, split_name};
 use super::results::Content;
 use super::rows::{one_line, pieces};
@@ -168,7 +168,7 @@ async fn positions(
     answer: &mut Answer,
 ) -> Result<Vec<PositionParameters>, Failure> {
     let lines = match arguments.text("at") {
-        Some(at) => vec![of_line(api, arguments, at.trim()).await?],
+        Some(at) => vec![of_line(api, arguments, at.trim(), answer).await?],
         None => of_definitions(api, arguments, answer).await?,
     };
     let (_, name) = split_name(arguments.text("name").unwrap_or_default().trim());
@@ -185,6 +185,7 @@ async fn of_line(
     api: &impl Api,
     arguments: &Arguments,
     at: &str,
+    answer: &mut Answer,
 ) -> Result<PositionParameters, Failure> {
     if arguments.text("filter").is_some() {
         return Err(Failure("give `at` or `filter`, not both".to_owned()));
@@ -192,9 +193,11 @@ async fn of_line(
     let mut line = PositionParameters::of_line(at);
     // Answers leave out the repository if the query names it.
     if let (None, Some((path, number))) = (&line, at.rsplit_once(':'))
-        && let Some(Location { repository, path, .. }) = locate(api, path, None).await?
+        && let Some(found) = locate(api, path, None).await?
     {
-        line = PositionParameters::of_line(&format!("{repository}:{path}:{number}"));
+        answer.preface(guess(path, &found));
+        line =
+            PositionParameters::of_line(&format!("{}:{}:{number}", found.repository, found.path));
     }
     let line = line
         .ok_or_else(|| Failure(format!("`at` must be like owner/name:src/a.rs:40, not `{at}`")))?;

@@ -3,6 +3,7 @@
 use std::collections::{HashSet, VecDeque};
 
 use aeterna_index::search::{Intent, reads_as_sentence};
+use aeterna_node_api::order::{Order, OrderedSearch};
 use aeterna_node_api::origin::{FoundResult, Origin};
 use aeterna_node_api::pasted::{PastedKind, may_be_pasted};
 use aeterna_node_api::qualified::{QualifiedName, take_definitions};
@@ -104,13 +105,13 @@ async fn search(
     let may_have_related =
         Intent::from(query) == Intent::Either || QualifiedName::in_query(query).is_some();
     if parameters.mode.is_some() || !may_have_related {
-        return ask(api, content, parameters).await;
+        return ask(api, query, content, parameters).await;
     }
     parameters.mode = Some(SearchMode::Exact);
-    match ask(api, content, parameters.clone()).await {
+    match ask(api, query, content, parameters.clone()).await {
         // `aeterna mcp` may be newer than its server. A server that rejects `mode` always searches exactly.
         Err(Failure(text)) if text.contains("unknown field `mode`") => {
-            ask(api, content, SearchParameters { mode: None, ..parameters }).await
+            ask(api, query, content, SearchParameters { mode: None, ..parameters }).await
         }
         found => found,
     }
@@ -118,10 +119,15 @@ async fn search(
 
 async fn ask(
     api: &impl Api,
+    query: &Query,
     content: Content,
     parameters: SearchParameters,
 ) -> Result<(SearchAnswer, Vec<Origin>), Failure> {
+    let order = Order::of(query);
     let json = match content {
+        _ if order == Order::Oldest => {
+            api.search_ordered(OrderedSearch::new(parameters, order)).await?
+        }
         Content::Folded(_) => api.search_folded(parameters).await?,
         Content::Lines(_) | Content::None => api.ask(Call::Search(Box::new(parameters))).await?,
     };

@@ -52,12 +52,25 @@ pub fn matches(result: &SearchResult, context: impl Into<Context>) -> Group<Vec<
     })
 }
 
+/// Returns all lines of a passage except blank ones.
+pub fn passage(result: &SearchResult) -> Group<Vec<Row>> {
+    let mut group = matches(result, u64::MAX);
+    group.rows.retain(|row| row.line.is_none_or(|line| row.text.trim_end() != format!("{line}-")));
+    group
+}
+
 /// Like [`matches()`], with the package and its version after each line.
 pub fn dependencies(result: &FoundResult, context: Context) -> Group<Vec<Row>> {
     let mut group = matches(result, context);
     for row in &mut group.rows {
-        if let Some(found) = row.line.and_then(|line| result.dependencies_in(line.into())) {
-            row.text += &format!(" [{}]", short_line(&found));
+        let Some(line) = row.line else { continue };
+        let Some(found) = result.dependencies_in(line.into()) else { continue };
+        let found = short_line(&found);
+        let package = found.split(" (").next().unwrap_or_default();
+        // A line of `go.mod` says nothing that its description lacks.
+        match row.text.trim_end_matches(" // indirect") == format!("{line}:{package}") {
+            true => row.text = format!("{line}:{found}"),
+            false => row.text += &format!(" [{found}]"),
         }
     }
     group

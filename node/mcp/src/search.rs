@@ -1,10 +1,10 @@
 //! The tool `search`, which runs a query exactly, as a phrase, as pasted text or as a question.
 
-use aeterna_index::search::Intent;
+use aeterna_index::search::{Intent, reads_as_sentence};
 use aeterna_node_api::reading::phrase_of_words;
 use aeterna_node_api::report::total;
 use aeterna_node_api::search::{Count, Relation, SearchResult};
-use aeterna_query::{Query, TokenKind};
+use aeterna_query::Query;
 
 use super::answer::Answer;
 use super::api::{Api, Failure};
@@ -18,7 +18,6 @@ use super::results::{Content, Page, Results, best_answers, pasted, sample};
 const ENOUGH_FILES: usize = 3;
 /// Number of files shown for a question without `patterntype:question`, including files with exact matches.
 const ANSWERS: i64 = 5;
-const QUESTION_WORDS: [&str; 7] = ["how", "what", "when", "where", "which", "who", "why"];
 
 pub async fn search(
     api: &impl Api,
@@ -58,7 +57,7 @@ async fn as_question(
 ) -> Result<Option<Page>, Failure> {
     match Intent::from(query) {
         Intent::Question => return Ok(Some(Page::first(api, query, content).await?)),
-        Intent::Either if begins_like_a_question(query) => {}
+        Intent::Either if reads_as_sentence(query) => {}
         Intent::Either | Intent::Exact => return Ok(None),
     }
     if let Some((phrase, _)) = phrase_of_words(query)
@@ -69,13 +68,6 @@ async fn as_question(
     // Errors are ignored here; the exact search that follows reports them.
     let page = best_answers(api, query, ANSWERS).await.ok();
     Ok(page.filter(|page| !page.found.related.is_empty()))
-}
-
-fn begins_like_a_question(query: &Query) -> bool {
-    let is_text = |kind| matches!(kind, TokenKind::Word | TokenKind::Quoted | TokenKind::Regex);
-    let first =
-        query.tokens().into_iter().find(|token| is_text(token.kind)).map(|token| token.text);
-    first.is_some_and(|first| QUESTION_WORDS.iter().any(|word| word.eq_ignore_ascii_case(first)))
 }
 
 /// Returns the matches of a query. If its words do not occur as a phrase and match few files, files that contain most

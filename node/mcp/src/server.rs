@@ -1,5 +1,6 @@
 //! The MCP server, which lists the tools and runs them.
 
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use aeterna_node_api::visitors::SIGN_IN_HINT;
@@ -22,16 +23,18 @@ use super::definitions::{definitions, split_list};
 use super::files;
 use super::follow_up::{with_owners_uses, with_uses};
 use super::listing::View;
-use super::locate::{Written, all_repositories, locate, normal, repository_of};
+use super::locate::{Written, all_repositories, guess, locate, normal, repository_of};
 use super::mistyped::{similar_repository, suggestions};
 use super::origins::refuse_pull_request;
+use super::outline::outline;
 use super::positions;
 use super::query::tool_query;
 use super::references::references;
 use super::results::Content;
 use super::rows::Context;
 use super::search::{list, search};
-use super::tools::{Arguments, TOOLS, Task, ToolSpec};
+use super::tools::{Arguments, INSTRUCTIONS, LOCAL_INSTRUCTIONS, TOOLS, Task, ToolSpec};
+use super::worktrees::Whereabouts;
 
 /// How long a call may take: clients give up after a minute.
 const CALL_TIME: Duration = Duration::from_secs(50);
@@ -39,11 +42,12 @@ const CALL_TIME: Duration = Duration::from_secs(50);
 #[derive(Clone, Debug)]
 pub struct Tools<A> {
     api: A,
+    whereabouts: Arc<Mutex<Whereabouts>>,
 }
 
 impl<A: Api> Tools<A> {
     pub fn new(api: A) -> Self {
-        Self { api }
+        Self { api, whereabouts: Arc::default() }
     }
 
     async fn call(
@@ -53,11 +57,36 @@ impl<A: Api> Tools<A> {
         limit: Duration,
     ) -> Result<String, Failure> {
         let arguments = tool.arguments(arguments)?;
-        timeout(limit, self.run(tool, &arguments)).await.unwrap_or_else(|_| {
+        timeout(limit, self.run_in_worktree(tool, arguments)).await.unwrap_or_else(|_| {
             Err(Failure(format!(
                 "no answer within {} s: narrow the query, for example by repo:owner/name",
                 limit.as_secs()
             )))
+        })
+    }
+
+    fn whereabouts(&self) -> MutexGuard<'_, Whereabouts> {
+        self.whereabouts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn run_in_worktree(
+        &self,
+        tool: &ToolSpec,
+        mut arguments: Arguments,
+    ) -> Result<String, Failure> {
+        let mut moved = None;
+        if let Some(start) = self.api.local_folder() {
+            let last = self.whereabouts().clone();
+            let choice = last.choose(&self.api, start, &arguments).await?;
+            if choice.has_moved {
+                *self.whereabouts() = choice.whereabouts.clone();
+            }
+            moved = choice.apply(&self.api, &mut arguments).await?.map(Self::new);
+        }
+        let outcome = Box::pin(moved.as_ref().unwrap_or(self).run(tool, &arguments)).await;
+        outcome.map_err(|failure| match &arguments.worktree {
+            Some(worktree) => Failure(format!("{worktree}\n{failure}")),
+            None => failure,
         })
     }
 
@@ -80,7 +109,8 @@ impl<A: Api> Tools<A> {
                         with_owners: matches!(then, Some(Task::References)),
                     },
                 };
-                let query = tool_query(text("query"));
+                let query =
+                    tool_query(text("query")).with_oldest_first(arguments.wants_oldest_first());
                 let around = context.before.max(context.after);
                 let content = match arguments.folds_copies() {
                     true => Content::Folded(around),
@@ -100,9 +130,8 @@ impl<A: Api> Tools<A> {
             }
             Task::Read | Task::Blame => {
                 let lines = arguments.text("lines");
-                let read = |location, written: Option<String>| async move {
+                let read = |location, written: Option<String>, answer| async move {
                     let lines = lines.or(written.as_deref());
-                    let answer = answer_for(arguments);
                     match tool.task {
                         Task::Blame => blame(api, location, lines, answer, from).await,
                         _ => files::file(api, location, lines, answer, from).await,
@@ -145,11 +174,17 @@ impl<A: Api> Tools<A> {
             let view = View::Matches { context: Context::default(), with_owners: false };
             return list(&self.api, &all_repositories(), view, answer, from).await;
         };
-        let list = |location, _| async move {
-            let answer = answer_for(arguments);
+        let list = |location: Location, _, answer: Answer| async move {
             match files::glob(&location) {
                 Some(query) => list(&self.api, &query, View::Paths, answer, from).await,
-                None => files::folder(&self.api, location, answer, from).await,
+                None => {
+                    match files::folder(&self.api, location.clone(), answer.clone(), from).await {
+                        Err(Failure(text)) if text.ends_with(" file, not a folder") => {
+                            outline(&self.api, location, answer, from).await
+                        }
+                        listed => listed,
+                    }
+                }
             }
         };
         self.at_path(path, true, arguments, list).await
@@ -160,18 +195,20 @@ impl<A: Api> Tools<A> {
             Some(path) => path.to_owned(),
             None => repository_of(&self.api, revisions(arguments).1.unwrap_or_default()).await?,
         };
-        let show = |location| commit(&self.api, location, arguments, answer_for(arguments), from);
+        let show = |location, answer| commit(&self.api, location, arguments, answer, from);
         let Written { name, revision, .. } = Written::new(&path);
         refuse_pull_request(revision.as_deref())?;
         let mut exact = files::location(&name, None);
         exact.path = normal(&exact.path);
-        match show(exact).await {
+        match show(exact, answer_for(arguments)).await {
             Err(failure) if is_of_repository(&failure) && !name.contains(':') => {
                 let advice = "for a deleted file, write `owner/name:path`";
                 let hint = sign_in_hint(&failure);
                 let missing =
                     Failure(format!("no repository, file or folder `{name}`{hint}; {advice}"));
-                show(locate(&self.api, &name, None).await?.ok_or(missing)?).await
+                let meant = locate(&self.api, &name, None).await?.ok_or(missing)?;
+                let answer = answer_at(arguments, &name, &meant);
+                show(meant, answer).await
             }
             outcome => outcome,
         }
@@ -183,20 +220,22 @@ impl<A: Api> Tools<A> {
         path: &str,
         is_folder: bool,
         arguments: &Arguments,
-        run: impl Fn(Location, Option<String>) -> F,
+        run: impl Fn(Location, Option<String>, Answer) -> F,
     ) -> Result<String, Failure> {
         let exact = files::location(path, arguments.text("revision"));
-        let failure = match run(exact.clone(), None).await {
+        let failure = match run(exact.clone(), None, answer_for(arguments)).await {
             Ok(text) => return Ok(text),
             Err(failure) => failure,
         };
         let Written { name, lines, revision } = Written::new(path);
         let revision = exact.revision.as_deref().or(revision.as_deref());
         let (failure, meant) = match locate(&self.api, &name, revision).await? {
-            Some(meant) if meant != exact => match run(meant.clone(), lines).await {
-                Ok(text) => return Ok(text),
-                Err(failure) => (failure, Some(meant)),
-            },
+            Some(meant) if meant != exact => {
+                match run(meant.clone(), lines, answer_at(arguments, &name, &meant)).await {
+                    Ok(text) => return Ok(text),
+                    Err(failure) => (failure, Some(meant)),
+                }
+            }
             same => (failure, same),
         };
         let (problem, repository, path) = match meant {
@@ -235,7 +274,16 @@ fn is_of_path(Failure(text): &Failure) -> bool {
 
 fn answer_for(arguments: &Arguments) -> Answer {
     let mut answer = Answer::new(arguments.tokens());
+    answer.may_be_brief = arguments.text("tokens").is_none();
+    answer.preface(arguments.worktree.clone());
     arguments.ignored().into_iter().for_each(|note| answer.note(note));
+    answer
+}
+
+/// Starts the answer for a location that a name has led to.
+fn answer_at(arguments: &Arguments, name: &str, location: &Location) -> Answer {
+    let mut answer = answer_for(arguments);
+    answer.preface(guess(name, location));
     answer
 }
 
@@ -244,6 +292,10 @@ impl<A: Api> ServerHandler for Tools<A> {
         let server = Implementation::new("aeterna", env!("CARGO_PKG_VERSION"));
         ServerConfig::new(ServerCapabilities::builder().enable_tools().build())
             .with_server_info(server.with_title("Aeterna Code Search"))
+            .with_instructions(match self.api.local_folder() {
+                Some(_) => format!("{INSTRUCTIONS} {LOCAL_INSTRUCTIONS}"),
+                None => INSTRUCTIONS.to_owned(),
+            })
     }
 
     async fn list_tools(

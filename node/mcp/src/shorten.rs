@@ -17,12 +17,27 @@ fn exceeds(rows: &[Row], cap: usize) -> bool {
 
 /// Moves the best `cap` lines of a long file to the front.
 pub fn best_first(worths: &LineWorths, rows: Vec<Row>, cap: usize) -> Vec<Row> {
+    heaviest_first(rows, cap, |row| worth(worths, row))
+}
+
+/// Like [`best_first`], but a line with more of the query's words outweighs a definition.
+pub fn most_words_first(
+    result: &SearchResult,
+    worths: &LineWorths,
+    rows: Vec<Row>,
+    cap: usize,
+) -> Vec<Row> {
+    let texts = matched_texts(result);
+    let words = |row: &Row| row.line.and_then(|line| texts.get(&line)).map(HashSet::len);
+    heaviest_first(rows, cap, |row| (words(row), worth(worths, row)))
+}
+
+fn heaviest_first<W: Ord>(rows: Vec<Row>, cap: usize, weight: impl Fn(&Row) -> W) -> Vec<Row> {
     if !exceeds(&rows, cap) {
         return rows;
     }
-    let weight = |index: &usize| worth(worths, &rows[*index]);
     let mut order: Vec<usize> = (0..rows.len()).collect();
-    order.sort_by_key(|index| Reverse(weight(index)));
+    order.sort_by_key(|index| Reverse(weight(&rows[*index])));
     let best: HashSet<usize> = order.into_iter().take(cap).collect();
     let mut numbered: Vec<(usize, Row)> = rows.into_iter().enumerate().collect();
     numbered.sort_by_key(|(index, _)| !best.contains(index));
@@ -172,7 +187,8 @@ mod tests {
     #[test]
     fn a_cursor_leads_to_the_omitted_rows() {
         let file = long_file(40, 0, 0);
-        let cursor = |rows| Cursor { results: 7, rows, digest: 1, is_for_one_file: true };
+        let cursor =
+            |rows| Cursor { results: 7, rows, digest: 1, is_for_one_file: true, is_brief: false };
         let shown = |context| {
             let mut rows = matches(&file, 0).rows;
             shorten(&mut rows, 10, context, cursor);

@@ -38,6 +38,11 @@ pub struct Source {
 }
 
 impl Source {
+    pub async fn of_text(language: Language, text: String) -> Result<Self, Failure> {
+        let parsed = spawn_blocking(move || Self::parse(language, text)).await;
+        parsed.map_err(|error| Failure(format!("the parser failed: {error}")))?
+    }
+
     fn parse(language: Language, text: String) -> Result<Self, Failure> {
         let limits = Limits { size: MAX_BYTES, symbols: MAX_DEFINITIONS, ..Limits::default() };
         let symbols = Extractor::new()
@@ -157,9 +162,7 @@ impl Sources {
 }
 
 async fn fetch(api: &impl Api, location: Location, language: Language) -> Result<Source, Failure> {
-    let file = files::fetch(api, location).await?;
-    let parsed = spawn_blocking(move || Source::parse(language, file.content)).await;
-    parsed.map_err(|error| Failure(format!("the parser failed: {error}")))?
+    Source::of_text(language, files::fetch(api, location).await?.content).await
 }
 
 #[cfg(test)]

@@ -21,7 +21,7 @@ pub struct ToolSpec {
 pub enum Task {
     Search,
     Read,
-    /// Lists repositories or files.
+    /// Lists repositories, files, or the definitions of a file.
     List,
     Definitions,
     References,
@@ -55,6 +55,14 @@ const fn required(name: &'static str, description: &'static str) -> Argument {
     Argument { name, description, kind: Kind::Required }
 }
 
+/// Some clients show an agent only this text until it asks for a tool.
+pub const INSTRUCTIONS: &str = "Indexed code search; use it in place of grep. If you know a name, `definitions` prints its \
+    code and `references` its callers. If not, give `search` a whole English sentence, a log line or a trace. For exact text \
+    or a /regex/, `then: \"definitions\"` adds the functions around it. Narrow with `repo:owner/name -is:test`. `list` \
+    outlines a file, so that you can `read` only some lines. A note `stale` names repositories that may be outdated.";
+pub const LOCAL_INSTRUCTIONS: &str = "Your edits are found at once. After moving to another git worktree, give an absolute \
+    path (in a query or filter: `path:/absolute/folder`); later calls stay there.";
+
 const IMPLEMENTATIONS: &str = "implementations";
 
 const CONTEXT: Argument =
@@ -73,12 +81,17 @@ const AFTER_DEFINITIONS: Argument = Argument {
 };
 const COPIES: Argument =
     Argument { name: "copies", description: "Unfold", kind: Kind::Choice(&["all"]) };
+const ORDER: Argument = Argument {
+    name: "order",
+    description: "Of the history",
+    kind: Kind::Choice(&["newest", "oldest"]),
+};
 const TOKENS: Argument = Argument {
     name: "tokens",
     description: "Default 4000",
     kind: Kind::Number(MIN_TOKENS, MAX_TOKENS),
 };
-const CURSOR: Argument = text("cursor", "To continue");
+const CURSOR: Argument = text("cursor", "");
 const REVISION: Argument = text("revision", "Branch, tag or commit");
 const FILE: Argument = required("file", "`owner/name:path`");
 const LINES: Argument = text("lines", "E.g. 40-80");
@@ -100,13 +113,14 @@ pub const TOOLS: [ToolSpec; 8] = [
                 Open pull requests: `pr:open`, `pr:7` (`added:`). \
                 Paste a log line or trace to get its lines, or ask in English for passages (`patterntype:question`: more). \
                 These are marked `(related…)`; other results are exact. Any tool's answer is complete unless it has a cursor or a note \
-                `incomplete`",
+                `incomplete`. Without `tokens`, broad searches are brief",
         arguments: &[
             required("query", "The query"),
             CONTEXT,
             BEFORE,
             AFTER_SEARCH,
             COPIES,
+            ORDER,
             TOKENS,
             CURSOR,
         ],
@@ -120,7 +134,7 @@ pub const TOOLS: [ToolSpec; 8] = [
     ToolSpec {
         task: Task::List,
         name: "list",
-        description: "List a folder, the files that match a glob, or without a path all repositories",
+        description: "List a folder, a glob's files, a file's outline, or without a path all repositories",
         arguments: &[
             text("path", "`owner/name:src`, `owner/name:**/*.rs`"),
             REVISION,
@@ -192,6 +206,7 @@ impl ToolSpec {
     pub fn tool(&self) -> Tool {
         let properties = self.arguments.iter().map(|argument| {
             let schema = match argument.kind {
+                Kind::Text if argument.description.is_empty() => json!({"type": "string"}),
                 Kind::Required | Kind::Text => {
                     json!({"type": "string", "description": argument.description})
                 }
@@ -232,7 +247,7 @@ impl ToolSpec {
                 _ => return Err(Failure(format!("`{name}` must be a text or a number"))),
             }
         }
-        let arguments = Arguments { checked, unknown };
+        let arguments = Arguments { checked, unknown, worktree: None };
         for argument in self.arguments {
             let given = arguments.text(argument.name);
             match argument.kind {
@@ -268,6 +283,8 @@ impl ToolSpec {
 pub struct Arguments {
     checked: Vec<(&'static str, String)>,
     unknown: Vec<String>,
+    /// The line that names the worktree to which the paths refer.
+    pub worktree: Option<String>,
 }
 
 impl Arguments {
@@ -279,6 +296,11 @@ impl Arguments {
     pub fn text(&self, name: &str) -> Option<&str> {
         let found = self.checked.iter().find(|(other, _)| *other == name);
         found.map(|(_, text)| text.as_str()).filter(|text| !text.trim().is_empty())
+    }
+
+    pub fn replace(&mut self, name: &'static str, text: String) {
+        self.checked.retain(|(other, _)| *other != name);
+        self.checked.push((name, text));
     }
 
     fn number(&self, name: &str) -> Option<u64> {
@@ -303,6 +325,10 @@ impl Arguments {
     /// `then` reads the code around the matching lines, in which copies may differ.
     pub fn folds_copies(&self) -> bool {
         self.text(COPIES.name).is_none() && self.then().is_none()
+    }
+
+    pub fn wants_oldest_first(&self) -> bool {
+        self.text(ORDER.name) == Some("oldest")
     }
 
     pub fn wants_implementations(&self) -> bool {

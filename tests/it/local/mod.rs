@@ -1,5 +1,6 @@
 //! Tests of the commands that search the files on disk through the local server.
 
+mod agents;
 mod changes;
 mod counts;
 mod exactness;
