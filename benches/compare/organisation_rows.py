@@ -12,6 +12,7 @@ from statistics import fmean, median
 from typing import Any
 from urllib.parse import urlencode
 
+from organisation_agents import Task, characters, read_tasks
 from organisation_calls import Calls
 from organisation_corpus import (
     BASE64_FILE_BYTES,
@@ -194,6 +195,17 @@ class Measurement:
         yield "first lookup of a call", [f"{fmean(passes[0] for passes in one):.1f} ms" for one in times]
         yield "repeated lookup", [f"{fmean(median(passes[1:]) for passes in one):.1f} ms" for one in times]
 
+    def agents(self) -> Lines:
+        tasks = read_tasks()
+        theirs = [task.with_ripgrep(tool(self.ripgrep), self.organisation.unpacked / "tree") for task in tasks]
+        ours = [[task.with_tools(server) for task in tasks] for server in self.serve(self.variant)]
+        for number, task in enumerate(tasks):
+            cells = [ratio(characters(one[number]), characters(theirs[number]), "characters") for one in ours]
+            yield f"{task.question} ({len(task.tools)} ÷ {len(task.grep)} calls)", cells
+        yield "tasks that the tools answer", [f"{sum(map(Task.is_answered, tasks, one))} of {len(tasks)}" for one in ours]
+        yield "calls, tools ÷ ripgrep", [ratio(sum(map(len, one)), sum(map(len, theirs)), "calls") for one in ours]
+        yield "output, tools ÷ ripgrep", [ratio(sum(map(characters, one)), sum(map(characters, theirs)), "characters") for one in ours]
+
     def evicted(self) -> Lines:
         names = self.samples.names[:FEW_NAMES]
         # A server may remember a fault, so another one gives the warm figure.
@@ -331,4 +343,5 @@ ROWS: dict[str, Callable[[Measurement], Lines]] = {
     "copies": Measurement.copies,
     "answers": Measurement.answers,
     "imports": Measurement.imports,
+    "agents": Measurement.agents,
 }
