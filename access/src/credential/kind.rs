@@ -261,8 +261,7 @@ impl Kind {
                         "the key has a passphrase; remove it from a copy with `ssh-keygen -p -N '' -f FILE`",
                     ));
                 }
-                // ssh refuses a key without a final line break.
-                Ok(Secret::new(format!("{text}\n")))
+                Ok(with_line_feeds(text))
             }
             Self::Password { .. } | Self::OAuth { .. } => {
                 match text.contains(|c: char| c.is_control()) {
@@ -274,6 +273,13 @@ impl Kind {
             }
         }
     }
+}
+
+/// Ends each line of a private key with a line feed. ssh refuses a key with CR LF, with indented lines, or without a
+/// final line break.
+pub(super) fn with_line_feeds(key: &str) -> Secret {
+    let lines = key.split(['\r', '\n']).map(str::trim).filter(|line| !line.is_empty());
+    Secret::new(lines.flat_map(|line| [line, "\n"]).collect::<String>())
 }
 
 pub(super) fn invalid(reason: &str) -> CredentialError {

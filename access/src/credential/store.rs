@@ -371,7 +371,9 @@ impl IdentityStore {
         Ok(match kind {
             Kind::Password { user } => basic(user.as_ref(), secret),
             Kind::SshKey { known_hosts } => {
-                LoginSecret::SshKey { key: secret, known_hosts: known_hosts.clone() }
+                // Earlier releases stored keys with the line breaks that they arrived with.
+                let key = super::kind::with_line_feeds(secret.expose());
+                LoginSecret::SshKey { key, known_hosts: known_hosts.clone() }
             }
             Kind::GithubApp { app_id, api_url } => {
                 let token = self.exchange.app_token(one, (*app_id, api_url), &secret, remote.path);

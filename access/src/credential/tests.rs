@@ -281,3 +281,21 @@ async fn a_rotation_needs_no_change_of_a_credential() {
     assert_eq!(writes_after_an_hour(Outage::None).await, 2, "the first node must not undo it");
     assert_eq!(given(&with_keys(&[NEW]), "a", remote).await.as_deref(), Some("hunter2"));
 }
+
+#[tokio::test]
+async fn ssh_gets_a_key_with_line_feeds_however_it_was_stored() {
+    let key = "-----BEGIN PRIVATE KEY-----\nAA==\n-----END PRIVATE KEY-----\n";
+    for line_break in ["\r\n", "\r", " \n  "] {
+        let (store, pasted) = (node(&Shared::default()), key.replace('\n', line_break));
+        let kind = Kind::SshKey { known_hosts: None };
+        assert_eq!(kind.normalized(&Secret::new(pasted.as_str())).unwrap().expose(), key);
+        let new = NewCredential { kind, ..password("git.example.com", key) };
+        store.add("acme", new, "ann").await.unwrap();
+        let changed = store.change(|all| {
+            all[0].given.secret = SecretLocation::Stored(Secret::new(pasted.as_str()));
+            Ok(())
+        });
+        changed.await.unwrap();
+        assert_eq!(given(&store, "acme", remote(Protocol::Ssh, "a/b")).await.unwrap(), key);
+    }
+}
