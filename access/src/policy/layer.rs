@@ -134,6 +134,10 @@ impl ActionPolicies {
 }
 
 impl Layer {
+    pub(super) fn has_permit(&self) -> bool {
+        self.policies.policies().any(|policy| policy.effect() == Effect::Permit)
+    }
+
     pub(super) fn evaluate(&self, authorizer: &Authorizer, question: &DecisionInput) -> Verdict {
         let response =
             authorizer.is_authorized(&question.request, &self.policies, &question.entities);

@@ -244,6 +244,27 @@ impl PolicyEvaluator {
         named.chain([DEVELOPER, LEAD, ADMINISTRATOR, OPERATOR]).collect()
     }
 
+    /// Returns whether the scope of any `permit` for an action includes the caller. If not, the action is denied on every
+    /// resource.
+    #[doc(hidden)]
+    pub fn has_permit_for(&self, caller: &Actor, action: Action) -> bool {
+        let Some(policies) = self.actions.get(&action) else { return false };
+        let is_included = |caller: &Actor| {
+            self.known.of(caller, |caller| self.types.principal(caller)).is_ok_and(|known| {
+                let mut layers = policies.layers.iter();
+                layers.any(|layer| {
+                    layer.subject.includes(&known.principal.folded) && layer.has_permit()
+                })
+            })
+        };
+        match caller.required_memberships() {
+            Some(required) => {
+                required.iter().all(|one| is_included(&caller.with_memberships(one.clone())))
+            }
+            None => is_included(caller),
+        }
+    }
+
     /// Returns whether a `permit` names the visitor, or lets visitors find one of the sample repositories.
     pub fn permits_visitors(&self) -> bool {
         *self.permits_visitors.get_or_init(|| {
