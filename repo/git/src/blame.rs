@@ -1,6 +1,6 @@
 //! Finds the commit that last changed each line of a file, like `git blame`.
 //!
-//! Unlike gix's blame, which either completes or fails, this returns a partial result at the deadline.
+//! Unlike gix's blame, which either completes or fails, this stops at a deadline, and can be continued.
 
 use std::collections::{BinaryHeap, HashMap, HashSet};
 use std::ops::Range;
@@ -13,7 +13,7 @@ use gix::hash::ObjectId;
 
 use super::GitError;
 use super::commit::CommitSummary;
-use super::file_log::{Version, Versions};
+use super::file_log::{Position, Version, Versions};
 use super::ignored_commits::Lines;
 use super::line_diff::hunks;
 use super::tree::Trees;
@@ -34,6 +34,8 @@ pub struct Blame {
 pub struct LineOrigins {
     pub origins: Vec<Origin>,
     pub lines: Vec<BlamedRange>,
+    /// Whether the deadline has left lines without an origin that a further attempt may find.
+    pub is_unfinished: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,7 +58,7 @@ pub struct BlamedRange {
 }
 
 impl From<LineOrigins> for Blame {
-    fn from(LineOrigins { origins, lines }: LineOrigins) -> Self {
+    fn from(LineOrigins { origins, lines, .. }: LineOrigins) -> Self {
         Self {
             commits: origins.into_iter().map(|origin| origin.commit).collect(),
             lines: lines.into_iter().map(|range| (range.lines, range.origin)).collect(),
@@ -80,76 +82,117 @@ pub fn blame(
     commit: ObjectId,
     until: Instant,
 ) -> Result<Blame, GitError> {
-    line_origins(trees, path, commit, &HashSet::new(), until).map(Blame::from)
+    let walk = BlameWalk::new(trees, path, commit)?.advance(trees, &HashSet::new(), until)?;
+    Ok(walk.origins().into())
 }
 
-/// A line that an `ignored` commit changed gets the origin of the line that it resembles, if there is one.
-pub fn line_origins(
-    trees: &mut Trees<'_, '_>,
-    path: &[u8],
-    commit: ObjectId,
-    ignored: &HashSet<ObjectId>,
-    until: Instant,
-) -> Result<LineOrigins, GitError> {
-    let mut versions = Versions::new(trees, true);
-    let Some(first) = versions.read((commit, path.into()))? else {
-        return Ok(LineOrigins::default());
-    };
-    let mut texts = Texts::default();
-    let count = match first.object {
-        Some(id) => texts.read(versions.trees, id)?.map_or(0, |text| line_count(&text)),
-        None => 0,
-    };
-    let mut found: Vec<(Option<usize>, u32)> = vec![(None, 0); count as usize];
-    let mut origins = Vec::new();
-    let all = (0..count).map(|number| Line { number, here: number, replaced: None });
-    let mut open = HashMap::from([(first.position(), all.collect::<Vec<Line>>())]);
-    let mut queue = BinaryHeap::from([first]);
-    while !open.is_empty()
-        && Instant::now() < until
-        && let Some(version) = queue.pop()
-    {
-        // Skip a version that was queued twice and has already been compared.
-        let Some(mut lines) = open.remove(&version.position()) else { continue };
-        let (parents, are_all_there) = versions.parents(&version)?;
-        let previous = parents.iter().find(|parent| parent.object.is_some()).map(Version::position);
-        let mut taken = vec![Vec::new(); parents.len()];
-        if let Some(same) = parents.iter().position(|parent| parent.object == version.object) {
-            taken[same] = std::mem::take(&mut lines);
+/// The state of a blame between two deadlines.
+#[derive(Default)]
+pub struct BlameWalk {
+    /// For each line, the index of its origin and the line that it replaced.
+    found: Vec<(Option<usize>, u32)>,
+    origins: Vec<Origin>,
+    /// The lines without an origin, by the commit and path that they have been followed to.
+    open: Vec<(ObjectId, Vec<u8>, Vec<Line>)>,
+}
+
+impl BlameWalk {
+    pub fn new(trees: &mut Trees<'_, '_>, path: &[u8], commit: ObjectId) -> Result<Self, GitError> {
+        let first = Versions::new(trees, true).read((commit, path.into()))?;
+        let Some(id) = first.and_then(|first| first.object) else { return Ok(Self::default()) };
+        let count = Texts::default().read(trees, id)?.map_or(0, |text| line_count(&text));
+        let all = (0..count).map(|number| Line { number, here: number, replaced: None });
+        Ok(Self {
+            found: vec![(None, 0); count as usize],
+            origins: Vec::new(),
+            open: vec![(commit, path.to_vec(), all.collect())],
+        })
+    }
+
+    pub fn line_count(&self) -> usize {
+        self.found.len()
+    }
+
+    /// Follows the lines until each has its origin, or the deadline passes. A line that an `ignored` commit changed gets
+    /// the origin of the line that it resembles, if there is one.
+    pub fn advance(
+        mut self,
+        trees: &mut Trees<'_, '_>,
+        ignored: &HashSet<ObjectId>,
+        until: Instant,
+    ) -> Result<Self, GitError> {
+        let (mut versions, mut texts) = (Versions::new(trees, true), Texts::default());
+        let (mut open, mut queue) = (HashMap::<Position, Vec<Line>>::new(), BinaryHeap::new());
+        for (commit, path, lines) in std::mem::take(&mut self.open) {
+            if let Some(version) = versions.read((commit, path.into()))? {
+                open.insert(version.position(), lines);
+                queue.push(version);
+            }
         }
-        // All parents get their unchanged lines before any gets similar ones.
-        for with_similar in [false].into_iter().chain(ignored.contains(&version.id).then_some(true))
+        let mut has_advanced = false;
+        'walk: while !open.is_empty()
+            && Instant::now() < until
+            && let Some(version) = queue.pop()
         {
-            for (parent, taken) in parents.iter().zip(&mut taken) {
-                let both = (parent, &version);
-                match texts.inherited(versions.trees, both, &mut lines, with_similar, until)? {
-                    Some(inherited) => taken.extend(inherited),
-                    // The comparison failed, so these lines stay unattributed.
-                    None => lines.clear(),
+            // Skip a version that was queued twice and has already been compared.
+            let Some(mut lines) = open.remove(&version.position()) else { continue };
+            let (parents, are_all_there) = versions.parents(&version)?;
+            let previous =
+                parents.iter().find(|parent| parent.object.is_some()).map(Version::position);
+            let mut taken = vec![Vec::new(); parents.len()];
+            if let Some(same) = parents.iter().position(|parent| parent.object == version.object) {
+                taken[same] = std::mem::take(&mut lines);
+            }
+            let uncompared = lines.clone();
+            // All parents get their unchanged lines before any gets similar ones.
+            for with_similar in
+                [false].into_iter().chain(ignored.contains(&version.id).then_some(true))
+            {
+                for (parent, taken) in parents.iter().zip(&mut taken) {
+                    let both = (parent, &version);
+                    match texts.inherited(versions.trees, both, &mut lines, with_similar, until)? {
+                        Some(inherited) => taken.extend(inherited),
+                        // A comparison that had all the time is not repeated, so that every walk ends.
+                        None if has_advanced && Instant::now() >= until => {
+                            open.insert(version.position(), uncompared);
+                            break 'walk;
+                        }
+                        // The comparison failed, so these lines stay unattributed.
+                        None => lines.clear(),
+                    }
                 }
             }
-        }
-        for (parent, taken) in parents.into_iter().zip(taken).filter(|(_, taken)| !taken.is_empty())
-        {
-            open.entry(parent.position()).or_default().extend(taken);
-            queue.push(parent);
-        }
-        if are_all_there && !lines.is_empty() {
-            for line in lines {
-                found[line.number as usize] = (Some(origins.len()), line.replaced.unwrap_or(0));
+            has_advanced = true;
+            for (parent, taken) in
+                parents.into_iter().zip(taken).filter(|(_, taken)| !taken.is_empty())
+            {
+                open.entry(parent.position()).or_default().extend(taken);
+                queue.push(parent);
             }
-            let previous = previous.map(|(id, path)| (id.to_string(), path.to_vec()));
-            origins.push(Origin { commit: version.about, previous });
+            if are_all_there && !lines.is_empty() {
+                for line in lines {
+                    self.found[line.number as usize] =
+                        (Some(self.origins.len()), line.replaced.unwrap_or(0));
+                }
+                let previous = previous.map(|(id, path)| (id.to_string(), path.to_vec()));
+                self.origins.push(Origin { commit: version.about, previous });
+            }
         }
+        self.open.extend(open.into_iter().map(|((id, path), lines)| (id, path.to_vec(), lines)));
+        Ok(self)
     }
-    let mut lines: Vec<BlamedRange> = Vec::new();
-    for (line, (origin, previous_line)) in (0..count).zip(found) {
-        match lines.last_mut() {
-            Some(last) if last.origin == origin => last.lines.end = line + 1,
-            _ => lines.push(BlamedRange { lines: line..line + 1, origin, previous_line }),
+
+    /// Returns the origins that have been found so far.
+    pub fn origins(&self) -> LineOrigins {
+        let mut lines: Vec<BlamedRange> = Vec::new();
+        for (line, (origin, previous_line)) in (0_u32..).zip(self.found.iter().copied()) {
+            match lines.last_mut() {
+                Some(last) if last.origin == origin => last.lines.end = line + 1,
+                _ => lines.push(BlamedRange { lines: line..line + 1, origin, previous_line }),
+            }
         }
+        LineOrigins { origins: self.origins.clone(), lines, is_unfinished: !self.open.is_empty() }
     }
-    Ok(LineOrigins { origins, lines })
 }
 
 fn line_count(text: &[u8]) -> u32 {

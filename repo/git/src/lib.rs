@@ -32,6 +32,7 @@ mod blame;
 mod bundle;
 mod changes;
 mod commit;
+mod commit_batch;
 mod commit_diffs;
 mod commit_graph;
 mod commit_log;
@@ -55,11 +56,13 @@ mod objects;
 mod own_files;
 mod packs;
 mod patch;
+mod pinned;
 mod progress;
 mod publicity;
 mod pull_requests;
 mod pushed;
 mod refs;
+mod reftable;
 mod remerge;
 mod remote;
 mod renames;
@@ -101,14 +104,15 @@ pub use tree::{Difference, Listing, Trees};
 #[doc(hidden)]
 pub use self::{
     ancestry::{Ancestry, MAX_ANCESTORS},
-    blame::line_origins,
+    blame::BlameWalk,
     bundle::{BundleContents, Git, install_pack, is_installed},
     changes::{Side, changed_files},
     commit::{details, node},
+    commit_batch::{CommitBatch, Original, Pace, read_commits},
     commit_diffs::read_commit,
     commit_graph::{CommitGraph, ancestor_keys, is_recent_ancestor},
     commit_log::commit_log,
-    fetch::{check, has_changed, remove_folder, usable},
+    fetch::{Wanted, check, fetch_wanted, has_changed, remove_folder, usable},
     file_log::{parse_cursor, path_log},
     folder_mirror::FolderMirror,
     history::new_changes,

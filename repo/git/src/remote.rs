@@ -449,9 +449,12 @@ impl Failure {
             return GitError::AuthenticationRequired { location, detail };
         }
         if stderr_has(&["host key verification failed"]) {
+            let command = remote
+                .login
+                .map_or_else(|| "add HOST".to_owned(), |login| format!("rotate {}", login.prefix));
             let detail = format!(
                 "{detail}; add the host's key to ~/.ssh/known_hosts of the user that runs the server, or to the \
-                 credential (--known-hosts)"
+                 credential with `aeterna credential {command} --known-hosts FILE`"
             );
             return GitError::AuthenticationRequired { location, detail };
         }

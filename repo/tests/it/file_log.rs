@@ -1,9 +1,9 @@
 //! Tests that compare the history of a file with `git log` and `git blame`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::time::{Duration, Instant};
 
-use aeterna_repo::git::{Trees, blame, file_log};
+use aeterna_repo::git::{Blame, BlameWalk, Trees, blame, file_log};
 use aeterna_testkit::Random;
 use gix::hash::ObjectId;
 
@@ -130,5 +130,31 @@ fn results_are_partial_after_the_deadline() {
         assert!(matches!(found.lines.as_slice(), [(_, None)]), "{found:?}");
         let log = file_log(trees, TEXT.as_bytes(), &[head], 10, late).unwrap();
         assert_eq!((log.commits.len(), log.next), (0, vec![head.to_string()]));
+    });
+}
+
+#[test]
+fn a_continued_blame_keeps_its_origins_and_finds_the_others() {
+    let origin = random_texts(2, 40);
+    with_trees(&origin, |trees, head| {
+        let commits = |found: Blame| -> Vec<Option<String>> {
+            let lines = found.lines.iter().flat_map(|(lines, at)| lines.clone().map(move |_| *at));
+            lines.map(|at| at.map(|at| found.commits[at].id.clone())).collect()
+        };
+        let expected = commits(blame(trees, TEXT.as_bytes(), head, soon()).unwrap());
+        for microseconds in [0, 500, 2_000, 8_000, 32_000] {
+            let walk = BlameWalk::new(trees, TEXT.as_bytes(), head).unwrap();
+            let until = Instant::now() + Duration::from_micros(microseconds);
+            let walk = walk.advance(trees, &HashSet::new(), until).unwrap();
+            assert!(microseconds > 0 || walk.origins().is_unfinished);
+            let whole = walk.advance(trees, &HashSet::new(), soon()).unwrap().origins();
+            assert!(!whole.is_unfinished);
+            // A walk gives up the lines of its first commit if that alone takes all the time.
+            let is_given_up =
+                whole.origins.first().is_none_or(|one| one.commit.id != head.to_string());
+            if microseconds == 0 || !is_given_up {
+                assert_eq!(commits(whole.into()), expected, "stopped after {microseconds} µs");
+            }
+        }
     });
 }

@@ -11,12 +11,13 @@ use gix::objs::tree::EntryKind;
 use super::revisions::{Resolved, Revisions, indexed, unknown};
 use crate::config::GitConfig;
 use crate::git::{
-    GitError, LineOrigins, MAX_BLAMED_BYTES, Mirror, PathLog, Trees, ignored_commits, line_origins,
+    BlameWalk, GitError, LineOrigins, MAX_BLAMED_BYTES, Mirror, PathLog, Trees, ignored_commits,
     parse_cursor, path_log,
 };
 use crate::manager::model::types::{FileContent, TreeEntry, TreeKind};
 use crate::manager::model::validation::{check_path, shortened};
 use crate::manager::state::ancestries::Ancestries;
+use crate::manager::state::blames::{BlameKey, UnfinishedBlames};
 use crate::manager::state::inner::Inner;
 use crate::manager::state::mirror_queue::MirrorQueue;
 use crate::repository::{Repository, State};
@@ -30,6 +31,7 @@ pub(crate) struct ReadRequest {
     revision: Option<String>,
     mirror: std::path::PathBuf,
     ancestries: Arc<Ancestries>,
+    blames: Arc<UnfinishedBlames>,
     repairs: Arc<MirrorQueue>,
     is_cluster: bool,
     git: GitConfig,
@@ -55,6 +57,7 @@ impl ReadRequest {
             repository,
             revision: wanted.map(str::to_owned),
             ancestries: Arc::clone(&inner.ancestries),
+            blames: Arc::clone(&inner.blames),
             repairs: Arc::clone(&inner.mirrors),
             is_cluster: inner.cluster.is_some(),
             git: inner.config.git.clone(),
@@ -235,7 +238,15 @@ impl ReadRequest {
             let lists: Vec<ObjectId> =
                 revisions.main_commit().into_iter().chain([at.commit]).collect();
             let ignored = ignored_commits(trees, &lists)?;
-            let mut blame = line_origins(trees, &self.path, at.commit, &ignored, until)?;
+            let (repository, path) = (self.repository.id, self.path.clone());
+            let key = BlameKey { repository, commit: at.commit, path, ignored };
+            let walk = match self.blames.take(&key) {
+                Some(walk) => walk,
+                None => BlameWalk::new(trees, &self.path, at.commit)?,
+            };
+            let walk = walk.advance(trees, &key.ignored, until)?;
+            let mut blame = walk.origins();
+            blame.is_unfinished = blame.is_unfinished && self.blames.keep(key, walk);
             revisions
                 .apply_mailmap(trees, blame.origins.iter_mut().map(|one| &mut one.commit.author))?;
             Ok(blame)

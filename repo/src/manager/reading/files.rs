@@ -113,7 +113,7 @@ impl Operations<'_> {
     }
 
     /// Returns the commit that last changed each line of a file. The history walk stops after a few seconds, so the
-    /// result may be partial.
+    /// result may be partial; the next call then continues it.
     pub async fn blame(
         &self,
         id: RepositoryId,

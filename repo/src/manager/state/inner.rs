@@ -14,6 +14,7 @@ use tokio::sync::Notify;
 use super::ancestries::Ancestries;
 use super::backlog::Backlog;
 use super::batch_queues::Batches;
+use super::blames::UnfinishedBlames;
 use super::comparisons::Comparisons;
 use super::counters::{MirrorCounters, UsageCounters};
 use super::git_remotes::GitRemotes;
@@ -74,6 +75,7 @@ pub(crate) struct Inner {
     pub(crate) forgotten: Mutex<ForgottenData>,
     pub(crate) mirrors_restored: MirrorCounters,
     pub(crate) ancestries: Arc<Ancestries>,
+    pub(crate) blames: Arc<UnfinishedBlames>,
     pub(crate) lineages: Lineages,
     pub(crate) usage: UsageCounters,
     pub(crate) place_parts: OnceLock<Arc<PartPlacer>>,
@@ -117,6 +119,7 @@ impl Inner {
             forgotten: Mutex::default(),
             mirrors_restored: MirrorCounters::default(),
             ancestries: Arc::default(),
+            blames: Arc::default(),
             lineages: Lineages::default(),
             usage: UsageCounters::default(),
             place_parts: OnceLock::new(),
