@@ -21,9 +21,11 @@ use super::GitError;
 use super::error::describe;
 use super::fetch::FetchContext;
 use super::mirror::{Mirror, sync_file, sync_folder};
+use super::objects::ObjectDb;
 use super::own_files::OwnFiles;
 use super::pushed::{note_loose, with_packs};
 use super::refs::{HEADS, RefSnapshot};
+use super::reftable::Reftable;
 
 /// Bytes copied between two checks for cancellation.
 const CHUNK: u64 = 16 << 20;
@@ -108,12 +110,23 @@ impl LocalSource {
     pub fn lacks(tree: &Path, inner: &Path) -> bool {
         let has = || {
             let repository = open_isolated(tree).ok().filter(|one| one.workdir().is_some())?;
-            if repository.head().ok()?.is_unborn() {
-                return Some(false);
-            }
-            Some(repository.head_tree().ok()?.lookup_entry_by_path(inner).ok()?.is_some())
+            let Some(head) = Self::open_for(tree, &[]).ok()?.refs.head else { return Some(false) };
+            let root = repository.find_commit(head).ok()?.tree().ok()?;
+            Some(root.lookup_entry_by_path(inner).ok()?.is_some())
         };
         has() == Some(false)
+    }
+
+    /// Fails if HEAD's commit is missing, as after the removal of a repository whose objects this one borrows.
+    pub fn check_head(&self) -> Result<(), GitError> {
+        let (Some(head), folders) = (self.refs.head, self.objects()) else { return Ok(()) };
+        if let Some((own, borrowed)) = folders.split_first()
+            && ObjectDb::open_with(own, borrowed, self.hash, 1)?.has(&head)
+        {
+            return Ok(());
+        }
+        let detail = format!("the commit {head} of HEAD is missing");
+        Err(GitError::Unreadable { location: self.location.clone(), detail })
     }
 
     pub fn refs(&self) -> &RefSnapshot {
@@ -134,15 +147,6 @@ impl LocalSource {
         let location = path.display().to_string();
         let failed = |error: gix::Error| refused(path, &error);
         let repository = open_isolated(path).map_err(&failed)?;
-        if let Some(format) = repository.config_snapshot().string("extensions.refStorage")
-            && !format.eq_ignore_ascii_case(b"files")
-        {
-            let detail = format!(
-                "its branches and tags are stored as {format}, which is not supported; \
-                 convert them with `git refs migrate --ref-format=files`"
-            );
-            return Err(GitError::Unreadable { location, detail });
-        }
         let common = repository.common_dir().to_owned();
         let own = common.join("objects");
         let mut notices = Vec::new();
@@ -151,9 +155,31 @@ impl LocalSource {
             Ok(alternates) => objects.extend(alternates),
             Err(error) => notices.push(format!("its alternates cannot be read: {error}")),
         }
-        let mut refs = RefSnapshot::default();
-        read_head(&repository, &mut refs).map_err(&failed)?;
-        read_refs(&repository, wants_remote, &mut refs, &mut notices).map_err(&failed)?;
+        let mut read = RefReader { wants_remote, refs: RefSnapshot::default(), unusable: 0 };
+        let format = repository
+            .config_snapshot()
+            .string("extensions.refStorage")
+            .map(|name| name.to_string().to_ascii_lowercase());
+        let unreadable = |detail| GitError::Unreadable { location: location.clone(), detail };
+        match format.as_deref() {
+            None | Some("files") => read.files(&repository).map_err(&failed)?,
+            Some("reftable") => read.reftable(&repository).map_err(|error| match error.kind() {
+                io::ErrorKind::PermissionDenied => {
+                    GitError::permission_denied(&location, &format!("reftable: {error}"))
+                }
+                _ => unreadable(format!("its reftable is unusable: {error}")),
+            })?,
+            Some(format) => {
+                return Err(unreadable(format!(
+                    "its branches and tags are stored as {format}, which is not supported; \
+                     convert them with `git refs migrate --ref-format=files`"
+                )));
+            }
+        }
+        let RefReader { refs, unusable, .. } = read;
+        if unusable > 0 {
+            notices.push(format!("{unusable} of its branches and tags cannot be read"));
+        }
         if repository.workdir().is_some() {
             notices.push(
                 "only commits are indexed: what a working tree holds beyond them is not found"
@@ -270,53 +296,59 @@ fn read_head(repository: &gix::Repository, refs: &mut RefSnapshot) -> Result<(),
     Ok(())
 }
 
-fn read_refs(
-    repository: &gix::Repository,
-    wants_remote: &dyn Fn(&[u8]) -> bool,
-    refs: &mut RefSnapshot,
-    notices: &mut Vec<String>,
-) -> Result<(), gix::Error> {
-    let platform = repository.references()?;
-    let mut unusable = 0usize;
-    for reference in platform.all()? {
-        let mut reference = match reference {
-            Ok(reference) => reference,
-            Err(error) if is_denied(&error) => return Err(error),
-            Err(_) => {
-                unusable += 1;
-                continue;
+struct RefReader<'a> {
+    wants_remote: &'a dyn Fn(&[u8]) -> bool,
+    refs: RefSnapshot,
+    unusable: usize,
+}
+
+impl RefReader<'_> {
+    fn files(&mut self, repository: &gix::Repository) -> Result<(), gix::Error> {
+        read_head(repository, &mut self.refs)?;
+        let platform = repository.references()?;
+        for reference in platform.all()? {
+            match reference {
+                Ok(mut reference) => self.add(reference.name().as_bstr().to_owned(), || {
+                    let direct = reference.try_id().map(|id| id.detach());
+                    direct.or_else(|| Some(reference.peel_to_id().ok()?.detach()))
+                }),
+                Err(error) if is_denied(&error) => return Err(error),
+                Err(_) => self.unusable += 1,
             }
-        };
-        let mut name: BString = reference.name().as_bstr().to_owned();
+        }
+        // A symbolic HEAD refers to one of the refs that were just read.
+        let refs = &mut self.refs;
+        refs.head = refs.head.or_else(|| refs.refs.get(refs.head_branch.as_ref()?).copied());
+        Ok(())
+    }
+
+    fn reftable(&mut self, repository: &gix::Repository) -> io::Result<()> {
+        let table = Reftable::open(
+            repository.common_dir(),
+            repository.git_dir(),
+            repository.object_hash(),
+        )?;
+        (self.refs.head_branch, self.refs.head) = (table.head_branch(), table.resolve(b"HEAD"));
+        table.names().for_each(|name| self.add(name.clone(), || table.resolve(name)));
+        Ok(())
+    }
+
+    fn add(&mut self, mut name: BString, resolve: impl FnOnce() -> Option<ObjectId>) {
         if let Some(tracking) = name.strip_prefix(b"refs/remotes/")
             && tracking
                 .split_once_str("/")
-                .is_some_and(|(remote, rest)| wants_remote(remote) && rest != b"HEAD")
+                .is_some_and(|(remote, rest)| (self.wants_remote)(remote) && rest != b"HEAD")
         {
             name = [HEADS, tracking].concat().into();
         }
         // As in git, a local branch wins over a remote-tracking one of the same name.
-        if !RefSnapshot::keeps(name.as_bstr()) || refs.refs.contains_key(&name) {
-            continue;
-        }
-        match reference.try_id().map(|id| id.detach()) {
-            Some(id) => drop(refs.refs.insert(name, id)),
-            None => match reference.peel_to_id() {
-                Ok(id) => drop(refs.refs.insert(name, id.detach())),
-                Err(_) => unusable += 1,
-            },
+        if RefSnapshot::keeps(name.as_bstr()) && !self.refs.refs.contains_key(&name) {
+            match resolve() {
+                Some(id) => _ = self.refs.refs.insert(name, id),
+                None => self.unusable += 1,
+            }
         }
     }
-    if unusable > 0 {
-        notices.push(format!("{unusable} of its branches and tags cannot be read"));
-    }
-    // A symbolic HEAD refers to one of the refs that were just read.
-    if let Some(branch) = &refs.head_branch
-        && refs.head.is_none()
-    {
-        refs.head = refs.refs.get(branch).copied();
-    }
-    Ok(())
 }
 
 fn list_mirror(mirror: &Mirror) -> Result<Files, GitError> {

@@ -142,7 +142,7 @@ impl Walk<'_> {
         for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
             self.file(&entry.path())?;
         }
-        let mut next = vec![folder.join("refs"), folder.join("worktrees")];
+        let mut next = Vec::from(["refs", "reftable", "worktrees"].map(|name| folder.join(name)));
         while let Some(folder) = next.pop() {
             let Some(folder) = self.unseen(&folder)? else { continue };
             for entry in fs::read_dir(folder).into_iter().flatten().flatten() {

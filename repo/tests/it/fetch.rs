@@ -318,7 +318,7 @@ fn files_that_may_not_be_read_are_named() {
 }
 
 #[test]
-fn the_error_for_a_reftable_repository_names_the_format() {
+fn a_missing_reftable_is_an_error() {
     let origin = Origin::with_file("a", "x");
     let config = "[core]\nrepositoryformatversion = 1\n[extensions]\nrefStorage = reftable\n";
     fs::write(origin.path().join(".git/config"), config).unwrap();
@@ -327,7 +327,7 @@ fn the_error_for_a_reftable_repository_names_the_format() {
     let error = MirrorFolder::new().fetch(&origin.url(), &[]).unwrap_err();
     assert_eq!(error.code(), "repository-not-readable", "{error}");
     let text = error.to_string();
-    assert!(text.contains("reftable") && text.contains("git refs migrate"), "{text}");
+    assert!(text.contains("reftable"), "{text}");
 }
 
 #[test]

@@ -5,6 +5,7 @@ mod changes;
 mod counts;
 mod exactness;
 mod flags;
+mod git_folders;
 mod guest;
 mod queries;
 mod server;

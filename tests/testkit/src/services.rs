@@ -58,6 +58,8 @@ pub const SMTP_PACKAGES: &str = "AETERNA_TEST_SMTP_PACKAGES";
 pub const REDIS: &str = "AETERNA_TEST_REDIS";
 /// Path of `sshd`.
 pub const SSHD: &str = "AETERNA_TEST_SSHD";
+/// Path of a `git` that supports the reftable format.
+pub const NEW_GIT: &str = "AETERNA_TEST_NEW_GIT";
 /// Path of `rclone`.
 pub const RCLONE: &str = "AETERNA_TEST_RCLONE";
 /// Path of `restic`.

@@ -46,6 +46,8 @@ pub(crate) struct Versions {
     pub(crate) is_wanted: bool,
     /// Why the last snapshot was not written.
     pub(crate) failure: Option<String>,
+    /// Why the folder's repository could not be read at the last attempt.
+    pub(crate) git_failure: Option<String>,
 }
 
 pub(crate) struct Version {
@@ -234,14 +236,14 @@ impl WorkingFolder {
         code_owners::unlisted_in(&self.root, |path| folder.stamp(path).is_some())
     }
 
-    /// Removes the files of a commit that would not be searched if they were on disk now.
-    pub(crate) fn retain_searched(&self, files: &mut Vec<FileEntry>) {
+    /// Returns a test for whether a file of a commit would be searched if it were on disk now.
+    pub(crate) fn searched_files(&self) -> impl FnMut(&FileEntry) -> bool {
         let written = self.versions.lock().written.clone();
-        let is_hidden = |path: &[u8]| written.as_ref().is_some_and(|one| one.snapshot.hides(path));
         let mut is_ignored = ignored_without_git_in(&self.root);
-        files.retain(|file| {
-            file.kind == FileKind::File && !is_hidden(&file.path) && !is_ignored(&file.path)
-        });
+        move |file| {
+            let is_hidden = written.as_ref().is_some_and(|one| one.snapshot.hides(&file.path));
+            file.kind == FileKind::File && !is_hidden && !is_ignored(&file.path)
+        }
     }
 
     /// Returns the snapshot that a shard holds, unless it has lost it.
@@ -254,10 +256,22 @@ impl WorkingFolder {
         commit == Some(version.snapshot.commit.to_string()) && shard.is_untouched(self.repository)
     }
 
-    /// Opens the folder's repository. If it has none that can be read, the folder is indexed without a history.
+    /// Opens the folder's repository. If that fails, the folder is indexed without a history, and searches say why.
     pub(crate) fn git(&self) -> Option<LocalSource> {
-        let has_git = self.reads_git && self.root.join(".git").exists();
-        has_git.then(|| LocalSource::open_with_remotes(&self.root).ok()).flatten()
+        // People create an empty `.git` so that ripgrep applies `.gitignore`.
+        let inner = self.root.join(".git");
+        let is_marker = |found: std::fs::Metadata| match found.is_dir() {
+            true => inner.join("objects").try_exists().is_ok_and(|exists| !exists),
+            false => found.len() == 0,
+        };
+        let has_git = self.reads_git && inner.metadata().is_ok_and(|found| !is_marker(found));
+        let open = || {
+            LocalSource::open_with_remotes(&self.root)
+                .and_then(|git| git.check_head().map(|()| git))
+        };
+        let opened = has_git.then(open).transpose();
+        self.versions.lock().git_failure = opened.as_ref().err().map(GitError::to_string);
+        opened.ok().flatten()
     }
 
     /// Writes a snapshot, from the changes since the last one if the mirror still has that.

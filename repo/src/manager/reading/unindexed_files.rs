@@ -20,6 +20,13 @@ const MAX_PATTERNS: usize = 8;
 const MAX_ENTRIES: usize = 20_000;
 
 impl RepoManager {
+    /// Returns the error of each working folder whose git repository cannot be read.
+    #[doc(hidden)]
+    pub fn git_failures(&self, visible: &Visible) -> Vec<String> {
+        let folders = self.inner.folders.searched(visible);
+        folders.iter().filter_map(|folder| folder.versions.lock().git_failure.clone()).collect()
+    }
+
     /// Returns the path of a file on disk that a query's `path:` selects and the index lacks. Most patterns also match
     /// something in ignored directories, so a file counts only if the pattern spells out the name of the excluded entry,
     /// or matches no indexed file. This blocks.

@@ -28,7 +28,7 @@ impl RefsStamp {
             return None;
         }
         let (mut hasher, now) = (DefaultHasher::new(), SystemTime::now());
-        let names = ["HEAD", "config", "packed-refs", "objects", "refs"];
+        let names = ["HEAD", "config", "packed-refs", "reftable/tables.list", "objects", "refs"];
         let mut next = Vec::from(names.map(|name| (git_dir.join(name), name == "refs")));
         for _ in 0..MAX_FILES {
             let Some((path, is_ref)) = next.pop() else { return Some(Self(hasher.finish())) };
