@@ -13,7 +13,7 @@ pub use self::events::{Event, EventList, Transition, TransitionList};
 pub use self::files::{File, Tree, TreeEntry};
 pub use self::not_indexed::{NotIndexedFile, NotIndexedList};
 #[doc(hidden)]
-pub use self::submodules::{SubmoduleEntry, SubmoduleList};
+pub use self::submodules::{PinnedCommits, SubmoduleEntry, SubmoduleList};
 use super::time_of;
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
@@ -187,12 +187,18 @@ pub struct RepositoryReport {
     /// Why only the administrator token finds the repository, if the forge that decides does not list its URL.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hidden: Option<String>,
+    /// For how long its updates or its connection have failed, if that is longer than `search.stale_after_seconds`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stale: Option<String>,
+    /// Whether it is no longer followed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unfollowed: bool,
 }
 
 impl RepositoryReport {
     pub fn new(repository: Repository, archive: Option<&repo::catalog::Archive>) -> Self {
         let history_archive = archive.filter(|archive| archive.keeps_text()).map(Archive::of);
-        Self { repository, history_archive, hidden: None }
+        Self { repository, history_archive, hidden: None, stale: None, unfollowed: false }
     }
 
     /// Returns the archive of the whole repository or of its history.

@@ -52,6 +52,7 @@ pub mod grpc;
 mod health;
 mod history;
 mod hooks;
+mod indexing;
 mod login;
 mod openapi;
 pub mod operations;
@@ -125,6 +126,7 @@ fn described(state: &Arc<ServerState>) -> OpenApiRouter<RouteState> {
         .routes(routes!(files::file))
         .routes(routes!(files::tree))
         .routes(routes!(submodules::submodules))
+        .routes(routes!(submodules::pin_commits))
         .routes(routes!(history::history))
         .routes(routes!(history::blame))
         .routes(routes!(commits::commit))
@@ -161,8 +163,11 @@ fn described(state: &Arc<ServerState>) -> OpenApiRouter<RouteState> {
         .routes(routes!(scip::list))
         .routes(routes!(repos::list))
         .routes(routes!(repos::events))
+        .routes(routes!(indexing::indexing_status))
+        .routes(routes!(indexing::disk_usage))
         .routes(routes!(archives::transitions))
         .routes(routes!(archives::pin, archives::unpin))
+        .routes(routes!(archives::follow, archives::unfollow))
         .routes(routes!(archives::usage))
         .routes(routes!(requests::list, requests::create))
         .routes(routes!(requests::show))

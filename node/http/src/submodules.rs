@@ -1,20 +1,24 @@
-//! `/api/v1/repos/{id}/submodules`.
+//! `/api/v1/repos/{id}/submodules` and `/pinned-commits`.
 
 use std::sync::Arc;
 
 use aeterna_access::Action;
+use aeterna_access::audit::Object;
 use aeterna_access::policy::Resource;
-use aeterna_node_api::repos::{SubmoduleEntry, SubmoduleList};
+use aeterna_node_api::repos::{PinnedCommits, RepositoryReport, SubmoduleEntry, SubmoduleList};
 use aeterna_node_api::text_of;
-use aeterna_node_request::access::Authorized;
-use aeterna_node_request::extract::Parameters;
+use aeterna_node_request::access::{Authorized, object_of};
+use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::problem::{ForwardingErrors, Problem};
 use aeterna_node_request::submodules::resolve;
 use aeterna_node_search::state::ServerState;
 use axum::Json;
 use axum::extract::{Path, State};
+use axum::http::StatusCode;
 use serde::Deserialize;
 use utoipa::IntoParams;
+
+use crate::repos::{NoParameters, queued};
 
 const MAX_LISTED: usize = 1_000;
 const NOT_PERMITTED: &str =
@@ -69,4 +73,41 @@ pub async fn submodules(
         });
     }
     Ok(Json(SubmoduleList { submodules, truncated }))
+}
+
+/// Fetches commits that other repositories pin as a submodule.
+///
+/// Each can be read by its id as long as a branch or tag of the remote contains it. No branch or tag is indexed for it.
+#[utoipa::path(post, path = "/api/v1/repos/{id}/pinned-commits", tag = "repositories", request_body = PinnedCommits,
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL of the submodule's repository")), responses(
+    (status = 202, body = RepositoryReport),
+    (status = 400),
+    (status = 404),
+    (status = 409, description = "The repository is archived"),
+    ForwardingErrors,
+))]
+pub async fn pin_commits(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+    JsonBody(request): JsonBody<PinnedCommits>,
+) -> Result<(StatusCode, Json<RepositoryReport>), Problem> {
+    let repository = by.repository(&state, &id).await?;
+    // This shows code of other branches, so it needs the permissions for a change of the branches.
+    let (tenant, object) = (Resource::Tenant(&by.caller.tenant), object_of(&repository));
+    by.check(&state.access, Action::AddRepository, &tenant, &object).await?;
+    let is_id = |id: &String| {
+        matches!(id.len(), 40 | 64)
+            && id.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
+    };
+    let (commits, most) = (&request.commits, PinnedCommits::MAX);
+    if !(1..=most).contains(&commits.len()) || !commits.iter().all(is_id) {
+        let detail = format!("`commits` must have from 1 to {most} full commit ids in lower case");
+        return Err(Problem::parameter("commits", detail));
+    }
+    let name = format!("{}: pinned commits {}", repository.name, commits.join(" "));
+    by.record(&state.access, Action::AddRepository, &Object { name, ..object }, true).await?;
+    repository.pin_commits(commits).await?;
+    queued(&state, &by.caller, &repository).await
 }

@@ -128,6 +128,10 @@ impl CheckedRepository {
         self.operations().sync(self.id).await
     }
 
+    pub async fn pin_commits(&self, commits: &[String]) -> Result<(), ManagerError> {
+        self.operations().pin_commits(self.id, commits).await
+    }
+
     pub async fn reindex(&self) -> Result<(), ManagerError> {
         self.operations().resume(self.id).await?;
         self.operations().reindex(self.id).await
@@ -152,6 +156,11 @@ impl CheckedRepository {
 
     pub async fn pin(&self, is_pinned: bool) -> Result<(), ManagerError> {
         self.operations().pin(self.id, is_pinned).await
+    }
+
+    #[doc(hidden)]
+    pub async fn set_followed(&self, is_followed: bool) -> Result<(), ManagerError> {
+        self.operations().set_followed(self.id, is_followed).await
     }
 
     pub async fn transitions(&self, limit: u32) -> Result<Vec<Transition>, ManagerError> {

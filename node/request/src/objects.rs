@@ -70,12 +70,13 @@ pub async fn names(request: Request) -> (Request, Result<Names, Problem>) {
 
 /// Returns the name of a route's operation in the audit log. The action is not enough, since several routes share one.
 pub fn operation(method: &Method, route: &str) -> &'static str {
-    const NAMED: [&str; 15] = [
+    const NAMED: [&str; 16] = [
         "sync",
         "reindex",
         "archive",
         "restore",
         "pin",
+        "follow",
         "approve",
         "reject",
         "cancel",
@@ -92,7 +93,9 @@ pub fn operation(method: &Method, route: &str) -> &'static str {
     match (method, named) {
         (&Method::POST, _) if matches!(last, "scip" | "upload") => "upload-scip",
         (&Method::DELETE, _) if last == "{upload}" => "delete-scip",
+        (&Method::POST, _) if last == "pinned-commits" => "change",
         (&Method::DELETE, Some("pin")) => "unpin",
+        (&Method::DELETE, Some("follow")) => "unfollow",
         (&Method::DELETE, Some("drain")) => "undrain",
         (_, Some(name)) => name,
         (&Method::POST, _) => "add",

@@ -91,6 +91,11 @@ impl Family {
         self.head.iter().chain(&self.dependents)
     }
 
+    pub(crate) fn further_parts(&self) -> Vec<Member> {
+        let is_part = |one: &Member| self.head.is_some_and(|head| one.part_of == Some(head.id));
+        self.dependents.iter().copied().filter(is_part).collect()
+    }
+
     fn ids(&self) -> Vec<RepositoryId> {
         self.members().map(|member| RepositoryId(member.id)).collect()
     }

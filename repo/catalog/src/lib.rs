@@ -57,6 +57,8 @@ mod events;
 mod exact_names;
 mod exclusions;
 mod failover;
+#[doc(hidden)]
+pub mod failures;
 mod fair_order;
 mod family;
 #[doc(hidden)]
@@ -82,6 +84,7 @@ mod paging;
 mod partitions;
 mod parts;
 mod people;
+mod pinned_commits;
 mod policies;
 mod poll_pauses;
 mod polls;

@@ -93,6 +93,8 @@ migrations! {
     "20270108000051_changes_of_url_checks",
     "20270109000001_clock_and_retired",
     "20270111000001_due_jobs",
+    "20270112000001_failures",
+    "20270113000001_pinned_commits",
 }
 
 /// The table in which `sqlx migrate run` records migrations too. Nodes ignore unknown entries in it, so that nodes of

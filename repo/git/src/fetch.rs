@@ -8,12 +8,13 @@ use std::time::{Duration, Instant};
 use aeterna_repo_model::failpoint;
 use aeterna_repo_model::git::GitConfig;
 use aeterna_repo_model::repository::Progress;
-use gix::hash::Kind as HashKind;
+use gix::hash::{Kind as HashKind, ObjectId};
 
 use super::local::{LocalSource, SourceFiles};
 use super::login::Remote;
 use super::mirror::{Mirror, sync_folder};
 use super::own_files::OwnFiles;
+use super::pinned::{Pinned, PinnedFetch};
 use super::refs::{RefSnapshot, Selector, TAGS};
 use super::remote::{self, Received};
 use super::{GitError, RemoteUrl, selection};
@@ -88,6 +89,13 @@ pub struct MirrorPaths<'p> {
     pub temporary: &'p Path,
 }
 
+#[derive(Clone, Copy)]
+pub struct Wanted<'a> {
+    pub globs: &'a [String],
+    /// Commits that other repositories pin. The mirror gets those that a branch or tag of the remote contains.
+    pub pinned: &'a [ObjectId],
+}
+
 /// Updates the mirror from its remote. With `from_scratch`, everything is fetched again into a new mirror.
 ///
 /// # Errors
@@ -121,10 +129,21 @@ pub fn fetch_except(
     from_scratch: bool,
     context: &FetchContext<'_>,
 ) -> Result<Fetched, GitError> {
+    fetch_wanted(own, remote, place, Wanted { globs, pinned: &[] }, from_scratch, context)
+}
+
+pub fn fetch_wanted(
+    own: &OwnFiles,
+    remote: &Remote<'_>,
+    place: MirrorPaths<'_>,
+    wanted: Wanted<'_>,
+    from_scratch: bool,
+    context: &FetchContext<'_>,
+) -> Result<Fetched, GitError> {
     let existing = if from_scratch { None } else { usable(place.home) };
     match remote.url {
-        RemoteUrl::Local(path) => copy((path, own), place, globs, existing, context),
-        RemoteUrl::Http(_) | RemoteUrl::Ssh(_) => receive(remote, place, globs, existing, context),
+        RemoteUrl::Local(path) => copy((path, own), place, wanted, existing, context),
+        RemoteUrl::Http(_) | RemoteUrl::Ssh(_) => receive(remote, place, wanted, existing, context),
     }
 }
 
@@ -166,7 +185,11 @@ pub fn has_changed(
         }
     };
     let mut before = mirror.refs()?;
+    let pinned = Pinned::take_from(&mut before);
     if !matches!(remote.url, RemoteUrl::Local(_)) {
+        if pinned.has_moved(remote, mirror, context)? {
+            return Ok(true);
+        }
         // A poll does not list unselected tags, so leave them out of the comparison.
         let selector = Selector::new(globs);
         before.refs.retain(|name, _| {
@@ -192,10 +215,11 @@ pub fn usable(home: &Path) -> Option<Mirror> {
 fn copy(
     (path, own): (&Path, &OwnFiles),
     place: MirrorPaths<'_>,
-    globs: &[String],
+    wanted: Wanted<'_>,
     existing: Option<Mirror>,
     context: &FetchContext<'_>,
 ) -> Result<Fetched, GitError> {
+    let globs = wanted.globs;
     own.check_repository(path)?;
     let mut source = LocalSource::open_for(path, globs)?;
     source.notices.extend(selection::check(&mut source.refs, globs, &context.location)?);
@@ -203,6 +227,7 @@ fn copy(
     let target = Target::new(place, existing, source.hash)?;
     failpoint!("fetch-objects");
     let files = source.copy_into((&target.mirror, target.fresh), own, context)?;
+    PinnedFetch { mirror: &target.mirror, wanted, context }.add_local(&mut source.refs)?;
     let mirror = target.finish(place, &source.refs)?;
     Ok(Fetched { mirror, refs: source.refs, notices: source.notices, source: Some(files) })
 }
@@ -210,10 +235,11 @@ fn copy(
 fn receive(
     remote: &Remote<'_>,
     place: MirrorPaths<'_>,
-    globs: &[String],
+    wanted: Wanted<'_>,
     existing: Option<Mirror>,
     context: &FetchContext<'_>,
 ) -> Result<Fetched, GitError> {
+    let globs = wanted.globs;
     let mut target = Target::new(place, existing, HashKind::Sha1)?;
     failpoint!("fetch-objects");
     let mut received = remote::receive(remote, &target.mirror, globs, context)?;
@@ -222,7 +248,14 @@ fn receive(
         received = remote::receive(remote, &target.mirror, globs, context)?;
     }
     let refs = received.refs(context)?;
-    let (refs, notices) = select(remote, &target.mirror, globs, refs, (remote::receive, context))?;
+    let (mut refs, mut notices) =
+        select(remote, &target.mirror, globs, refs, (remote::receive, context))?;
+    let pinned = PinnedFetch { mirror: &target.mirror, wanted, context };
+    notices.extend(pinned.add_remote(
+        remote,
+        &place.temporary.with_extension("pinned"),
+        &mut refs,
+    )?);
     target.mirror.remove_leftovers()?;
     let size = target.mirror.size();
     context.check(size)?;

@@ -78,6 +78,7 @@ mod tips;
 mod tree;
 mod unreachable;
 mod verify;
+mod versions;
 mod wiki_pages;
 
 pub use aeterna_repo_model::git::{GitError, RemoteUrl, SshUrl};
@@ -99,6 +100,8 @@ pub use remote::MAX_LISTED_TAGS;
 pub use source::MirrorSource;
 pub use submodules::submodule_urls;
 pub use tree::{Difference, Listing, Trees};
+#[doc(hidden)]
+pub use versions::file_versions;
 
 // For the manager only.
 #[doc(hidden)]

@@ -72,7 +72,7 @@ impl RefSnapshot {
                 names.insert(short.to_str_lossy().into_owned(), *target);
             }
         }
-        for (name, target) in tags {
+        for (name, target) in tags.into_iter().filter(|(name, _)| name.starts_with(TAGS)) {
             let short = &name[TAGS.len()..];
             if selector.wants_tag(short.as_bstr()) {
                 let mut short = short.to_str_lossy().into_owned();
@@ -161,20 +161,18 @@ impl<'g> Selector<'g> {
         self.decide(|glob| tag_glob(glob).is_some_and(|glob| matches_glob(glob, name)))
     }
 
+    /// Whether the last glob that matches the full name of a branch or tag begins with `!`.
+    pub(super) fn excludes(&self, name: &[u8]) -> bool {
+        let last = self.globs.iter().rev().find(|(_, glob)| matches_ref(glob, name));
+        last.is_some_and(|(wanted, _)| !wanted)
+    }
+
     /// Returns the globs without a matching branch or tag, except for `HEAD`.
     pub(super) fn unmatched<'s>(
         &'s self,
         refs: &'s RefSnapshot,
     ) -> impl Iterator<Item = &'g str> + 's {
-        let matches = |glob: &str| {
-            refs.refs.keys().any(|name| match (name.strip_prefix(HEADS), name.strip_prefix(TAGS)) {
-                (Some(branch), _) => matches_branch(glob, branch.as_bstr()),
-                (_, Some(tag)) => {
-                    tag_glob(glob).is_some_and(|glob| matches_glob(glob, tag.as_bstr()))
-                }
-                _ => false,
-            })
-        };
+        let matches = |glob: &str| refs.refs.keys().any(|name| matches_ref(glob, name));
         let wanted = self.globs.iter().filter(|(wanted, glob)| *wanted && *glob != "HEAD");
         wanted.map(|(_, glob)| *glob).filter(move |glob| !matches(glob))
     }
@@ -204,6 +202,14 @@ impl<'g> Selector<'g> {
 
 fn tag_glob(glob: &str) -> Option<&str> {
     glob.strip_prefix("refs/tags/").or_else(|| glob.strip_prefix("tags/"))
+}
+
+fn matches_ref(glob: &str, name: &[u8]) -> bool {
+    match (name.strip_prefix(HEADS), name.strip_prefix(TAGS)) {
+        (Some(branch), _) => matches_branch(glob, branch.as_bstr()),
+        (_, Some(tag)) => tag_glob(glob).is_some_and(|glob| matches_glob(glob, tag.as_bstr())),
+        _ => false,
+    }
 }
 
 fn matches_branch(glob: &str, name: &BStr) -> bool {

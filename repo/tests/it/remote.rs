@@ -12,7 +12,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use aeterna_repo::GitConfig;
-use aeterna_repo::git::{FetchContext, GitError, Mirror, MirrorPaths, RemoteUrl};
+use aeterna_repo::git::{
+    FetchContext, GitError, Mirror, MirrorPaths, OwnFiles, Remote, RemoteUrl, Wanted, fetch_wanted,
+    has_changed,
+};
 
 use crate::support::{MirrorFolder, Origin, TIMEOUT, paths, test_git};
 
@@ -418,4 +421,38 @@ fn a_fetch_is_cancelled() {
     let where_to = MirrorPaths { home: &home, temporary: &temporary };
     let error = aeterna_repo::git::fetch(&url, where_to, &[], false, &context).unwrap_err();
     assert!(matches!(error, GitError::Cancelled), "{error}");
+}
+
+#[test]
+fn a_poll_notices_that_a_pinned_commit_was_overwritten() {
+    let (origin, place) = (Origin::with_file("a", "x"), MirrorFolder::new());
+    let [pinned, other] = ["release", "other"].map(|branch| {
+        origin.git(&["checkout", "-q", "-b", branch, "main"]);
+        origin.write(branch, b"text");
+        origin.commit(branch).parse::<gix::ObjectId>().unwrap()
+    });
+    origin.git(&["checkout", "-q", "main"]);
+    let ((_server, location), config) = (served(&origin), test_git());
+    let url = RemoteUrl::parse(&location, &config).unwrap();
+    let context = FetchContext {
+        config: &config,
+        stop: &|| false,
+        report: &|_| {},
+        location,
+        started: Instant::now(),
+    };
+    let (remote, home) = (Remote::new(&url), place.home());
+    let paths = MirrorPaths { home: &home, temporary: &home.with_file_name("tmp") };
+    let wanted = Wanted { globs: &[], pinned: &[pinned] };
+    let fetch =
+        || fetch_wanted(&OwnFiles::default(), &remote, paths, wanted, false, &context).unwrap();
+
+    let first = fetch();
+    assert_eq!(first.refs.pinned_commits(), [pinned]);
+    assert!(first.refs.select(&["tags/*".to_owned()]).is_empty());
+    assert!(!first.mirror.objects(1).unwrap().has(&other));
+    assert!(!has_changed(&remote, &first.mirror, &[], &context).unwrap());
+    origin.git(&["branch", "-D", "release"]);
+    assert!(has_changed(&remote, &first.mirror, &[], &context).unwrap());
+    assert!(fetch().refs.refs.values().all(|id| *id != pinned));
 }

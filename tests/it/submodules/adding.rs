@@ -7,7 +7,7 @@ use crate::access::{ADMINISTRATOR, Guarded};
 use crate::credentials::{FIRST, SECRETS};
 use crate::harness::{GitHost, Server, ServerOptions};
 
-fn server_with_http() -> Server {
+pub(super) fn server_with_http() -> Server {
     Server::start_with(&ServerOptions::set(&["git.allow_http=true"]))
 }
 
@@ -24,7 +24,7 @@ fn submodules_are_named_and_added_only_on_request() {
 }
 
 #[test]
-fn the_named_branch_is_indexed_and_a_missing_commit_is_reported() {
+fn the_named_branch_is_indexed_and_another_one_is_only_searched_as_a_submodule() {
     let (family, server) = (Family::new(), Server::start());
     let own = family.commit("app", &[]);
     family.pin("app", "itself", "./", &own);
@@ -37,8 +37,9 @@ fn the_named_branch_is_indexed_and_a_missing_commit_is_reported() {
         family.pin("app", name, &format!("../{name}"), &commit);
     }
     let added = server.cli(&["repo", "add", &family.path("app"), "--submodules"]);
-    assert_says(&added, 0, &["submodule unnamed cannot be searched", "repo set acme/unnamed"]);
-    assert_eq!(server.paths("repo:acme/app submodules:yes needle"), ["acme/named:a.txt"]);
+    assert_says(&added, 0, &["of acme/unnamed, which unnamed pins"]);
+    assert_eq!(server.paths("repo:acme/app submodules:yes needle").len(), 2);
+    assert_eq!(server.paths("needle"), ["acme/named:a.txt"]);
 }
 
 #[test]

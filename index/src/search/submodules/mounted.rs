@@ -20,8 +20,8 @@ use crate::shard::snapshot::Loaded;
 
 const NOT_IN_INDEX: &str = "the repositories of these submodules are not in the index now; `aeterna repo list` \
     shows their state";
-const NO_COMMIT: &str = "the pinned commits of these submodules are in no indexed branch or tag; run `aeterna repo \
-    sync` for their repositories, or add the branch with `aeterna repo set --branch`";
+const NO_COMMIT: &str = "the pinned commits of these submodules are not on this server; `aeterna repo add \
+    --submodules` with the parent's name fetches them";
 
 /// A mount, or one part of it, in a shard of this search.
 pub(crate) struct Mounted {

@@ -33,3 +33,17 @@ pub struct SubmoduleEntry {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refusal: Option<String>,
 }
+
+/// Commits of a repository that other repositories pin as a submodule.
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct PinnedCommits {
+    /// From 1 to 100 full commit ids, in lower case.
+    pub commits: Vec<String>,
+}
+
+impl PinnedCommits {
+    /// Maximum number of commits in one request.
+    pub const MAX: usize = 100;
+}

@@ -5,13 +5,15 @@
 use std::collections::{HashSet, VecDeque};
 use std::path::Path;
 
-use aeterna_node_api::repos::{AddRequest, RepositoryReport, SubmoduleEntry, SubmoduleList};
+use aeterna_node_api::repos::{
+    AddRequest, PinnedCommits, RepositoryReport, SubmoduleEntry, SubmoduleList,
+};
 use reqwest::Method;
 
 use super::RepoCommands;
 use crate::client::ClientError;
 use crate::terminal::printable;
-use crate::{CommandError, Exit, shell_quoted};
+use crate::{CommandError, Exit};
 
 const MAX_NAMED: usize = 10;
 /// Number of the parent's branches and tags whose submodules are added.
@@ -30,6 +32,8 @@ struct Walk {
     seen: HashSet<(String, String)>,
     /// The URLs that were added, each with the id of its repository unless that failed.
     added: Vec<(String, Option<String>)>,
+    /// The ids of the repositories that were asked for a commit, each with that commit.
+    requested: HashSet<(String, String)>,
     has_failed: bool,
 }
 
@@ -163,8 +167,7 @@ impl RepoCommands {
                 || url.as_ref().is_none_or(|url| *url == known.url)
             {
                 // Only a local clone can lack a commit that the submodule's own URL offers.
-                note(&missing_pin(one, &known));
-                return Ok(None);
+                return self.fetch_pin(&known, one, walk).await;
             }
         }
         let url =
@@ -189,11 +192,62 @@ impl RepoCommands {
         let Some((_, Some(id))) = walk.added.iter().find(|(other, _)| *other == url) else {
             return Ok(None);
         };
-        let nested = self.at_pin(id, one).await?;
-        if nested.is_none() {
-            note(&missing_pin(one, &self.get(id).await?));
+        match self.at_pin(id, one).await? {
+            None => {
+                let added = self.get(id).await?;
+                self.fetch_pin(&added, one, walk).await
+            }
+            nested => Ok(nested),
         }
-        Ok(nested)
+    }
+
+    /// Asks for a commit that no indexed branch contains, together with the queued ones of the same URL.
+    async fn fetch_pin(
+        &self,
+        repository: &RepositoryReport,
+        one: &SubmoduleEntry,
+        walk: &mut Walk,
+    ) -> Result<Option<SubmoduleList>, CommandError> {
+        let (SubmoduleEntry { path, commit, .. }, id, name) =
+            (one, &repository.id, &repository.name);
+        let give_up = |reason: &str| {
+            note(&format!("the submodule {path} cannot be searched at {commit:.12}: {reason}"));
+            Ok(None)
+        };
+        if !walk.requested.contains(&(id.clone(), commit.clone())) {
+            let queued = walk.queue.iter().map(|(other, _)| other);
+            let same =
+                queued.filter(|other| other.url == one.url && other.repository == one.repository);
+            let mut body = PinnedCommits::default();
+            body.commits.push(commit.clone());
+            body.commits
+                .extend(same.take(PinnedCommits::MAX - 1).map(|other| other.commit.clone()));
+            let request =
+                self.client.request(Method::POST, &["api", "v1", "repos", id, "pinned-commits"]);
+            let after = match self.client.json(request.json(&body)).await {
+                Err(error @ ClientError::Problem(_)) => {
+                    return give_up(&format!(
+                        "{name} lacks that commit, and the request to fetch it failed: {error}"
+                    ));
+                }
+                after => after?,
+            };
+            note(&format!("fetching the commit {commit:.12} of {name}, which {path} pins"));
+            if !matches!(
+                self.started(after, Some(&repository.updated_at), true).await?,
+                Exit::Success
+            ) {
+                return give_up(&format!("the sync of {name} failed"));
+            }
+            walk.requested.extend(body.commits.into_iter().map(|commit| (id.clone(), commit)));
+        }
+        match self.at_pin(id, one).await? {
+            None => give_up(&format!(
+                "that commit was not found in any branch or tag of {name} that is not excluded; \
+                 push a tag for it, or pin another commit"
+            )),
+            nested => Ok(nested),
+        }
     }
 
     async fn at_pin(
@@ -208,19 +262,6 @@ impl RepoCommands {
             list => list.map(Some),
         }
     }
-}
-
-fn missing_pin(one: &SubmoduleEntry, repository: &RepositoryReport) -> String {
-    let mut globs = repository.branches.clone();
-    globs.extend(globs.is_empty().then(|| "HEAD".to_owned()));
-    let named = one.branch.clone().filter(|branch| !globs.contains(branch));
-    globs.push(named.unwrap_or_else(|| "BRANCH".to_owned()));
-    let globs = Vec::from_iter(globs.iter().map(|glob| shell_quoted(glob))).join(" --branch ");
-    let (SubmoduleEntry { path, commit, .. }, name) = (one, &repository.name);
-    format!(
-        "the submodule {path} cannot be searched, because no indexed branch of {name} has the commit {commit:.12}; \
-         `aeterna repo set {name} --branch {globs}` indexes another branch"
-    )
 }
 
 fn print_entries(entries: &[&SubmoduleEntry]) {

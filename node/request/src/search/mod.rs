@@ -14,6 +14,8 @@ use aeterna_index::search::{
 };
 use aeterna_node_api::question::SearchMode;
 use aeterna_query::Query;
+use aeterna_query::past::is_past;
+use aeterna_query::tree::Filter;
 
 pub use self::callers::number_of;
 pub use self::limits::{check_query, max_page_size, within};
@@ -207,7 +209,7 @@ impl Request {
             return None;
         }
         // Pinned commits are read from the mirrors, like the history.
-        if !self.mounts().is_empty() {
+        if !self.mounts().is_empty() || names_commit(parsed) {
             return None;
         }
         let step = submodules.as_ref().map(|scope| scope.step);
@@ -216,6 +218,14 @@ impl Request {
         let budgets = (bytes, matches, documents, ranges_per_document, line_bytes);
         Some(format!("{options:?} {output:?} {budgets:?} {share} {first:?} {weights:?}"))
     }
+}
+
+fn names_commit(query: &Query) -> bool {
+    let has_id = |filter: &Filter| match filter {
+        Filter::PastRevision(name) => name.split(|c: char| !c.is_alphanumeric()).any(is_past),
+        _ => false,
+    };
+    query.names_past_revision() && query.tree().is_ok_and(|tree| tree.root.any_filter(&has_id))
 }
 
 impl From<SearchRequest> for Request {

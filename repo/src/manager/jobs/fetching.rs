@@ -6,6 +6,7 @@ use std::time::Instant;
 
 use aeterna_index::RepositoryId;
 use aeterna_repo_model::kind::Kind;
+use gix::hash::ObjectId;
 use tokio::runtime::Handle;
 
 use crate::catalog::{Archive, JobKind, Record};
@@ -91,7 +92,7 @@ pub(super) async fn fetch(
     cancel: &Arc<AtomicBool>,
 ) -> Result<Fetched, ManagerError> {
     let id = record.repository.id;
-    let (globs, url) = (record.repository.branches.clone(), record.repository.url.clone());
+    let url = record.repository.url.clone();
     let (inner, cancel, runtime) = (inner.clone(), cancel.clone(), Handle::current());
     let is_damaged = mirrors::is_damaged(&inner.config.mirror_path(id));
     if let Some(code) = code_of_pull_requests(&url) {
@@ -127,13 +128,27 @@ pub(super) async fn fetch(
         })
         .await;
     }
-    let repository = record.repository.clone();
     // The first attempt of a reindex reuses an intact mirror; retries fetch everything again.
     let from_scratch = is_damaged || kind == JobKind::Reindex && record.repository.attempts > 0;
+    fetch_git(inner, record, from_scratch, checked, cancel).await
+}
+
+async fn fetch_git(
+    inner: Arc<Inner>,
+    record: &Record,
+    from_scratch: bool,
+    checked: Checked<git::GitError>,
+    cancel: Arc<AtomicBool>,
+) -> Result<Fetched, ManagerError> {
+    let (repository, runtime) = (record.repository.clone(), Handle::current());
+    let (id, globs) = (repository.id, repository.branches.clone());
+    let pinned = inner.catalog.pinned_commits(record.info().whole()).await?;
+    let pinned =
+        Vec::from_iter(pinned.iter().filter_map(|hex| ObjectId::from_hex(hex.as_bytes()).ok()));
     let fetch = move || {
         aeterna_index::yield_to_searches(inner.config.background_nice);
         // Parsing may block, because it checks local paths on disk.
-        let url = RemoteUrl::parse_stored(&url, &inner.config.git)?;
+        let url = RemoteUrl::parse_stored(&repository.url, &inner.config.git)?;
         let home = inner.config.mirror_path(id);
         let temporary = inner.config.base_path.join(format!("tmp-{id}"));
         let context = FetchContext {
@@ -150,7 +165,8 @@ pub(super) async fn fetch(
         let receive = || match checked {
             Checked::Failed(error) => Err(error),
             Checked::Recorded | Checked::RedirectEnded => {
-                git::fetch_except(own, &remote, place, &globs, from_scratch, &context)
+                let wanted = git::Wanted { globs: &globs, pinned: &pinned };
+                git::fetch_wanted(own, &remote, place, wanted, from_scratch, &context)
             }
         };
         let stamp = inner.stamp_of(&url);
@@ -164,7 +180,16 @@ pub(super) async fn fetch(
         if let (RemoteUrl::Local(path), Ok(_)) = (&url, &fetched) {
             runtime.block_on(inner.catalog.set_origin(id, git::cloned_from(path).as_ref()))?;
         }
-        Ok(fetched?)
+        let fetched = fetched?;
+        // Otherwise each sync would look for these commits in all branches and tags.
+        let kept = fetched.refs.pinned_commits();
+        let dropped =
+            Vec::from_iter(pinned.iter().filter(|id| !kept.contains(id)).map(ObjectId::to_string));
+        if !dropped.is_empty() && !repository.is_further_part() {
+            let catalog = inner.ownership.catalog_of(id)?;
+            runtime.block_on(catalog.set_commits_pinned(id, &dropped, false))?;
+        }
+        Ok(fetched)
     };
     let record_failure = |error: &ManagerError| spans::failed(&tracing::Span::current(), error);
     blocking::run("fetch", move || fetch().inspect_err(record_failure)).await

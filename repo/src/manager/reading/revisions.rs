@@ -1,7 +1,7 @@
 //! Resolves a revision to a commit, among the commits that may be read.
 //!
-//! Only the indexed branches and tags and their ancestors may be read. A mirror can hold more: the copy of a local
-//! repository includes its other branches, its stashes and the objects of its alternates.
+//! Only the indexed branches and tags, the commits that were fetched for submodules, and their ancestors may be read. A
+//! mirror can hold more: the copy of a local repository includes its other branches, its stashes and the objects of its alternates.
 //!
 //! A mirror that lacks the revision's commit reads only the ancestors that the catalog records for it.
 
@@ -13,7 +13,7 @@ use gix::hash::{ObjectId, Prefix};
 use gix::objs::Kind;
 
 use crate::ManagerError;
-use crate::git::{GitError, Mirror, ObjectDb, Trees, committed, node};
+use crate::git::{Ancestry, GitError, Mirror, ObjectDb, Trees, committed, node};
 use crate::manager::mirrors::ancestors;
 use crate::manager::model::validation::shortened;
 use crate::manager::state::ancestries::Ancestries;
@@ -124,6 +124,29 @@ impl Revisions<'_> {
     }
 
     pub(super) fn readable(&self, commits: Vec<ObjectId>) -> Result<Vec<ObjectId>, ManagerError> {
+        let mut readable = self.in_indexed_history(&commits)?;
+        if readable.len() == commits.len() {
+            return Ok(readable);
+        }
+        let pending = || ManagerError::HistoryPending { name: self.repository.name.to_owned() };
+        let (mut pinned, until) = (Ancestry::default(), Instant::now() + ANCESTRY_DEADLINE);
+        self.with_trees(|trees| {
+            pinned.set_tips(trees, &self.mirror.refs()?.pinned_commits())?;
+            for commit in commits {
+                if !readable.contains(&commit)
+                    && pinned.contains(trees, &commit, until)?.ok_or_else(pending)?
+                {
+                    readable.push(commit);
+                }
+            }
+            Ok(readable)
+        })
+    }
+
+    pub(super) fn in_indexed_history(
+        &self,
+        commits: &[ObjectId],
+    ) -> Result<Vec<ObjectId>, ManagerError> {
         let tips = self.repository.revisions.iter().map(commit_of);
         let tips: Vec<ObjectId> = tips.collect::<Result<_, _>>()?;
         let pending = || ManagerError::HistoryPending { name: self.repository.name.to_owned() };
@@ -135,7 +158,7 @@ impl Revisions<'_> {
             let mut ancestry = ancestry.try_lock_until(until).ok_or_else(pending)?;
             self.with_trees(|trees| {
                 ancestry.set_tips(trees, &starts)?;
-                for commit in &commits {
+                for commit in commits {
                     if ancestry.contains(trees, commit, until)?.ok_or_else(pending)? {
                         readable.push(*commit);
                     }
@@ -171,7 +194,7 @@ impl Revisions<'_> {
             && let Some(target) = refs.get(&tag).or_else(|| refs.get(branch.as_ref()?))
             && self.objects.has(target)
             && let Ok(Some(commit)) = self.with_trees(|trees| Ok(trees.peel(*target)?))
-            && !self.readable(vec![commit])?.is_empty()
+            && !self.in_indexed_history(&[commit])?.is_empty()
         {
             return Ok(Some(commit));
         }

@@ -7,7 +7,7 @@ use crate::ManagerError;
 use crate::catalog::PendingRepository;
 use crate::catalog::naming::{RepositoryChanges, UpdateOutcome};
 use crate::manager::model::validation::{check_globs, check_name};
-use crate::repository::{EventKind, Repository};
+use crate::repository::{EventKind, Repository, State};
 
 impl Operations<'_> {
     /// Changes the name or the branches of a repository. The index has the new name at once, and
@@ -62,6 +62,23 @@ impl Operations<'_> {
             inner.ownership.event(id, EventKind::Queued, &message).await;
         }
         Ok(())
+    }
+
+    /// Requests a sync that makes these commits readable, as long as a branch or tag of the remote contains them.
+    #[doc(hidden)]
+    pub async fn pin_commits(
+        &self,
+        id: RepositoryId,
+        commits: &[String],
+    ) -> Result<(), ManagerError> {
+        let ownership = &self.manager.inner.ownership;
+        ownership.check_owned(id)?;
+        let Repository { name, state, .. } = self.existing(id).await?.repository;
+        if state == State::Archived {
+            return Err(ManagerError::Archived { name });
+        }
+        ownership.catalog_of(id)?.set_commits_pinned(id, commits, true).await?;
+        self.sync(id).await
     }
 
     /// Applies the branches of a connection to the repository of one of its entries, unless somebody has set the
