@@ -62,6 +62,15 @@ fn print(answer: &Navigation, args: &PositionArgs) -> Result<Exit, CommandError>
         let row = format!("{repository}:{path}:{line}:{column}: {group}: {text}");
         writeln!(out, "{}", printable(row.as_bytes()))?;
     }
+    let mut named = HashSet::new();
+    for Place { repository, revision, commit, .. } in &answer.results {
+        if revision == commit && args.rev.as_ref() != Some(commit) && named.insert(repository) {
+            let note = format!(
+                "note: the lines of {repository} are those of the pinned commit {commit:.12}"
+            );
+            eprintln!("{}", printable(note.as_bytes()));
+        }
+    }
     if answer.name.is_none() {
         eprintln!("no name at this position");
     }

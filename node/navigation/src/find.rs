@@ -48,8 +48,8 @@ impl Workspace {
         // `select:symbol` cannot be combined with `mentions`: it would match that word only in symbol names.
         let has_kinds = search.kinds != Kinds::Any && has_symbols && search.mentions.is_none();
         terms.select = has_kinds.then_some(Select::Symbol(None));
-        let scope =
-            if search.everywhere { self.outside(near.root) } else { self.within(near.root) };
+        let mut scopes = if search.everywhere { self.outside(near.root) } else { Vec::new() };
+        let scope = scopes.pop().unwrap_or_else(|| self.within(near.root));
         if search.defines.is_some()
             && !search.everywhere
             && (has_kinds || *search.paths == Paths::Any)
@@ -69,7 +69,9 @@ impl Workspace {
                 .filter(|_| found.next.is_some())
                 .map(|folder| [scope, vec![folder]].concat()),
         };
-        std::iter::once(found).chain(originals.into_iter().chain(more).map(find)).collect()
+        std::iter::once(found)
+            .chain(scopes.into_iter().chain(originals).chain(more).map(find))
+            .collect()
     }
 }
 
@@ -81,7 +83,13 @@ impl Files for Workspace {
         });
         let mut files: Vec<FileId> = wanted.map(|(file, _)| file).collect();
         files.sort_by_cached_key(|file| {
-            let copy = || (is_vendored(file.path.as_bytes()), self.root(file.root).repository.fork);
+            let copy = || {
+                (
+                    !self.is_submodule(file.root),
+                    is_vendored(file.path.as_bytes()),
+                    self.root(file.root).repository.fork,
+                )
+            };
             (search.everywhere.then(copy), distance(&search.near.path, &file.path), file.clone())
         });
         files.dedup();

@@ -52,7 +52,7 @@ impl Finder<'_> {
         let terms: Vec<Node> = declared.chain(wanted.method.as_deref().map(defines)).collect();
         let roots = std::iter::once(HOME).chain((origin != HOME).then_some(origin));
         let mut files = Vec::new();
-        for scope in roots.map(|root| workspace.within(root)).chain([workspace.outside(origin)]) {
+        for scope in roots.map(|root| workspace.within(root)).chain(workspace.outside(origin)) {
             for term in &terms {
                 let search = FileSearch::new([term.clone()]).and(self.languages.clone());
                 self.add(&search.and(scope.clone()), &mut files);

@@ -33,6 +33,7 @@ mod references;
 mod routes;
 pub mod scip;
 mod source;
+mod submodules;
 mod terms;
 mod workspace;
 

@@ -171,7 +171,9 @@ impl<'a> Subject<'a> {
         if !hits.is_empty() || !symbols.iter().any(is_external) {
             return hits;
         }
-        for scope in [self.workspace.within(HOME), self.workspace.outside(HOME)] {
+        for scope in
+            std::iter::once(self.workspace.within(HOME)).chain(self.workspace.outside(HOME))
+        {
             let query =
                 FileSearch::new([terms::defines(&self.name)]).and(self.languages()).and(scope);
             for (file, _) in self.workspace.search(&query, MAX_EXTERNAL_FILES, None).files {

@@ -30,7 +30,7 @@ const FIXTURES: [&str; 4] = ["fixtures", "__fixtures__", "__mocks__", "testdata"
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
     is_vendored: bool,
-    /// The importer does not take a dependency from this repository, as with Go's `replace` or a git URL.
+    /// The importer does not take a dependency from this repository, as with a submodule, Go's `replace` or a git URL.
     is_not_source: bool,
     is_not_dependency: bool,
     is_sample: bool,
@@ -159,7 +159,7 @@ impl Workspace {
         let (root, path) = (self.root(file.root), file.path.as_bytes());
         Rank {
             is_vendored: is_vendored(path),
-            is_not_source: !self.is_named_in(file.root, sources),
+            is_not_source: !self.is_submodule(file.root) && !self.is_named_in(file.root, sources),
             is_not_dependency: false,
             is_sample: is_test(path) || is_example(path),
             is_fork: root.repository.fork,
@@ -177,7 +177,7 @@ impl Workspace {
         ]);
         // These searches are the same for all importers, so a page of references makes them once.
         let scopes = match everywhere {
-            true => vec![self.outside(HOME), self.within(HOME)],
+            true => [self.outside(HOME), vec![self.within(HOME)]].concat(),
             false => vec![self.within(from.root)],
         };
         let mut files = Vec::new();

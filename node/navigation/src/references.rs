@@ -166,7 +166,9 @@ impl<'a> Subject<'a> {
             preferred.extend_from_slice(&hints);
             candidates.add_search(uses.and(workspace.within(root)), preferred);
         }
-        candidates.add_search(uses.and(workspace.outside(origin.root)), hints);
+        for scope in workspace.outside(origin.root) {
+            candidates.add_search(uses.and(scope), hints.clone());
+        }
         candidates
     }
 }

@@ -14,6 +14,7 @@ use aeterna_node_request::checked::CheckedRepository;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::in_process::{InProcess, Routes};
 use aeterna_node_request::problem::Problem;
+use aeterna_node_request::submodules::Located;
 use aeterna_node_search::execute::{number_of, within};
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::telemetry::request::{current, for_request};
@@ -139,10 +140,22 @@ async fn answer(
         Problem::too_many(format!("{CONCURRENT} names are being looked up; try again in a moment"))
     })?;
     let api = InProcess::new(routes, Arc::clone(&by.caller)).uncounted();
-    let file = FileId { root: HOME, path: position.path.trim_matches('/').into() };
-    let revision = position.rev.as_deref().unwrap_or_default();
-    let (source, read) =
-        workspace::read(&navigator, &api, repository.id, &file.path, revision).await?;
+    let mut file = FileId { root: HOME, path: position.path.trim_matches('/').into() };
+    let revision = position.rev.clone().unwrap_or_default();
+    let own = workspace::read(&navigator, &api, repository.id, &file.path, &revision).await;
+    let (home, source, read) = match own {
+        Ok((source, read)) => (home(repository, &read), source, read),
+        Err(failure) => {
+            let path = file.path.as_bytes().to_vec();
+            let at = Located { repository: repository.name.clone(), revision, path };
+            let at = api.enter_submodule(at, failure).await?;
+            let repository = by.repository(&state, &at.repository).await?;
+            file.path = String::from_utf8_lossy(&at.path).into();
+            let (source, read) =
+                workspace::read(&navigator, &api, repository.id, &file.path, &at.revision).await?;
+            (Root { repository, revision: read.0.clone(), commit: read.1.clone() }, source, read)
+        }
+    };
     let cancel = CancellationToken::new();
     let _disconnected = cancel.clone().drop_guard();
     let (ids, span) = (current(), Span::current());
@@ -150,8 +163,7 @@ async fn answer(
         let (_permit, _entered) = (permit, span.enter());
         let offsets = offsets(&source, &position)?;
         let needs_hint = by.caller.is_visitor() && position.cursor.is_none();
-        let workspace =
-            Workspace::new(state, navigator, by.caller, api, home(repository, &read), cancel);
+        let workspace = Workspace::new(state, navigator, by.caller, api, home, cancel);
         workspace.insert(file.clone(), Some(source));
         let start = Start { file, read, context };
         start.navigate(&workspace, lookup, &offsets, page).map(|mut found| {

@@ -3,7 +3,7 @@
 //!
 //! All methods block. A failure does not end the lookup: it becomes a gap in the answer.
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::HashMap;
 use std::future::ready;
 use std::rc::Rc;
@@ -35,6 +35,7 @@ use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 use super::source::Source;
+use super::submodules::{Pins, pins};
 use super::terms::{repository, revision};
 use crate::navigator::Navigator;
 
@@ -100,6 +101,7 @@ pub struct Workspace {
     found: RefCell<HashMap<FileId, (String, String)>>,
     sources: RefCell<HashMap<FileId, Option<Arc<Source>>>>,
     searches: RefCell<HashMap<FileSearch, FilePage>>,
+    pins: OnceCell<Pins>,
     held_bytes: Cell<usize>,
     work: Cell<usize>,
     gaps: RefCell<Vec<Skipped>>,
@@ -180,6 +182,7 @@ impl Workspace {
             found: RefCell::default(),
             sources: RefCell::default(),
             searches: RefCell::default(),
+            pins: OnceCell::new(),
             held_bytes: Cell::new(0),
             work: Cell::new(0),
             gaps: RefCell::default(),
@@ -253,11 +256,35 @@ impl Workspace {
         vec![repository(&root.repository.name), revision(&root.revision)]
     }
 
-    /// Selects the default branches of all repositories except this root and [`HOME`].
-    pub fn outside(&self, root: u32) -> Vec<Node> {
+    /// Returns the scopes for all repositories except this root and [`HOME`]: first the submodules of [`HOME`] at their
+    /// pinned commits, and then the default branches of the others.
+    pub fn outside(&self, root: u32) -> Vec<Vec<Node>> {
         let roots = std::iter::once(HOME).chain((root != HOME).then_some(root));
-        let excluded = |one| Node::Not(Box::new(repository(&self.root(one).repository.name)));
-        roots.map(excluded).chain([revision("HEAD")]).collect()
+        let mut names = Vec::from_iter(roots.map(|one| self.root(one).repository.name.clone()));
+        let mut pinned = Vec::new();
+        for (name, commit) in self.pins() {
+            if let Some(commit) = commit
+                && !names.contains(name)
+            {
+                pinned.push(Node::And(vec![repository(name), revision(commit)]));
+                names.push(name.clone());
+            }
+        }
+        let excluded = names.iter().map(|name| Node::Not(Box::new(repository(name))));
+        let others = Vec::from_iter(excluded.chain([revision("HEAD")]));
+        if pinned.is_empty() { vec![others] } else { vec![vec![Node::Or(pinned)], others] }
+    }
+
+    fn pins(&self) -> &Pins {
+        self.pins.get_or_init(|| {
+            let (home, reads_history) =
+                (self.root(HOME), self.state.config.history_max_commits > 0);
+            self.wait(pins(&self.api, &home, reads_history)).unwrap_or_default()
+        })
+    }
+
+    pub fn is_submodule(&self, root: u32) -> bool {
+        root != HOME && self.pins().contains_key(&self.root(root).repository.name)
     }
 
     /// Returns the work so far: the bytes of text loaded, plus [`SEARCH_BYTES`] for each search.
@@ -326,7 +353,13 @@ impl Workspace {
             self.gap("notPermitted", message, Some(&result.repository));
             return None;
         };
-        let (revision, commit) = (result.branches.first()?.clone(), result.commit.clone());
+        let pin = self.pins().get(&repository.name);
+        if pin == Some(&None) {
+            let message = "these submodules were read at their default branches instead of their pinned commits";
+            self.gap("revisionNotIndexed", message, Some(&repository.name));
+        }
+        let revision = pin.and_then(Option::as_ref).or(result.branches.first())?.clone();
+        let commit = result.commit.clone();
         let mut roots = self.roots.borrow_mut();
         roots.push(Rc::new(Root { repository, revision, commit }));
         Some(roots.len() as u32 - 1)

@@ -1,12 +1,20 @@
-//! Resolves submodules to the repositories that a caller may find.
+//! Resolves submodules to the repositories that a caller may find, and follows paths into them.
 
 use aeterna_access::Actor;
 use aeterna_index::RepositoryId;
+use aeterna_node_api::repos::{SubmoduleEntry, SubmoduleList};
+use aeterna_node_api::{bytes_of, links};
 use aeterna_repo::ManagerError;
 use aeterna_repo::git::DeclaredSubmodule;
 pub use aeterna_repo::manager::ResolvedSubmodule;
+use axum::http::{Method, StatusCode};
 
 use crate::Server;
+use crate::in_process::InProcess;
+use crate::problem::Problem;
+
+/// Maximum number of nested levels.
+pub const MAX_DEPTH: usize = 8;
 
 /// Returns one item for each entry of the parent's `.gitmodules`, in the same order. A hidden repository looks like one
 /// that is not indexed.
@@ -27,4 +35,68 @@ pub async fn resolve(
         one.repositories.retain(|repository| state.access().may_find(caller, repository));
     }
     Ok(all)
+}
+
+/// A path in a repository at a revision.
+pub struct Located {
+    pub repository: String,
+    pub revision: String,
+    pub path: Vec<u8>,
+}
+
+impl InProcess {
+    pub async fn submodules(
+        &self,
+        repository: &str,
+        revision: &str,
+    ) -> Result<Vec<SubmoduleEntry>, Problem> {
+        // Unlike the list, a file can be read without restoring an archived history.
+        if let Err(problem) = self.file(repository, b".gitmodules", revision).await {
+            return if is_about_path(&problem) { Ok(Vec::new()) } else { Err(problem) };
+        }
+        let uri = links::api(repository, &format!("/submodules?rev={}", links::value(revision)));
+        let list =
+            serde_json::from_slice::<SubmoduleList>(&self.ask(Method::GET, &uri, None).await?);
+        list.map(|list| list.submodules).map_err(|error| {
+            tracing::error!(%error, "cannot parse a list of submodules of the API");
+            Problem::internal()
+        })
+    }
+
+    /// Follows a path whose read has failed into the innermost submodule. Returns the `failure` if it leads into none.
+    pub async fn enter_submodule(
+        &self,
+        mut at: Located,
+        failure: Problem,
+    ) -> Result<Located, Problem> {
+        if !is_about_path(&failure) {
+            return Err(failure);
+        }
+        let whole = at.path.len();
+        for _ in 0..MAX_DEPTH {
+            let listed = self.submodules(&at.repository, &at.revision).await?;
+            let found = listed.into_iter().find_map(|one| {
+                let folder = bytes_of(&one.path, one.path_base64.as_deref());
+                let rest = at.path.strip_prefix(&folder[..])?;
+                let rest = if rest.is_empty() { rest } else { rest.strip_prefix(b"/")? };
+                Some((rest.to_vec(), one))
+            });
+            let Some((path, one)) = found else { break };
+            let repository = one.repository.unwrap_or_default();
+            if repository.is_empty() || !self.has_commit(&repository, &one.commit).await? {
+                let detail = format!(
+                    "{} is a submodule at the commit {:.12}, which is in no repository that you may read; \
+                     `aeterna repo add --submodules {}` adds it",
+                    one.path, one.commit, at.repository
+                );
+                return Err(Problem::new(StatusCode::NOT_FOUND, "path-not-found", detail));
+            }
+            at = Located { repository, revision: one.commit, path };
+        }
+        if at.path.len() < whole { Ok(at) } else { Err(failure) }
+    }
+}
+
+fn is_about_path(problem: &Problem) -> bool {
+    matches!(problem.body().code.as_str(), "path-not-found" | "not-a-file" | "not-a-folder")
 }

@@ -9,6 +9,7 @@ use aeterna_index::search::new_query;
 use aeterna_node_api::repos::{File, Repository, RepositoryReport, Tree};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
+use aeterna_node_request::submodules::Located;
 use aeterna_query::Qualifier;
 use askama::Template;
 use axum::http::{HeaderValue, Uri, header};
@@ -67,7 +68,7 @@ pub async fn get(
     Parameters(wanted): Parameters<FileParameters>,
 ) -> Result<Response, Problem> {
     let Target { name, part, path } = Target::read(uri.path()).ok_or_else(nothing)?;
-    match part.as_str() {
+    let answer = match part.as_str() {
         "" => overview(&visitor, &name).await,
         "events" => events(&visitor, &name).await,
         "remove" => removal(&visitor, &name).await,
@@ -95,6 +96,15 @@ pub async fn get(
             super::commits::get(&visitor, &name, (&part, &path), &uri).await
         }
         _ => Err(nothing()),
+    };
+    match answer {
+        Err(failure)
+            if wanted.part.is_empty() && matches!(&*part, "tree" | "file" | "blame" | "raw") =>
+        {
+            let at = Located { repository: name, revision: wanted.rev, path };
+            submodules::redirect(&visitor, &part, at, failure).await
+        }
+        answer => answer,
     }
 }
 
@@ -300,6 +310,7 @@ struct FilePage {
     /// The link that turns blame on or off.
     blame: String,
     has_origins: bool,
+    blame_note: Option<&'static str>,
     history: String,
     last_change: String,
     permalink: String,
@@ -393,10 +404,10 @@ async fn file(
     let marks = matches.as_ref().map(|matches| matches.marks.clone()).unwrap_or_default();
     let origins = match preview.shows_source() {
         true if with_origins => origins(visitor, name, path, revision).await?,
-        _ => Vec::new(),
+        _ => super::history::Origins::default(),
     };
     let (code, (outline, has_more)) = match preview.shows_source() {
-        true => render_file(language, file.content.into_bytes(), marks, origins).await?,
+        true => render_file(language, file.content.into_bytes(), marks, origins.runs).await?,
         false => (None, (Vec::new(), false)),
     };
     let other = links::path(if with_origins { "file" } else { "blame" }, name, path, revision);
@@ -407,6 +418,7 @@ async fn file(
         raw: links::path("raw", name, path, revision),
         blame: links::with_query(&other, query),
         has_origins: with_origins,
+        blame_note: origins.note,
         history: links::path("history", name, path, revision),
         last_change: links::path("last-change", name, path, revision),
         permalink: links::path(kind, name, path, &file.commit),

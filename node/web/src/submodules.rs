@@ -2,6 +2,9 @@
 
 use aeterna_node_api::bytes_of;
 use aeterna_node_api::repos::{SubmoduleList, Tree};
+use aeterna_node_request::problem::Problem;
+use aeterna_node_request::submodules::Located;
+use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::future::join_all;
 
 use super::files::FolderEntry;
@@ -30,4 +33,16 @@ pub async fn link(visitor: &Visitor, name: &str, revision: &str, entries: &mut [
         }
     }))
     .await;
+}
+
+/// Leads from a path at or below a submodule to the same `page` at the pinned commit. Other paths keep their `failure`.
+pub async fn redirect(
+    visitor: &Visitor,
+    page: &str,
+    at: Located,
+    failure: Problem,
+) -> Result<Response, Problem> {
+    let Located { repository, revision, path } = visitor.api.enter_submodule(at, failure).await?;
+    let page = if path.is_empty() { "tree" } else { page };
+    Ok(Redirect::to(&links::path(page, &repository, &path, &revision)).into_response())
 }
