@@ -4,7 +4,7 @@ use serde_json::json;
 
 use crate::credentials::PLAIN;
 use crate::forges::{Forge, soon, succeeded};
-use crate::harness::{Server, ServerOptions};
+use crate::harness::{Git, Server, ServerOptions, escape};
 use crate::pull_requests::fake_pull_request;
 
 #[test]
@@ -35,4 +35,26 @@ fn pull_requests_and_code_are_searched_apart() {
     let offer = alerts.find(|alert| alert["code"] == "other-query").unwrap();
     assert_eq!(count(offer["rewrite"].as_str().unwrap()), 2);
     assert!(broken["corrected"].is_null());
+}
+
+#[test]
+fn a_number_is_text_where_no_pull_requests_are_indexed() {
+    let git =
+        Git::with_files("app", &[("a.txt", b"see pr:123\n"), ("b.txt", b"see pr:123 pr:open\n")]);
+    git.commit("revert pr:77");
+    let server = Server::start();
+    server.add_whole(&git.url());
+    for query in ["pr:123", "repo:owner/app see pr:123", "type:commit pr:77"] {
+        soon(query, || {
+            let ran = server.cli(&["search", query]);
+            ran.code == 0 && ran.stderr.contains("--pull-requests")
+        });
+    }
+    let first = server.search("pr:123", "&pageSize=1").json();
+    let rest = format!("&pageSize=1&cursor={}", escape(first["nextCursor"].as_str().unwrap()));
+    let second = server.search("pr:123", &rest).json();
+    assert!(second["results"][0].is_object() && second["results"] != first["results"], "{second}");
+    for query in ["pr:124 see", "pr:open"] {
+        assert_eq!(server.cli(&["search", "--require-complete", query]).code, 2, "{query}");
+    }
 }

@@ -1,6 +1,8 @@
 //! Tests of submodules, with repositories that lie side by side in one folder.
 
 mod adding;
+mod paths;
+mod pinned;
 mod searching;
 
 use std::path::PathBuf;

@@ -3,6 +3,7 @@
 
 use aeterna_access::Actor;
 use aeterna_index::search::Intent;
+use aeterna_node_api::access::NOT_PERMITTED;
 use aeterna_node_api::account_links::NOT_LINKED;
 use aeterna_node_api::pasted::Certainty;
 use aeterna_node_api::question::SearchMode;
@@ -18,6 +19,7 @@ use crate::advice::{advise, explain_question};
 use crate::answer::Collected;
 pub use crate::compat::entry::*;
 use crate::pasted::{Pasted, recognise, shortened, shortened_alert};
+use crate::pull_requests::{SEARCHED_AS_TEXT, as_text};
 use crate::related::{alert, explain_older_node};
 use crate::resolved::to_typed;
 use crate::run::Search;
@@ -148,7 +150,9 @@ impl Search<'_> {
         skipped.iter_mut().for_each(|one| one.items.truncate(LISTED_ITEMS));
         let completeness = Completeness::from(&response);
         let answer = SearchAnswer::from_outcome(response, self.shards());
-        let query = Some(self.request.query.clone());
+        let is_text = answer.alerts.iter().any(|alert| alert.code == SEARCHED_AS_TEXT);
+        let text = as_text(&self.request.query()).filter(|_| is_text);
+        let query = Some(text.unwrap_or_else(|| self.request.query()).to_string());
         Ok(Report { answer: SearchAnswer { skipped, ..answer }, query, completeness })
     }
 
@@ -160,6 +164,11 @@ impl Search<'_> {
             let is_empty = answer.stats.document_count.value == 0
                 && answer.related.is_empty()
                 && answer.corrected.is_none();
+            if is_empty && let Some(reason) = self.state.access.search_refusal(self.caller) {
+                // Advice about the query would name the wrong cause.
+                answer.alerts = vec![alert(NOT_PERMITTED, reason)];
+                return;
+            }
             let notices = self.state.access.unlinked_notices(self.caller, is_empty);
             answer.alerts.extend(notices.into_iter().map(|message| alert(NOT_LINKED, message)));
         }

@@ -53,6 +53,7 @@ pub mod execute;
 pub mod facets;
 mod file_order;
 pub mod first_pages;
+mod folders;
 mod frames;
 pub mod gather;
 pub mod lines;

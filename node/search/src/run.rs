@@ -15,7 +15,8 @@ use crate::gather::{self, ShardLists};
 use crate::sink::Sink;
 use crate::state::ServerState;
 use crate::{
-    execute, file_order, mixed, named, paging, predicates, pull_requests, saved, submodules,
+    execute, file_order, folders, mixed, named, paging, predicates, pull_requests, saved,
+    submodules,
 };
 
 pub(crate) type Outcome = Result<SearchOutcome, Problem>;
@@ -37,9 +38,11 @@ impl<'a> Search<'a> {
     /// Sends the results to the sink, and returns everything else.
     pub fn run(&self, sink: &mut dyn Sink) -> Result<SearchOutcome, Problem> {
         let stages: &[Stage] = &[
+            pull_requests::fall_back_to_text,
             pull_requests::select_collection,
             execute::account,
             named::check_repositories,
+            folders::report_unreadable,
             paging::fill_page,
             mixed::search_each_kind,
             saved::replace_sets,
@@ -105,7 +108,10 @@ impl Next<'_> {
                 "the history is not indexed on this server; `history.max_commits` turns it on";
             return Err(Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail));
         }
-        let Some(cluster) = &state.cluster else { return Ok(state.pages.find(request, sink)?) };
+        let Some(cluster) = &state.cluster else {
+            let facts = state.pages.facts(&state.access, caller, request);
+            return Ok(state.pages.find(request, facts, sink)?);
+        };
         let shards = gather::shards_of(state, caller, request);
         let narrowed = shards.is_some().then(|| request.clone().with_shards(shards));
         let request = narrowed.as_ref().unwrap_or(request);

@@ -3,17 +3,20 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use aeterna_access::any_actor;
+use aeterna_access::{Actor, any_actor};
 use aeterna_index::PullRequest;
 use aeterna_index::search::{PreparedQuery, SearchFailure, new_query};
+use aeterna_node_api::search::SearchParameters;
 use aeterna_node_request::blocking;
 use aeterna_node_request::problem::Problem;
+use aeterna_node_request::search::Purpose;
+use aeterna_node_search::Search;
 use aeterna_node_search::execute as search;
 use aeterna_node_search::gather::refusal_by_earlier_release;
 use aeterna_node_search::saved::resolve_sets;
 use aeterna_node_search::state::ServerState;
 use aeterna_query::tree::{Count, Filter, Node, ResultType};
-use aeterna_query::{About, HistoryKind, Query, TicketKind};
+use aeterna_query::{About, HistoryKind, Qualifier, Query, TicketKind};
 use aeterna_repo::catalog::alerts::MatchKind;
 use axum::http::StatusCode;
 use parking_lot::Mutex;
@@ -109,6 +112,29 @@ pub async fn check_query(
         return Err(Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail));
     }
     resolve_sets(state, &caller.to_actor(), &query).await.map(drop)
+}
+
+/// Refuses a query whose `path:` selects only files of submodules, as no push to the parent contains these.
+#[doc(hidden)]
+pub async fn check_paths(
+    state: &Arc<ServerState>,
+    caller: &Arc<Actor>,
+    query: &str,
+) -> Result<(), Problem> {
+    let query = new_query(query);
+    if !query.has(Qualifier::Path) && !query.has(Qualifier::File) {
+        return Ok(());
+    }
+    let request = state.request(caller, Purpose::Probe, query, SearchParameters::default())?;
+    let running = Search::spawn(state, Arc::clone(caller), request.everywhere(), |search| {
+        search.only_submodule()
+    })?;
+    let Some(submodule) = running.finish().await? else { return Ok(()) };
+    let detail = format!(
+        "this query cannot be an alert: `path:` leads into the submodule {submodule}, and an alert does not \
+         watch submodules; name the submodule's own repository in `repo:`"
+    );
+    Err(Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail))
 }
 
 fn refusal(query: &PreparedQuery, has_history: bool) -> Option<&'static str> {

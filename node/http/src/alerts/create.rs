@@ -6,7 +6,7 @@ use std::sync::Arc;
 use aeterna_access::token::Secret;
 use aeterna_access::{Actor, Scope};
 use aeterna_node_alerts::delivery::channels::{self, ChannelSecrets, EMAIL, SLACK, TEAMS, WEBHOOK};
-use aeterna_node_alerts::evaluation::check_query;
+use aeterna_node_alerts::evaluation::{check_paths, check_query};
 use aeterna_node_api::alerts::{AlertChange, AlertRequest, CreatedAlert, SavedAlert};
 use aeterna_node_api::summary::one_line;
 use aeterna_node_request::access::{Authorized, check_scope};
@@ -47,6 +47,7 @@ pub async fn create(
     check_scope(&caller, Scope::Search)?;
     let (name, query) = (checked_name(&request.name)?, request.query.trim());
     check_query(&state, &caller, query).await?;
+    check_paths(&state, &caller, query).await?;
     check_replaces_no_held(&state, &caller, query).await?;
     let signing_secret = request.webhook_url.as_ref().map(|_| channels::new_signing_secret());
     let signing_secret = signing_secret.transpose().map_err(no_randomness)?;
@@ -101,6 +102,7 @@ pub async fn change(
     to.name = change.name.as_deref().map_or(Ok(to.name), checked_name)?;
     if let Some(query) = change.query.as_deref().map(str::trim) {
         check_query(&state, &caller, query).await?;
+        check_paths(&state, &caller, query).await?;
         check_replaces_no_held(&state, &caller, query).await?;
         query.clone_into(&mut to.query);
     }

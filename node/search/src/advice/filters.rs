@@ -10,6 +10,7 @@ use aeterna_query::{
 
 use super::{Advisor, MAX_NAMES, unindexed};
 use crate::related::alert;
+use crate::submodules::{first_listed, listing, may_lead_into_submodule};
 
 const MATCHES_NOTHING: &str = "matches-nothing";
 const MAX_CONDITIONS: usize = 8;
@@ -21,6 +22,12 @@ impl Advisor<'_> {
         let typed = self.typed();
         if let About::Tickets(kind) = typed.about() {
             return answer.alerts.extend(self.unindexed_kind(kind));
+        }
+        if let Some(notice) = self.without_history() {
+            return answer.alerts.push(notice);
+        }
+        if self.offer_submodules(answer) == Some(true) {
+            return;
         }
         let has_alert = |code: &str| answer.alerts.iter().any(|alert| alert.code == code);
         let conditions = typed.conditions_and_predicates();
@@ -42,8 +49,43 @@ impl Advisor<'_> {
         answer.alerts.extend(empty.into_iter().filter_map(|one| self.alert(one)));
     }
 
+    fn without_history(&self) -> Option<SearchNotice> {
+        let typed = self.typed();
+        typed.history_kind().filter(|_| !typed.searches_pull_requests())?;
+        let scope = typed.for_text(&typed.repository_scope());
+        let message = "there is no history to search; a folder without `.git`, such as an unpacked archive, has no commits";
+        (!self.finds(scope.with_type("commit"))? && self.finds(scope.with_type("repo"))?)
+            .then(|| alert(MATCHES_NOTHING, message.to_owned()))
+    }
+
+    /// Offers the submodules of named repositories. Returns whether the filters select files once these are included.
+    fn offer_submodules(&self, answer: &mut SearchAnswer) -> Option<bool> {
+        let typed = self.typed();
+        if typed.submodules().is_some()
+            || !typed.names_repositories()
+            || !may_lead_into_submodule(&typed)
+        {
+            return None;
+        }
+        let wider = typed.with_option(Qualifier::Submodules, "yes");
+        first_listed(&self.run(listing(self.search, wider.clone()))?.1.submodules.listed)?;
+        if let Some(rewrite) = self.if_found(Some(wider)) {
+            answer.alerts.retain(|other| other.rewrite.as_ref() != Some(&rewrite));
+            let message = "a submodule has matches; `submodules:yes` includes them".to_owned();
+            answer
+                .alerts
+                .push(SearchNotice { rewrite: Some(rewrite), ..alert("other-query", message) });
+            return Some(true);
+        }
+        self.selects_with(&Vec::from_iter(&typed.conditions()), Some(true))
+    }
+
     /// Returns whether anything satisfies all of the conditions, if that is known.
     fn selects(&self, conditions: &[&Condition]) -> Option<bool> {
+        self.selects_with(conditions, self.typed().submodules())
+    }
+
+    fn selects_with(&self, conditions: &[&Condition], submodules: Option<bool>) -> Option<bool> {
         use ConditionOn::{Language, Organisation, Path, Repository};
         let typed = self.typed();
         let query = match conditions {
@@ -59,6 +101,8 @@ impl Advisor<'_> {
         } else if typed.history_kind().is_some() && on.any(|on| matches!(on, Language | Path)) {
             // The history also has the files that were deleted.
             query.with_type("diff")
+        } else if submodules == Some(true) {
+            query.with_option(Qualifier::Submodules, "yes")
         } else {
             query
         })

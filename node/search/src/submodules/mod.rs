@@ -3,11 +3,12 @@
 //! Only the shards know whether a path leads into a submodule. So such a search starts as usual, and a shard that finds
 //! one ends it before the first result. Other searches thus need no further round.
 
+mod implied;
 mod mounts;
 
 use aeterna_index::search::{
-    CONTENT_ELSEWHERE, Gap, Ranked, Relation, SELECTS_SUBMODULES, SearchFailure, SearchOutcome,
-    SubmoduleStep,
+    CONTENT_ELSEWHERE, Gap, GapReason, Ranked, Relation, SELECTS_SUBMODULES, SearchFailure,
+    SearchOutcome, SubmoduleStep,
 };
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::Purpose;
@@ -15,6 +16,8 @@ use aeterna_query::tree::Filter;
 use aeterna_query::{About, ErrorCode, Qualifier, Query, ValueOf};
 use axum::http::StatusCode;
 
+pub(crate) use self::implied::{first_listed, listing};
+use self::mounts::Found;
 use crate::gather::lacks_submodules;
 use crate::run::{Next, Outcome, Search};
 use crate::sink::{Inspected, Sink};
@@ -23,6 +26,8 @@ use crate::sink::{Inspected, Sink};
 const CURSOR_PREFIX: &str = "m1.";
 /// Number of repositories that the note about unsearched content names.
 const NAMED_REPOSITORIES: usize = 3;
+const NOT_REPEATED: &str = "`path:` also selects submodules, which were searched only as their own repositories; \
+    `submodules:yes` searches them in each parent";
 
 pub(crate) fn include_submodules(
     search: Search<'_>,
@@ -32,6 +37,7 @@ pub(crate) fn include_submodules(
     let (request, query) = (search.request, search.request.query());
     let without_mounts = |step| request.clone().with_submodules(step, Vec::new());
     match query.submodules() {
+        _ if request.submodules().is_some() => return next.run(request, sink),
         Some(false) => return next.run(&without_mounts(SubmoduleStep::Search), sink),
         Some(true) => {
             query.tree()?;
@@ -69,7 +75,7 @@ pub(crate) fn include_submodules(
     }
 }
 
-fn may_lead_into_submodule(query: &Query) -> bool {
+pub(crate) fn may_lead_into_submodule(query: &Query) -> bool {
     (query.has(Qualifier::Path) || query.has(Qualifier::File))
         && query.about() == About::Code
         && query.history_kind().is_none()
@@ -95,19 +101,38 @@ fn search_mounts(search: Search<'_>, sink: &mut dyn Sink, next: Next<'_>) -> Out
     });
     // The results are ranked, because a position in file order cannot name a mount.
     let request = search.request.clone().after(cursor.transpose()?);
-    let (mounts, gaps) = mounts::find(search, next)?;
+    let Found { mounts, mut gaps, has_repeats } = mounts::find(search, next, false)?;
     if request.require_complete && !gaps.is_empty() {
         return Err(SearchFailure::Incomplete(gaps).into());
     }
     let request = request.with_submodules(SubmoduleStep::Search, mounts);
     let mut outcome = next.run(&request.within(search.time_left()), sink)?;
     outcome.next = outcome.next.map(|cursor| format!("{CURSOR_PREFIX}{cursor}"));
+    if has_repeats
+        && outcome.counts.documents.value == 0
+        && search.request.is_first_page()
+        && !is_absent_from_parents(search, next)?
+    {
+        gaps.push(Gap::new(GapReason::FileNotIndexed, NOT_REPEATED));
+        if search.request.require_complete {
+            return Err(SearchFailure::Incomplete(gaps).into());
+        }
+    }
     outcome.elapsed = search.started.elapsed();
     gaps.into_iter().for_each(|gap| add_gap(&mut outcome, gap));
     Ok(outcome)
 }
 
-fn add_gap(outcome: &mut SearchOutcome, gap: Gap) {
+/// A submodule's own repository has other paths and commits than its mounts, so its lack of matches proves nothing.
+fn is_absent_from_parents(search: Search<'_>, next: Next<'_>) -> Result<bool, Problem> {
+    let Found { mounts, gaps, .. } = mounts::find(search, next, true)?;
+    let probe =
+        search.probe(search.request.query(), 1).with_submodules(SubmoduleStep::Search, mounts);
+    let outcome = next.run(&probe, &mut Vec::<Ranked>::new())?;
+    Ok(gaps.is_empty() && outcome.complete && outcome.counts.documents.value == 0)
+}
+
+pub(crate) fn add_gap(outcome: &mut SearchOutcome, gap: Gap) {
     let counts = &mut outcome.counts;
     for count in [&mut counts.matches, &mut counts.lines, &mut counts.documents] {
         count.relation = Relation::GreaterOrEqual;

@@ -7,17 +7,19 @@ use aeterna_index::RepositoryId;
 use aeterna_index::search::{Gap, GapItem, GapReason, Gitlinks, Mount, Ranked, SubmoduleStep};
 use aeterna_node_api::search::LISTED_ITEMS;
 use aeterna_node_request::problem::Problem;
-use aeterna_node_request::submodules::resolve;
+use aeterna_node_request::submodules::{MAX_DEPTH, resolve};
+use aeterna_query::Query;
+use aeterna_repo::Repository;
 use aeterna_repo::catalog::without_waiting;
 use aeterna_repo::git::{DeclaredSubmodule, declared_submodules};
 use tokio::runtime::Handle;
 use tokio::time::timeout;
 
+use super::implied::asks_for_parent;
 use crate::run::{Next, Search};
 
 /// A submodule counts once for each of its pinned commits.
 const MAX_SUBMODULES: usize = 1_000;
-const MAX_DEPTH: usize = 8;
 const CATALOG_TIMEOUT: Duration = Duration::from_secs(2);
 
 const NOT_INDEXED: &str = "no repository that you may search has the URL of these submodules; `aeterna repo add \
@@ -27,9 +29,29 @@ const NO_URL: &str = "these submodules have no URL in an indexed `.gitmodules`; 
 const NO_CATALOG: &str =
     "the repositories of these submodules could not be looked up in the database; try again";
 
-/// Returns the mounts, in an order that is the same on all nodes, and the reasons why some are missing. Blocks.
-pub(super) fn find(search: Search<'_>, next: Next<'_>) -> Result<(Vec<Mount>, Vec<Gap>), Problem> {
-    let mut finder = Finder { search, room: MAX_SUBMODULES, has_catalog: true, gaps: Vec::new() };
+pub(super) struct Found {
+    /// Their order is the same on all nodes.
+    pub mounts: Vec<Mount>,
+    pub gaps: Vec<Gap>,
+    /// Whether some submodules were left to the search of their own repositories.
+    pub has_repeats: bool,
+}
+
+/// Blocks.
+pub(super) fn find(
+    search: Search<'_>,
+    next: Next<'_>,
+    with_repeats: bool,
+) -> Result<Found, Problem> {
+    let typed = (!with_repeats).then(|| next.typed.request.query());
+    let mut finder = Finder {
+        search,
+        typed,
+        room: MAX_SUBMODULES,
+        has_catalog: true,
+        has_repeats: false,
+        gaps: Vec::new(),
+    };
     let (mut all, mut level) = (Vec::new(), Vec::new());
     for depth in 0..=MAX_DEPTH {
         let request =
@@ -48,7 +70,7 @@ pub(super) fn find(search: Search<'_>, next: Next<'_>) -> Result<(Vec<Mount>, Ve
         }
         all.extend(level.iter().cloned());
     }
-    Ok((all, finder.gaps))
+    Ok(Found { mounts: all, gaps: finder.gaps, has_repeats: finder.has_repeats })
 }
 
 /// The search itself reports the other gaps.
@@ -75,12 +97,22 @@ fn joined(mut all: Vec<Gitlinks>) -> Vec<Gitlinks> {
     all
 }
 
+fn parts_of(repository: &Repository) -> Vec<RepositoryId> {
+    match repository.parts.is_empty() {
+        true => vec![repository.id],
+        false => repository.parts.iter().map(|part| part.id).collect(),
+    }
+}
+
 struct Finder<'a> {
     search: Search<'a>,
+    /// The query before its sets became names of repositories; `None` if every parent is wanted.
+    typed: Option<Query>,
     /// Number of further gitlinks that may be looked up.
     room: usize,
     /// False after a lookup has failed.
     has_catalog: bool,
+    has_repeats: bool,
     gaps: Vec<Gap>,
 }
 
@@ -130,17 +162,27 @@ impl Finder<'_> {
         for (number, path, commit, revision) in pins {
             match repositories.get(number) {
                 None => self.skip(GapReason::IndexStale, NO_CATALOG, name(path)),
-                Some(parts) if parts.is_empty() && optional.contains(path) => {}
-                Some(parts) if parts.is_empty() => {
+                Some(None) if optional.contains(path) => {}
+                Some(None) => {
                     self.skip(missing, NOT_INDEXED, name(path));
                 }
-                Some(parts) => {
+                Some(Some(own))
+                    if folder.is_empty()
+                        && self
+                            .typed
+                            .as_ref()
+                            .is_some_and(|typed| !asks_for_parent(typed, path, &own.name)) =>
+                {
+                    self.has_repeats = true;
+                }
+                Some(Some(own)) => {
+                    let parts = parts_of(own);
                     let folder = format!("{folder}{path}/");
                     let known =
-                        mounts.iter().rposition(|one| one.folder == folder && one.parts == *parts);
+                        mounts.iter().rposition(|one| one.folder == folder && one.parts == parts);
                     let at = known.unwrap_or(mounts.len());
                     if known.is_none() {
-                        let (parent, parts) = (parent.clone(), parts.clone());
+                        let parent = parent.clone();
                         mounts.push(Mount { parent, folder, parts, pins: BTreeMap::new() });
                     }
                     mounts[at].pins.entry(commit.clone()).or_default().push(revision.clone());
@@ -150,13 +192,12 @@ impl Finder<'_> {
         mounts
     }
 
-    /// Returns the parts of each submodule's repository, which are none if the caller finds no such repository. The
-    /// whole list is empty if the catalog fails.
+    /// Returns each submodule's repository, if the caller finds one. The list is empty if the catalog fails.
     fn look_up(
         &mut self,
         holder: RepositoryId,
         declared: &[DeclaredSubmodule],
-    ) -> Vec<Vec<RepositoryId>> {
+    ) -> Vec<Option<Repository>> {
         if declared.is_empty() || !self.has_catalog {
             return Vec::new();
         }
@@ -165,12 +206,7 @@ impl Finder<'_> {
         let longest = self.search.time_left().min(CATALOG_TIMEOUT);
         match Handle::current().block_on(async { timeout(longest, found).await }) {
             Ok(Ok(found)) => {
-                let parts = found.iter().map(|one| match one.repositories.first() {
-                    Some(best) if best.parts.is_empty() => vec![best.id],
-                    Some(best) => best.parts.iter().map(|part| part.id).collect(),
-                    None => Vec::new(),
-                });
-                return parts.collect();
+                return found.into_iter().map(|one| one.repositories.into_iter().next()).collect();
             }
             Ok(Err(error)) => {
                 tracing::warn!(%error, "cannot look up the repositories of submodules")

@@ -1,0 +1,71 @@
+//! Tests of paths that lead into a submodule: in searches, alerts, lookups of names and pages.
+
+use super::{Family, assert_says};
+use crate::harness::Server;
+use crate::web::page;
+
+/// `one` and `two` have an old commit of `lib` in `src/third`. Returns that commit.
+fn two_parents() -> (Family, Server, String) {
+    let (family, server) = (Family::new(), Server::start());
+    let code = "int copy_all(void) { return 0; }\n";
+    let uses = "int old_use(void) { return copy_all(); }\n";
+    let pinned = family.commit("lib", &[("src/copy.c", code), ("inner/old.c", uses)]);
+    family.commit("lib", &[("src/copy.c", &format!("\n\n{code}")), ("inner/old.c", "\n")]);
+    server.add_whole(&family.path("lib"));
+    for name in ["one", "two"] {
+        family.commit(
+            name,
+            &[("main.c", "int main(void) { return copy_all(); }\n"), ("src/own.c", "int own;\n")],
+        );
+        family.pin(name, "src/third", "../lib", &pinned);
+        server.add_whole(&family.path(name));
+    }
+    (family, server, pinned)
+}
+
+#[test]
+fn a_file_is_repeated_only_for_parents_that_the_query_asks_for() {
+    let (_family, server, _) = two_parents();
+    for (filters, files) in [
+        ("path:src/", 1),
+        ("org:acme path:src/", 1),
+        ("repo:acme/one path:src/", 1),
+        ("path:src/third/", 2),
+        ("path:src/ submodules:yes", 3),
+    ] {
+        assert_eq!(server.paths(&format!("{filters} \"int copy_all\"")).len(), files, "{filters}");
+    }
+    let gate = |query: &str| server.cli(&["search", "--require-complete", query]);
+    assert_says(&gate("path:src/ old_use"), 2, &["submodules:yes"]);
+    assert_says(&gate("path:src/ absent"), 1, &[]);
+    assert_says(&gate("repo:acme/one path:inner/old.c old_use"), 1, &["submodules:yes"]);
+    assert!(!gate("repo:acme/one path:inner/old.c absent").stderr.contains("no file"));
+
+    let alert = |query: &str| server.cli(&["alert", "add", "copies", query]);
+    assert_says(&alert("repo:acme/one path:src/third/ copy"), 2, &["acme/one:src/third"]);
+    assert_says(&alert("path:src/ copy"), 0, &[]);
+}
+
+#[test]
+fn names_and_pages_lead_to_the_pinned_commit() {
+    let (_family, server, pinned) = two_parents();
+    let found =
+        server.get("/api/v1/definitions?repo=acme/one&path=main.c&line=1&name=copy_all").json();
+    let first = &found["results"][0];
+    assert!(
+        first["commit"] == pinned && first["line"] == 1 && found["results"][1].is_null(),
+        "{found}"
+    );
+    let uses = server.cli(&["references", "acme/one:src/third/src/copy.c:1:5"]);
+    assert!(
+        uses.stdout.contains("inner/old.c:1:") && uses.stdout.contains("acme/one:main.c:1:"),
+        "{uses:?}"
+    );
+
+    for (path, target) in [("src/third", "tree/"), ("src/third/src/copy.c", "file/src/copy.c")] {
+        let reply = page(server.address, &format!("/r/acme/one/-/file/{path}"));
+        let target = format!("/r/acme/lib/-/{target}?rev={pinned}");
+        assert_eq!(reply.header("location"), Some(target.as_str()));
+    }
+    assert_eq!(page(server.address, "/r/acme/one/-/file/src/thirds").status, 404);
+}
