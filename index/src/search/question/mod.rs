@@ -27,6 +27,7 @@ mod terms;
 mod weights;
 
 pub use intent::{Intent, reads_as_sentence};
+pub use passages::whole_passages;
 pub(super) use shortlist::Shortlist;
 pub(super) use terms::Question;
-pub use terms::is_stop_word;
+pub use terms::{is_stop_word, stemmed_parts};

@@ -4,7 +4,9 @@ use std::ops::Range;
 
 use memchr::{memchr, memrchr, memrchr_iter};
 
+use super::read::Role;
 use super::weights::PARAMETERS;
+use crate::symbols::SymbolKind;
 
 /// Definitions that no blank line separates form one passage up to this length, in bytes.
 const SHORTEST: usize = 200;
@@ -13,6 +15,18 @@ const PREAMBLE: &[u8] = b"/*#@-;[%";
 
 /// Returns passages that cover the text. `names` are the ascending offsets of the names of its definitions.
 pub(super) fn cut(text: &[u8], names: impl Iterator<Item = usize>) -> Vec<Range<usize>> {
+    cut_to(PARAMETERS.longest_passage as usize, text, names)
+}
+
+/// Returns passages that cover the text, without dividing long definitions. `names` are ascending offsets in the lines of
+/// its definitions, with their kinds.
+#[doc(hidden)]
+pub fn whole_passages(text: &[u8], names: &[(usize, SymbolKind)]) -> Vec<Range<usize>> {
+    let starting = names.iter().filter(|(_, kind)| Role::for_kind(*kind) != Role::Other);
+    cut_to(usize::MAX, text, starting.map(|(offset, _)| *offset))
+}
+
+fn cut_to(longest: usize, text: &[u8], names: impl Iterator<Item = usize>) -> Vec<Range<usize>> {
     let mut passages = Vec::new();
     // `floor` is the end of the line of the previous definition.
     let (mut start, mut floor) = (0, 0);
@@ -23,11 +37,11 @@ pub(super) fn cut(text: &[u8], names: impl Iterator<Item = usize>) -> Vec<Range<
         let (next, follows_blank) = preamble_start(text, floor, name);
         floor = memchr(b'\n', &text[name..]).map_or(text.len(), |feed| name + feed + 1);
         if follows_blank || next - start >= SHORTEST {
-            split(text, start..next, &mut passages);
+            split(longest, text, start..next, &mut passages);
             start = next;
         }
     }
-    split(text, start..text.len(), &mut passages);
+    split(longest, text, start..text.len(), &mut passages);
     passages
 }
 
@@ -46,8 +60,7 @@ fn preamble_start(text: &[u8], floor: usize, name: usize) -> (usize, bool) {
 }
 
 /// Appends a range as passages of limited length. They end at blank lines if possible, or else at line ends.
-fn split(text: &[u8], mut range: Range<usize>, passages: &mut Vec<Range<usize>>) {
-    let longest = PARAMETERS.longest_passage as usize;
+fn split(longest: usize, text: &[u8], mut range: Range<usize>, passages: &mut Vec<Range<usize>>) {
     while range.len() > longest {
         let from = range.start + longest / 2;
         let half = &text[from..range.start + longest];

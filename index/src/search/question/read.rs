@@ -72,7 +72,7 @@ impl Role {
         if self == Self::Other { PARAMETERS.other_definition } else { 1.0 }
     }
 
-    fn for_kind(kind: SymbolKind) -> Self {
+    pub(super) fn for_kind(kind: SymbolKind) -> Self {
         match kind {
             SymbolKind::Class
             | SymbolKind::Struct

@@ -170,6 +170,17 @@ pub fn is_stop_word(word: &str) -> bool {
     word.len() < 2 || STOP_WORDS.split(' ').any(|stop| stop.eq_ignore_ascii_case(word))
 }
 
+/// Returns the parts of an identifier, each with its stem in lower case.
+#[doc(hidden)]
+pub fn stemmed_parts(identifier: &str) -> Vec<(&str, String)> {
+    let stemmed = parts(identifier).into_iter().map(|part| {
+        let mut stem = fold(part);
+        stem.truncate(stem_length(stem.as_bytes()));
+        (part, stem)
+    });
+    stemmed.collect()
+}
+
 fn is_capitalised(word: &str) -> bool {
     word.starts_with(char::is_uppercase) && word.contains(char::is_lowercase)
 }
