@@ -157,7 +157,7 @@ fn of_python(path: &str, line: u32, after: &str) -> Option<Frame> {
         return None;
     }
     let after = after.split("File \"").next()?;
-    let (name, rest) = match after.strip_prefix(", in ") {
+    let (name, rest) = match after.trim_start_matches(',').strip_prefix(" in ") {
         Some(named) => named.split_at(named.find(char::is_whitespace).unwrap_or(named.len())),
         None => ("", after),
     };

@@ -21,6 +21,13 @@ const PANIC_NOTES: [&str; 3] =
 /// Rust's library prints these before the error that was unwrapped.
 const UNWRAPS: [&str; 2] =
     ["called `Result::unwrap()` on an `Err` value:", "called `Option::unwrap()` on a `None` value"];
+/// The starts and ends of the panics that Rust's compiler adds. A panic names no function, so its place cannot be confirmed
+/// against code with the same words.
+const CHECKS: [(&str, &str); 3] = [
+    ("index out of bounds: the len is ", ""),
+    ("attempt to ", " with overflow"),
+    ("attempt to ", " zero"),
+];
 
 /// The parts of pasted text that code may have printed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -110,6 +117,9 @@ fn without_runtime_text(line: &str) -> &str {
     let of_jvm = || Some(line.strip_prefix("Exception in thread \"")?.split_once("\" ")?.1);
     let of_ruby = || Some(line.split_once(":in ")?.1.split_once("': ")?.1);
     let message = panic_message(line).or_else(of_jvm).or_else(of_ruby).unwrap_or(line).trim();
+    if CHECKS.iter().any(|(start, end)| message.starts_with(start) && message.ends_with(end)) {
+        return "";
+    }
     UNWRAPS.iter().find_map(|start| message.strip_prefix(*start)).unwrap_or(message).trim()
 }
 

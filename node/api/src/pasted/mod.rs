@@ -8,6 +8,7 @@ mod header;
 mod log_line;
 mod origin;
 mod outline;
+mod python;
 mod shorten;
 
 use std::ops::Range;
@@ -54,7 +55,7 @@ pub enum PastedKind {
     Frames,
     /// Lines that fit a message only weakly.
     Similar,
-    /// The files for a bug report.
+    /// The functions and files for a bug report.
     Report,
 }
 
@@ -75,7 +76,7 @@ impl PastedKind {
             Self::Message => "Lines that print this message",
             Self::Frames => "Frames of this stack trace",
             Self::Similar => "No line clearly prints this message; these are the closest",
-            Self::Report => "Files that fit this report",
+            Self::Report => "Functions and files that fit this report",
         }
     }
 
@@ -87,7 +88,7 @@ impl PastedKind {
             Self::Similar => {
                 "no line clearly prints this message; the related results are the closest"
             }
-            Self::Report => "the related results are the files that fit this report",
+            Self::Report => "the related results are the functions and files that fit this report",
         };
         let (code, message) = (self.code().to_owned(), message.to_owned());
         SearchNotice { code, message, rewrite: None, position: None }
@@ -125,7 +126,7 @@ pub fn may_be_pasted(query: &Query) -> bool {
 pub struct PastedText {
     text: String,
     filters: Query,
-    /// The text without its colours.
+    /// The text without its colours, and with the tracebacks of notebooks and pytest in their plain form.
     plain: String,
     outline: Outline,
     message: LogMessage,
@@ -183,7 +184,7 @@ impl PastedText {
     }
 
     fn new((text, filters): (String, Query)) -> Self {
-        let plain = without_colours(&text);
+        let plain = python::with_plain_tracebacks(without_colours(&text));
         let outline = Outline::read(&plain);
         let message = outline.joined();
         let is_marked = !message.header.is_empty()

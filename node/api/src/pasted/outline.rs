@@ -95,6 +95,8 @@ impl Outline {
                 outline.messages.push(message);
             }
         }
+        // Python's fault handler prints the frames in the other order.
+        is_reversed &= !text.contains("most recent call first");
         outline.ends_with_failure =
             is_reversed && outline.has_trace && !outline.messages.is_empty();
         Self { author: prose.author(), ..outline }
@@ -246,6 +248,7 @@ mod tests {
             assert_eq!(read(text).text, "disk 7 is full", "{text}");
         }
         assert_eq!(read("thread 'main' panicked at src/a.rs:2:5:").text, "");
+        assert_eq!(read("thread 'a' panicked at a.rs:2:5:\nattempt to divide by zero").text, "");
     }
 
     #[test]
