@@ -219,6 +219,125 @@ fn the_best_evidence_comes_first_in_the_api_and_on_the_page() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
 }
 
+const RECEIPT: &str = "def greet(customer):
+    return 'Grüß Gott, ' + customer
+
+def round_voucher(voucher):
+    return ('größer', round(voucher.cents))
+
+def mean(items):
+    return price(items, exact=True)
+
+def print_receipt(paper):
+";
+
+fn till() -> Git {
+    let receipt =
+        format!("{RECEIPT}{}    paper.write(round(voucher.cents))\n", "    feed()\n".repeat(30));
+    let files = [
+        ("till/receipt.py", receipt.as_str()),
+        ("till/cart.py", "def checkout(items):\n    return mean(items)\n"),
+        ("till/scale.py", "def weigh(load):\n    raise Full('the scale cannot carry this load')\n"),
+        (
+            "till/Lane.java",
+            "package till;\nclass Lane {\n  int last() {\n    return all.get(3);\n  }\n}\n",
+        ),
+        ("till/lane.go", "package till\nfunc Open() {\n\tlanes[1] = true\n}\n"),
+        ("till/lane.js", "function close(lane) {\n  return lane.light;\n}\n"),
+        ("vouchers.yaml", "voucher:\n  cents: rounded\n"),
+        (
+            "emulator/errors.py",
+            "fail(\"%s() got an unexpected keyword argument '%s'\" % (name, key))\n\
+             fail('Index %d out of bounds for length %d' % (at, size))\n\
+             fail('assignment to entry in nil map')\n\
+             fail(\"Cannot read properties of undefined (reading '%s')\" % key)\n",
+        ),
+    ];
+    Git::with_files("checkout", &files.map(|(path, text)| (path, text.as_bytes())))
+}
+
+#[test]
+fn frames_that_fit_come_before_other_code_with_the_words_of_the_error() {
+    let server = Server::shared("pasted-till", till);
+    let outer = "Traceback (most recent call last):\n  File \"/srv/till/cart.py\", line 2, in checkout\n    return mean(items)";
+    let (source, error) = (
+        "    return price(items, exact=True)",
+        "TypeError: price() got an unexpected keyword argument 'exact'",
+    );
+    let python =
+        format!("{outer}\n  File \"/srv/till/receipt.py\", line 8, in mean\n{source}\n{error}");
+    let notebook = format!(
+        "File ~/till/cart.py:2, in checkout(items)\n      1 def checkout(items):\n----> 2     return mean(items)\n\n\
+         File ~/till/receipt.py:5, in mean(items)\n      4 def mean(items):\n----> 5 {source}\n\n{error}"
+    );
+    let pytest = format!(
+        "till/cart.py:2: in checkout\n    return mean(items)\ntill/receipt.py:8: in mean\n{source}\nE   {error}"
+    );
+    let renamed = format!(
+        "{outer}\n  File \"/srv/till/balance.py\", line 7, in weigh\nFullError: the scale cannot carry this load"
+    );
+    for (text, path, line) in [
+        (python.as_str(), "till/receipt.py", 8),
+        (notebook.as_str(), "till/receipt.py", 8),
+        (pytest.as_str(), "till/receipt.py", 8),
+        (renamed.as_str(), "till/scale.py", 2),
+        (
+            "Stack (most recent call first):\n  File \"/srv/till/receipt.py\", line 8 in mean\n  \
+             File \"/srv/till/cart.py\", line 2 in checkout",
+            "till/receipt.py",
+            8,
+        ),
+        (
+            "java.lang.IndexOutOfBoundsException: Index 3 out of bounds for length 3\n\
+             \tat java.base/java.util.ArrayList.get(ArrayList.java:427)\n\tat till.Lane.last(Lane.java:4)",
+            "till/Lane.java",
+            4,
+        ),
+        (
+            "panic: assignment to entry in nil map\n\ngoroutine 1 [running]:\ntill.Open()\n\t/src/till/lane.go:3 +0x2b",
+            "till/lane.go",
+            3,
+        ),
+        (
+            "TypeError: Cannot read properties of undefined (reading 'light')\n    at close (/srv/till/lane.js:2:15)",
+            "till/lane.js",
+            2,
+        ),
+    ] {
+        let answer = server.search(text, "").json();
+        let first = &answer["related"][0];
+        let number = &first["chunks"][0]["ranges"][0]["start"]["line"];
+        assert!(first["path"] == path && *number == line, "{text}: {answer}");
+    }
+}
+
+#[test]
+fn a_report_leads_to_several_functions_of_a_file_and_keeps_the_other_files() {
+    let server = Server::shared("pasted-till", till);
+    let answer = server
+        .search("The cents of a voucher are rounded down\nI expected more of them.", "")
+        .json();
+    let related = answer["related"].as_array().unwrap();
+    let chunks_of = |name: &str| {
+        let mut all = related.iter().map(|one| &one["chunks"]);
+        all.find(|chunks| chunks[0]["symbols"][0]["name"] == name)
+    };
+    assert_eq!(chunks_of("round_voucher"), Some(&related[0]["chunks"]), "{answer}");
+    assert_eq!(chunks_of("greet"), None);
+    assert!(related.iter().any(|one| one["path"] == "vouchers.yaml"), "{answer}");
+    assert!(related.is_sorted_by(|a, b| a["score"].as_f64() >= b["score"].as_f64()), "{answer}");
+
+    let offset = |position: &Value| position["offset"].as_u64().unwrap() as usize;
+    let ranges = related[0]["chunks"][0]["ranges"].as_array().unwrap().iter();
+    let marked: Vec<_> =
+        ranges.map(|one| &RECEIPT[offset(&one["start"])..offset(&one["end"])]).collect();
+    assert_eq!(marked, ["round_voucher", "round", "voucher", "cents"]);
+
+    let long = chunks_of("print_receipt").unwrap_or_else(|| panic!("{answer}"));
+    assert_eq!(long[0]["content"], "def print_receipt(paper):\n");
+    assert_eq!(long[1]["ranges"][0]["start"]["line"], 41);
+}
+
 #[test]
 fn doubts_about_a_position_are_reported_and_syntax_is_not() {
     let server = Server::shared("pasted-shop", shop);
@@ -298,5 +417,8 @@ fn every_node_of_a_cluster_finds_the_line() {
     for node in 0..2 {
         let answer = cluster.search(node, "ERROR The cart of 7 holds more than 9 items", "").json();
         assert_eq!(lines(&answer), ["Cart.java:2"], "{answer}");
+        let report = "Leasing a volume fails\nI expected that the node gets it.";
+        let answer = cluster.search(node, report, "").json();
+        assert_eq!(answer["related"][0]["chunks"][0]["symbols"][0]["name"], "lease", "{answer}");
     }
 }

@@ -1,4 +1,4 @@
-//! Lists and reads the files of frames with searches on behalf of the caller.
+//! Lists and reads the files of frames and reports with searches on behalf of the caller.
 
 use std::collections::{HashMap, HashSet};
 use std::rc::Rc;
@@ -31,7 +31,7 @@ const MAX_HELD_LINES: usize = 250_000;
 /// The id of a repository, and a path or an object's id.
 type Key = (String, String);
 
-pub(super) struct Lookup<'a> {
+pub(crate) struct Lookup<'a> {
     pub(super) side: &'a Side<'a>,
     sources: HashMap<Key, Rc<[Source]>>,
     definitions: HashMap<Key, Vec<Symbol>>,
@@ -41,7 +41,7 @@ pub(super) struct Lookup<'a> {
 }
 
 impl<'a> Lookup<'a> {
-    pub(super) fn new(side: &'a Side<'a>) -> Self {
+    pub(crate) fn new(side: &'a Side<'a>) -> Self {
         Self {
             side,
             sources: HashMap::new(),
@@ -143,7 +143,7 @@ impl<'a> Lookup<'a> {
     }
 
     /// Returns the versions of a file.
-    pub(super) fn read(&mut self, file: &SearchResult) -> Result<Rc<[Source]>, String> {
+    pub(crate) fn read(&mut self, file: &SearchResult) -> Result<Rc<[Source]>, String> {
         let key = (file.repository_id.clone(), file.path.clone());
         if let Some(sources) = self.sources.get(&key) {
             return Ok(Rc::clone(sources));
@@ -159,7 +159,7 @@ impl<'a> Lookup<'a> {
     }
 
     /// Returns the definitions in one version of a file.
-    pub(super) fn definitions(&mut self, file: &SearchResult) -> Result<Vec<Symbol>, String> {
+    pub(crate) fn definitions(&mut self, file: &SearchResult) -> Result<Vec<Symbol>, String> {
         let key = |file: &SearchResult| {
             (file.repository_id.clone(), file.object.clone().unwrap_or_default())
         };

@@ -7,9 +7,9 @@
 //! Files are listed and read by ordinary searches ([`lookup`]), so permissions, filters and clusters work as for any
 //! other search.
 
-mod lookup;
+pub(crate) mod lookup;
 mod paths;
-mod source;
+pub(crate) mod source;
 
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
@@ -56,8 +56,18 @@ struct Place {
     evidence: Evidence,
 }
 
-/// Returns the frames' lines in the printed order. The error is the reason for a failure.
-pub(crate) fn find(side: &Side<'_>) -> Result<Found, String> {
+#[derive(Default)]
+pub(crate) struct Trace {
+    /// The frames' lines in the printed order.
+    pub found: Found,
+    /// How well the innermost of them fits its frame.
+    pub evidence: Option<Evidence>,
+    /// The printed path of the innermost frame, if no file was found for it.
+    pub lost: Option<String>,
+}
+
+/// Looks up the frames of the pasted text. The error is the reason for a failure.
+pub(crate) fn find(side: &Side<'_>) -> Result<Trace, String> {
     let outline = side.pasted.outline();
     let frames = distinct(&frames(side.pasted.without_colours()), outline.ends_with_failure);
     let paths: Vec<PrintedPath> = frames.iter().map(PrintedPath::new).collect();
@@ -71,6 +81,7 @@ pub(crate) fn find(side: &Side<'_>) -> Result<Found, String> {
     if outline.ends_with_failure {
         all.reverse();
     }
+    let (mut evidence, mut lost) = (None, None);
     for (frame, candidates) in all {
         // One more shows that the page is too short.
         if found.related.len() > page {
@@ -88,6 +99,10 @@ pub(crate) fn find(side: &Side<'_>) -> Result<Found, String> {
                 continue;
             }
         };
+        evidence = evidence.or(places.first().map(|place| place.evidence));
+        if evidence.is_none() && missing == 0 {
+            lost = Some(frame.path.clone());
+        }
         missing += usize::from(places.is_empty());
         // Several frames of one function may have moved to its definition.
         places.retain(|it| {
@@ -106,7 +121,7 @@ pub(crate) fn find(side: &Side<'_>) -> Result<Found, String> {
         found.related.reverse();
     }
     if found.related.is_empty() {
-        return failure.map_or(Ok(found), Err);
+        return failure.map_or(Ok(Trace::default()), Err);
     }
     if let [first, others @ ..] = &unconfirmed[..] {
         let more =
@@ -121,7 +136,7 @@ pub(crate) fn find(side: &Side<'_>) -> Result<Found, String> {
     }
     let incomplete = |reason| alert(RELATED_INCOMPLETE, format!("frames may be missing: {reason}"));
     found.alerts.extend(failure.map(incomplete));
-    Ok(found)
+    Ok(Trace { found, evidence, lost })
 }
 
 /// Returns one frame for each place. Of neighbours, that is the outermost: a runtime prints a built-in function with the

@@ -1,5 +1,7 @@
 //! Checks whether a frame agrees with the lines of a file, and finds its line if that has moved.
 
+use std::ops;
+
 use aeterna_node_api::frames::Frame;
 use aeterna_node_api::search::{Chunk, Position, Range, SearchResult, Symbol};
 use aeterna_query::SymbolKind;
@@ -15,7 +17,7 @@ const MIN_SOURCE_BYTES: usize = 8;
 
 /// How well a file agrees with a frame, from worst to best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Evidence {
+pub(crate) enum Evidence {
     TooShort,
     /// The file has the line, but not the function's name.
     Unmentioned,
@@ -58,9 +60,9 @@ struct Line {
 }
 
 /// One version of a file.
-pub(super) struct Source {
+pub(crate) struct Source {
     /// The result that had the lines, without them.
-    pub(super) file: SearchResult,
+    pub(crate) file: SearchResult,
     lines: Vec<Line>,
     encoding: Option<String>,
 }
@@ -89,11 +91,20 @@ impl Source {
         Self { file, lines, encoding }
     }
 
-    pub(super) fn line_count(&self) -> usize {
+    pub(crate) fn line_count(&self) -> usize {
         self.lines.len()
     }
 
-    fn index_of(&self, line: u32) -> Option<usize> {
+    pub(crate) fn text(&self, index: usize) -> &str {
+        &self.lines[index].text
+    }
+
+    /// Returns `false` for a line that was cut, and for a last line without an end, which may have been.
+    pub(crate) fn is_whole(&self, index: usize) -> bool {
+        self.text(index).ends_with('\n')
+    }
+
+    pub(crate) fn index_of(&self, line: u32) -> Option<usize> {
         self.lines.binary_search_by_key(&line, |one| one.start.line).ok()
     }
 
@@ -207,34 +218,68 @@ impl Source {
         let index = self.index_of(line)?;
         // Context ends at a line that was cut.
         let is_whole = |line: &&Line| line.text.ends_with('\n');
-        let marked = &self.lines[index];
         let above = self.lines[..index].iter().rev().take(context).take_while(is_whole).count();
         let below = self.lines[index..].iter().take(context).take_while(is_whole).count();
-        let shown = &self.lines[index - above..self.lines.len().min(index + below + 1)];
+        let shown = index - above..self.lines.len().min(index + below + 1);
+        Some(self.result(vec![self.chunk(shown, vec![self.range_of(index)], Vec::new())?]))
+    }
+
+    pub(crate) fn result(&self, chunks: Vec<Chunk>) -> SearchResult {
+        SearchResult {
+            match_count: chunks.iter().map(|chunk| chunk.ranges.len() as u64).sum(),
+            chunks,
+            path_ranges: Vec::new(),
+            ranges_cut: false,
+            ..self.file.clone()
+        }
+    }
+
+    /// Divides lines behind each that was cut, since a chunk has no gaps.
+    pub(crate) fn unbroken(&self, lines: ops::Range<usize>) -> Vec<ops::Range<usize>> {
+        let mut start = lines.start;
+        let lasts = lines.clone().filter(|index| index + 1 == lines.end || !self.is_whole(*index));
+        lasts.map(|last| std::mem::replace(&mut start, last + 1)..last + 1).collect()
+    }
+
+    pub(crate) fn chunk(
+        &self,
+        lines: ops::Range<usize>,
+        ranges: Vec<Range>,
+        symbols: Vec<Symbol>,
+    ) -> Option<Chunk> {
+        let shown = self.lines.get(lines.clone())?;
         let bytes = shown.iter().any(|line| line.bytes.is_some()).then(|| {
             STANDARD.encode(shown.iter().flat_map(Line::raw).copied().collect::<Vec<u8>>())
         });
-        let is_last = |line: &Line| self.lines.last().is_some_and(|last| last.start == line.start);
-        let chunk = Chunk {
+        Some(Chunk {
             content: shown.iter().map(|line| line.text.as_str()).collect(),
             content_base64: bytes,
             encoding: self.encoding.clone(),
             start: shown.first()?.start,
-            ranges: vec![self.range_of(marked)],
-            symbols: Vec::new(),
-            cut: shown.last().is_some_and(|line| !is_whole(&line) && !is_last(line)),
-        };
-        Some(SearchResult {
-            chunks: vec![chunk],
-            path_ranges: Vec::new(),
-            ranges_cut: false,
-            match_count: 1,
-            ..self.file.clone()
+            ranges,
+            symbols,
+            cut: lines.end < self.lines.len() && !self.is_whole(lines.end - 1),
         })
     }
 
+    /// Returns the range of some bytes of a line's text. If the text was decoded, their offsets in the file are unknown, and
+    /// the range is the whole line.
+    pub(crate) fn range_in(&self, index: usize, bytes: ops::Range<usize>) -> Range {
+        let line = &self.lines[index];
+        if line.raw() != line.text.as_bytes() {
+            return self.range_of(index);
+        }
+        let position = |at: usize| Position {
+            offset: line.start.offset + at as u64,
+            line: line.start.line,
+            column: 1 + line.text[..at].chars().count() as u32,
+        };
+        Range { start: position(bytes.start), end: position(bytes.end) }
+    }
+
     /// Returns the range of a line without its indentation and its end.
-    fn range_of(&self, line: &Line) -> Range {
+    pub(crate) fn range_of(&self, index: usize) -> Range {
+        let line = &self.lines[index];
         let is_wide = self.encoding.as_ref().is_some_and(|name| name.starts_with("UTF-16"));
         let unit = if is_wide { 2 } else { 1 };
         let text = line.text.trim_end_matches(['\r', '\n']);

@@ -193,8 +193,12 @@ pub(super) fn of_file(file: &SearchResult) -> f32 {
     }
     let path = file.path.as_bytes();
     WEIGHTS.translation * f32::from(is_translation(file))
-        + WEIGHTS.data_file * f32::from(language_type(file) != Some(LanguageType::Programming))
+        + WEIGHTS.data_file * f32::from(!is_code(file))
         + WEIGHTS.foreign_file * f32::from(is_vendored(path) || is_example(path))
+}
+
+pub(super) fn is_code(file: &SearchResult) -> bool {
+    language_type(file) == Some(LanguageType::Programming)
 }
 
 pub(super) fn is_quoting(file: &SearchResult) -> bool {

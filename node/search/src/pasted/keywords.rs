@@ -35,7 +35,9 @@ pub(super) struct Keywords<'t> {
     pub title: Vec<&'t str>,
     /// The words of the whole report, the weightiest first.
     pub words: Vec<&'t str>,
-    /// The identifiers and options among them, such as `TimerWheel` and `max-count`.
+    /// Every word, with the sum of the weights of its lines.
+    pub frequencies: Vec<(&'t str, f32)>,
+    /// The identifiers and options among the words, such as `TimerWheel` and `max-count`.
     pub names: Vec<&'t str>,
     /// The ends of the paths that the prose mentions or links to.
     pub paths: Vec<&'t str>,
@@ -57,7 +59,9 @@ impl<'t> Keywords<'t> {
                     let index = *indexes.entry(lower).or_insert(weighed.len());
                     if index == weighed.len() {
                         weighed.push((word, 0.0));
+                        keywords.frequencies.push((word, 0.0));
                     }
+                    keywords.frequencies[index].1 += weight;
                     let stress = STRESSED.powi(i32::from(is_quoted) + i32::from(is_name(word)));
                     let length = (word.len().min(LONG_WORD) + LONG_WORD / 2) as f32;
                     weighed[index].1 += weight * stress * length;

@@ -6,18 +6,22 @@
 //! 2. [`lines`] searches for runs of the words of each [`message`]. [`template`] reads the string literals around their
 //!    matches, [`fit`] aligns them with the message, and [`evidence`] gives each of these [`candidates`] one score.
 //! 3. [`places`] joins both. For the prose of a person, [`report`] adds the answers to it as a question.
+//! 4. [`functions`] ranks the [`passages`] of a report's best files by its [`terms`].
 
 mod candidates;
 mod evidence;
 mod excerpt;
 mod fit;
+mod functions;
 mod keywords;
 mod lines;
 mod message;
+mod passages;
 mod places;
 mod report;
 pub(crate) mod side;
 mod template;
+mod terms;
 
 use std::time::Instant;
 

@@ -1,7 +1,7 @@
 //! Decides what a pasted text leads to, and joins the lines of its messages with those of its frames.
 
 use aeterna_node_api::frames::{FRAME_MOVED, FRAMES_LEFT_OUT};
-use aeterna_node_api::pasted::{Author, Certainty, Outline, PastedKind};
+use aeterna_node_api::pasted::{Author, Certainty, Outline, PastedKind, is_exception};
 use aeterna_node_api::search::{SearchNotice, SearchResult};
 use aeterna_query::Qualifier;
 
@@ -11,11 +11,14 @@ use super::evidence::{
 };
 use super::side::{Content, Side};
 use super::{Found, lines, report};
-use crate::frames;
+use crate::frames::source::Evidence;
+use crate::frames::{self, Trace};
 use crate::related::{MAX_RELATED, alert};
 
 /// Lines that are at most this far apart count as one statement.
 const STATEMENT_LINES: u32 = 2;
+/// A message may be built this many lines away from the statement that raises it.
+const RAISING_LINES: u32 = 10;
 const MAX_SIMILAR: usize = 3;
 /// Maximum number of messages whose lines are shown with the frames of a trace.
 const MAX_WITH_FRAMES: usize = 3;
@@ -24,20 +27,21 @@ const MAX_WITH_FRAMES: usize = 3;
 pub(super) fn find(side: &Side<'_>) -> Found {
     let outline = side.pasted.outline();
     let find_frames = || side.unless_failed(frames::find(side));
-    let trace = if outline.has_trace { find_frames() } else { Found::default() };
+    let trace = if outline.has_trace { find_frames() } else { Trace::default() };
     let mut context = Context {
         text: side.pasted.without_colours().to_lowercase(),
-        frames: trace.related.iter().collect(),
+        frames: trace.found.related.iter().collect(),
         has_trace: outline.has_trace,
     };
     if outline.ends_with_failure {
         context.frames.reverse();
     }
-    let lines = lines::find(side, &context);
-    let (kind, mut found) = if is_report(outline, &lines, &trace) {
+    let mut lines = lines::find(side, &context);
+    let (kind, mut found) = if is_report(outline, &lines, &trace.found) {
+        lines.retain(|line| shares_repository(&trace, line) || may_lead(&trace, line, outline));
         let related = report::find(side, &context, &lines);
         (PastedKind::Report, Found { related, alerts: Vec::new() })
-    } else if !trace.related.is_empty() {
+    } else if !trace.found.related.is_empty() {
         (PastedKind::Frames, with_messages(trace, lines, outline))
     } else if outline.has_trace
         || lines.first().is_some_and(|best| best.is_clear() || best.is_named)
@@ -46,7 +50,7 @@ pub(super) fn find(side: &Side<'_>) -> Found {
     } else {
         // Only the logger's position is left, which nothing confirms.
         match find_frames() {
-            places if places.related.is_empty() => of_messages(side, lines),
+            places if places.found.related.is_empty() => of_messages(side, lines),
             places => (PastedKind::Similar, with_messages(places, lines, outline)),
         }
     };
@@ -136,38 +140,73 @@ fn moved(outline: &Outline, line: &Line) -> Option<SearchNotice> {
     (!is_confirmed).then(|| alert(FRAME_MOVED, message))
 }
 
-/// Puts the line that failed before the frames. That is the line of the message, since line numbers change between versions
-/// more often than messages. Without one, it is the innermost frame.
-fn with_messages(mut trace: Found, mut lines: Vec<Line>, outline: &Outline) -> Found {
-    let frames = &mut trace.related;
+fn shares_repository(trace: &Trace, line: &Line) -> bool {
+    trace.found.related.iter().any(|frame| frame.repository_id == line.result.repository_id)
+}
+
+fn is_near(frame: &SearchResult, line: &Line, distance: u32) -> bool {
+    is_same_file(frame, &line.result)
+        && first_line(frame).is_some_and(|at| at.abs_diff(line.number) <= distance)
+}
+
+/// Returns whether the line of a message may come before the frames.
+///
+/// An error is raised where its trace says. So the better the frames fit, the nearer to them the line must be. Other lines
+/// only have the same words, as code does that imitates or parses the errors of its runtime.
+fn may_lead(trace: &Trace, line: &Line, outline: &Outline) -> bool {
+    let (mut frames, file) = (trace.found.related.iter(), &line.result);
+    let is_related = line.is_named || shares_repository(trace, line);
+    let is_at_frame = match trace.evidence.filter(|_| outline.has_trace) {
+        Some(Evidence::SameText) => frames.any(|frame| is_near(frame, line, RAISING_LINES)),
+        Some(Evidence::InFunction | Evidence::Definition) => {
+            frames.any(|frame| is_same_file(frame, file))
+        }
+        Some(Evidence::Unknown) => is_related || frames.any(|frame| stem(frame) == stem(file)),
+        Some(Evidence::Unmentioned | Evidence::TooShort) | None => true,
+    };
+    // The file of the innermost frame may have been renamed within its folder or its project.
+    let is_renamed = trace.lost.as_ref().is_some_and(|path| {
+        let (folder, project) = (file.path.rsplit('/').nth(1), file.repository.rsplit('/').next());
+        is_related && path.rsplit('/').nth(1) == folder
+            || path.split('/').any(|part| Some(part) == project)
+    });
+    // A program logs its own message above the trace.
+    let message = outline.messages.get(line.message);
+    let is_logged = message.is_some_and(|it| it.is_log && !it.header.split(' ').any(is_exception));
+    is_at_frame || is_renamed || is_logged && is_related
+}
+
+/// Puts the line that failed before the frames. That is the line of the message if the frames allow it, since line numbers
+/// change between versions more often than messages. Otherwise it is the innermost frame.
+fn with_messages(trace: Trace, mut lines: Vec<Line>, outline: &Outline) -> Found {
+    lines.sort_by_cached_key(|line| !may_lead(&trace, line, outline));
     let mut seen = Vec::new();
     lines.retain(|line| {
-        let is_near = frames.iter().any(|one| one.repository_id == line.result.repository_id);
         // Many programs have a short text such as "connection refused".
-        let is_telling = line.fit.words + usize::from(is_near) > 3 && !is_quoting(&line.result);
+        let words = line.fit.words + usize::from(shares_repository(&trace, line));
         let is_kept = !seen.contains(&line.message)
             && (line.is_named && line.result.score >= WEIGHTS.likely
-                || line.is_clear() && is_telling);
+                || line.is_clear() && words > 3 && !is_quoting(&line.result));
         seen.extend(is_kept.then_some(line.message));
         is_kept
     });
-    if lines.is_empty() && outline.ends_with_failure && !frames.is_empty() {
+    let has_lead = lines.first().is_some_and(|line| may_lead(&trace, line, outline));
+    let mut found = trace.found;
+    let frames = &mut found.related;
+    if !has_lead && outline.ends_with_failure && !frames.is_empty() {
         frames.rotate_right(1);
     }
     for (index, line) in lines.into_iter().take(MAX_WITH_FRAMES).enumerate() {
-        let is_same = |frame: &SearchResult| {
-            let is_near = |at: u32| at.abs_diff(line.number) <= STATEMENT_LINES;
-            is_same_file(frame, &line.result) && first_line(frame).is_some_and(is_near)
-        };
-        match (index, frames.iter().position(is_same)) {
-            (0, Some(at)) => {
+        let same = frames.iter().position(|frame| is_near(frame, &line, STATEMENT_LINES));
+        match (has_lead && index == 0, same) {
+            (true, Some(at)) => {
                 frames[at] = line.result;
                 frames[..=at].rotate_right(1);
             }
-            (0, None) => frames.insert(0, line.result),
-            (_, Some(_)) => {}
-            (_, None) => frames.push(line.result),
+            (true, None) => frames.insert(0, line.result),
+            (false, Some(_)) => {}
+            (false, None) => frames.push(line.result),
         }
     }
-    trace
+    found
 }

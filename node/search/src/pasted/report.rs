@@ -1,4 +1,4 @@
-//! Finds the files that a bug report is about.
+//! Finds the files that a bug report is about, and has their [`functions`] ranked.
 //!
 //! Each kind of evidence is a ranking of files, and a file's score is the sum of its votes. So sample code that happens to
 //! fit a line adds a file, but hides none.
@@ -9,6 +9,7 @@ use aeterna_query::{Qualifier, all_of, any_of};
 
 use super::candidates::Line;
 use super::evidence::{Context, is_same_file, of_file};
+use super::functions;
 use super::keywords::Keywords;
 use super::side::{Content, Side};
 use crate::related::MAX_RELATED;
@@ -34,7 +35,8 @@ pub(super) fn find(side: &Side<'_>, context: &Context<'_>, lines: &[Line]) -> Ve
     let keywords = Keywords::of(side.pasted.without_colours());
     let mut votes = Votes { side, context, files: Vec::new() };
     let printing = lines.iter().filter(|line| line.is_clear() && line.fit.words > 2);
-    votes.add_in_order(printing.filter(|it| it.is_in_code).map(|line| &line.result), MESSAGE);
+    let printing = printing.filter(|it| it.is_in_code).map(|line| &line.result);
+    votes.add_in_order(printing.clone(), MESSAGE);
     votes.add_in_order(context.frames.iter().copied(), FRAME);
     votes.add_answers(&keywords.words, None, KEYWORDS);
     for name in &keywords.names {
@@ -49,7 +51,8 @@ pub(super) fn find(side: &Side<'_>, context: &Context<'_>, lines: &[Line]) -> Ve
     votes.add_answers(&keywords.title, repository.as_deref(), TITLE);
     votes.files.sort_by(|a, b| b.score.total_cmp(&a.score));
     votes.files.truncate(MAX_RELATED);
-    votes.files
+    let cited: Vec<&SearchResult> = context.frames.iter().copied().chain(printing).collect();
+    functions::rank(side, &keywords, &votes.files, &cited)
 }
 
 struct Votes<'a> {

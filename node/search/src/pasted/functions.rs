@@ -1,0 +1,181 @@
+//! Ranks the functions of the files that fit a bug report best.
+//!
+//! A function's score is its BM25 for all words of the report, relative to the best, plus the votes of the lines that the
+//! report cites. Rarity is measured among these functions, so the words that have led to their files count little. The
+//! weights were chosen on the tuning half of `cargo xtask bench reports`.
+
+use std::collections::HashSet;
+use std::rc::Rc;
+
+use aeterna_node_api::search::{SearchResult, Symbol};
+
+use super::evidence::{first_line, is_code, is_same_file};
+use super::keywords::Keywords;
+use super::passages::{Passage, cut};
+use super::side::Side;
+use super::terms::Terms;
+use crate::frames::lookup::Lookup;
+use crate::frames::source::Source;
+
+/// Number of files that are read.
+const FILES: usize = 5;
+/// Number of results before those of the remaining files.
+const FUNCTIONS: usize = 5;
+/// BM25's *k1* and *b*, and the length of a usual function in bytes.
+const SATURATION: f32 = 1.8;
+const LENGTH: f32 = 0.4;
+const USUAL_BYTES: f32 = 600.0;
+/// More code has more bugs. This is the exponent of its length, which counts up to [`LONG_BYTES`].
+const SIZE: f32 = 0.15;
+const LONG_BYTES: f32 = 2_000.0;
+/// Factors for a passage that is no function, and for a test.
+const OTHER_PASSAGE: f32 = 0.4;
+const TEST: f32 = 0.3;
+/// Votes for the function of the first cited line, and for that whose lines have led to the file.
+const CITED: f32 = 0.5;
+const LED_TO_FILE: f32 = 0.1;
+/// Vote for each line of code that the report quotes, their maximum number, and their minimum length.
+const QUOTED: f32 = 0.15;
+const MAX_QUOTED: usize = 3;
+const MIN_QUOTED_BYTES: usize = 21;
+/// Score of a file without definitions, which keeps the lines that have led to it.
+const WHOLE_FILE: f32 = 0.5;
+/// Exponent of the file's score.
+const FILE: f32 = 0.3;
+/// Factor for each better function in the same file.
+const SAME_FILE: f32 = 0.93;
+/// A further function of a file needs this share of the best score.
+const WORTH_SHOWING: f32 = 0.3;
+
+struct Candidate<'a> {
+    file: &'a SearchResult,
+    passage: Option<&'a Passage<'a>>,
+    cited: Option<u32>,
+    score: f32,
+}
+
+/// Returns the best functions, and then one result for each other file. `files` are ordered by their scores. `cited` are
+/// the lines of the report's frames and messages, the likeliest first.
+pub(super) fn rank(
+    side: &Side<'_>,
+    keywords: &Keywords<'_>,
+    files: &[SearchResult],
+    cited: &[&SearchResult],
+) -> Vec<SearchResult> {
+    let project = files.first().and_then(|file| file.repository.rsplit('/').next()).unwrap_or("");
+    let words = keywords.frequencies.iter().copied();
+    let mut terms = Terms::new(words.filter(|(word, _)| !word.eq_ignore_ascii_case(project)));
+    let mut lookup = Lookup::new(side);
+    let (best_files, other_files) = files.split_at(files.len().min(FILES));
+    let read: Vec<_> =
+        best_files.iter().map(|it| side.unless_failed(read(&mut lookup, it))).collect();
+    let mut passages = Vec::new();
+    for (file, (versions, symbols)) in best_files.iter().zip(&read) {
+        let source = versions.iter().find(|one| one.file.object == file.object);
+        passages.push(source.map(|it| cut(it, symbols, &mut terms)).unwrap_or_default());
+    }
+    let scorer = Scorer::new(side.pasted.without_colours(), &terms, &passages, cited);
+    let of_files =
+        best_files.iter().zip(&passages).flat_map(|(file, all)| scorer.best_of(file, all));
+    let mut candidates: Vec<Candidate<'_>> = of_files.collect();
+    candidates.sort_by(|a, b| b.score.total_cmp(&a.score));
+
+    let least = candidates.first().map_or(0.0, |best| WORTH_SHOWING * best.score);
+    let mut results: Vec<SearchResult> = Vec::new();
+    for Candidate { file, passage, cited, score } in candidates {
+        let is_new = !results.iter().any(|known| is_same_file(known, file));
+        if is_new || results.len() < FUNCTIONS && score >= least {
+            let shown = passage.and_then(|it| it.shown(&mut terms, &scorer.weights, cited));
+            let shown = shown.or_else(|| is_new.then(|| file.clone()));
+            results.extend(shown.map(|result| SearchResult { score, ..result }));
+        }
+    }
+    let last = results.last().map_or(0.0, |result| result.score);
+    results.extend(
+        other_files.iter().map(|it| SearchResult { score: it.score.min(last), ..it.clone() }),
+    );
+    results
+}
+
+/// Returns the versions of a file, and the definitions of the one that was found.
+fn read(
+    lookup: &mut Lookup<'_>,
+    file: &SearchResult,
+) -> Result<(Rc<[Source]>, Vec<Symbol>), String> {
+    let symbols = if is_code(file) { lookup.definitions(file)? } else { Vec::new() };
+    let versions = if symbols.is_empty() { Rc::default() } else { lookup.read(file)? };
+    Ok((versions, symbols))
+}
+
+struct Scorer<'a> {
+    /// Emphasis times rarity, for each term.
+    weights: Vec<f32>,
+    /// The highest BM25 of all passages.
+    best: f32,
+    quoted: HashSet<&'a str>,
+    cited: &'a [&'a SearchResult],
+}
+
+impl<'a> Scorer<'a> {
+    fn new(
+        report: &'a str,
+        terms: &Terms,
+        passages: &[Vec<Passage<'_>>],
+        cited: &'a [&'a SearchResult],
+    ) -> Self {
+        let all = || passages.iter().flatten();
+        let (total, mut counts) = (all().count() as f32, vec![0f32; terms.emphases.len()]);
+        all().flat_map(|one| one.frequencies.keys()).for_each(|term| counts[*term] += 1.0);
+        let rarities = counts.iter().map(|count| ((total + 1.0) / (count + 0.5)).ln());
+        let weights: Vec<f32> = rarities.zip(&terms.emphases).map(|(a, b)| a * b).collect();
+        let best = all().map(|one| of_text(one, &weights)).fold(f32::MIN_POSITIVE, f32::max);
+        let quoted = report.lines().map(str::trim).filter(|line| line.len() >= MIN_QUOTED_BYTES);
+        Self { weights, best, quoted: quoted.collect(), cited }
+    }
+
+    /// Returns at least one candidate.
+    fn best_of<'p>(
+        &self,
+        file: &'p SearchResult,
+        passages: &'p [Passage<'p>],
+    ) -> Vec<Candidate<'p>> {
+        let mut all: Vec<_> = passages.iter().map(|one| self.candidate(file, one)).collect();
+        all.retain(|one| one.score > 0.0);
+        if all.is_empty() {
+            all.push(Candidate { file, passage: None, cited: None, score: WHOLE_FILE });
+        }
+        all.sort_by(|a, b| b.score.total_cmp(&a.score));
+        all.truncate(FUNCTIONS);
+        for (one, better) in all.iter_mut().zip(0..) {
+            one.score *= file.score.powf(FILE) * SAME_FILE.powi(better);
+        }
+        all
+    }
+
+    fn candidate<'p>(&self, file: &'p SearchResult, passage: &'p Passage<'p>) -> Candidate<'p> {
+        let line_of = |place: &SearchResult| {
+            first_line(place).filter(|line| is_same_file(place, file) && passage.has_line(*line))
+        };
+        let mut places = self.cited.iter().enumerate();
+        let (index, cited) = places.find_map(|(index, it)| Some((index, line_of(it)?))).unzip();
+        let quoted: HashSet<&str> =
+            passage.texts().filter(|it| self.quoted.contains(*it)).collect();
+        let score = of_text(passage, &self.weights) / self.best
+            + index.map_or(0.0, |index| CITED / ((index + 1) as f32).sqrt())
+            + LED_TO_FILE * f32::from(passage.is_function && line_of(file).is_some())
+            + QUOTED * quoted.len().min(MAX_QUOTED) as f32;
+        Candidate { file, passage: Some(passage), cited, score }
+    }
+}
+
+fn of_text(passage: &Passage<'_>, weights: &[f32]) -> f32 {
+    let half = SATURATION * (1.0 - LENGTH + LENGTH * passage.length / USUAL_BYTES);
+    let terms = passage.frequencies.iter();
+    let sum: f32 = terms.map(|(term, count)| weights[*term] * count / (count + half)).sum();
+    let kind = match passage.is_function {
+        _ if passage.is_test => TEST,
+        true => 1.0,
+        false => OTHER_PASSAGE,
+    };
+    sum * kind * (passage.code.min(LONG_BYTES) / USUAL_BYTES).powf(SIZE)
+}

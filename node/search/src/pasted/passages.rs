@@ -1,0 +1,165 @@
+//! Cuts a file into the passages of questions, counts a report's terms in them, and chooses the lines to show.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use aeterna_index::search::whole_passages;
+use aeterna_node_api::search::{SearchResult, Symbol};
+use aeterna_query::SymbolKind;
+
+use super::evidence::is_comment;
+use super::terms::{Occurrence, Terms};
+use crate::frames::source::Source;
+
+/// Weight of a line of comment. The documentation of a setter has more of a report's words than the code with the bug.
+const IN_COMMENT: f32 = 0.25;
+/// A term in the name of the definition counts as this many further occurrences.
+const IN_NAME: f32 = 1.5;
+const SHOWN_LINES: usize = 10;
+/// Number of lines that are shown before the best one.
+const LEADING_LINES: usize = 2;
+/// Only the weightiest terms are marked, as a long report has most words of a function.
+const MARKED_TERMS: usize = 5;
+
+/// A definition with the comment before it, or the start of a file.
+pub(super) struct Passage<'a> {
+    source: &'a Source,
+    /// Indexes in the source.
+    lines: Range<usize>,
+    /// With the index of its line.
+    definition: Option<(usize, &'a Symbol)>,
+    pub is_function: bool,
+    /// Whether it follows the start of a module of tests, as in Rust.
+    pub is_test: bool,
+    pub frequencies: BTreeMap<usize, f32>,
+    /// Bytes without indentation: of the code, and of all lines by their weights.
+    pub code: f32,
+    pub length: f32,
+}
+
+/// Returns nothing for a file without definitions.
+pub(super) fn cut<'a>(
+    source: &'a Source,
+    symbols: &'a [Symbol],
+    terms: &mut Terms,
+) -> Vec<Passage<'a>> {
+    let (mut text, mut starts) = (String::new(), Vec::new());
+    for index in 0..source.line_count() {
+        starts.push(text.len());
+        text.extend([source.text(index).trim_end(), "\n"]);
+    }
+    let placed = symbols.iter().filter_map(|symbol| {
+        let kind = SymbolKind::ALL.iter().find(|kind| kind.as_str() == symbol.kind)?;
+        Some((source.index_of(symbol.range.start.line)?, *kind, symbol))
+    });
+    let mut placed: Vec<(usize, SymbolKind, &Symbol)> = placed.collect();
+    if placed.is_empty() {
+        return Vec::new();
+    }
+    placed.sort_by_key(|(line, ..)| *line);
+    let names: Vec<_> = placed.iter().map(|(line, kind, _)| (starts[*line], *kind)).collect();
+    let (mut passages, mut is_test) = (Vec::new(), false);
+    for bytes in whole_passages(text.as_bytes(), &names) {
+        let [first, end] = [bytes.start, bytes.end].map(|at| starts.partition_point(|it| *it < at));
+        let [from, to] = [first, end].map(|at| placed.partition_point(|(line, ..)| *line < at));
+        let own = || placed[from..to].iter();
+        let function = own().rfind(|(_, kind, _)| kind.is_callable() || *kind == SymbolKind::Macro);
+        let definition = function.or_else(|| own().find(|(_, kind, _)| kind.is_type()));
+        is_test |= own().any(|(line, ..)| source.text(*line).starts_with("mod tests {"));
+        let mut passage = Passage {
+            source,
+            lines: first..end,
+            definition: definition.map(|(line, _, symbol)| (*line, *symbol)),
+            is_function: function.is_some(),
+            is_test,
+            frequencies: BTreeMap::new(),
+            code: 0.0,
+            length: 0.0,
+        };
+        passage.count(terms);
+        passages.push(passage);
+    }
+    passages
+}
+
+fn weight_of(line: &str) -> f32 {
+    if is_comment(line) { IN_COMMENT } else { 1.0 }
+}
+
+impl Passage<'_> {
+    fn count(&mut self, terms: &mut Terms) {
+        let mut add = |text: &str, weight: f32| {
+            for one in terms.find(text) {
+                *self.frequencies.entry(one.term).or_default() += weight;
+            }
+        };
+        for index in self.lines.clone() {
+            let line = self.source.text(index).trim();
+            add(line, weight_of(line));
+            self.length += weight_of(line) * line.len() as f32;
+            self.code += f32::from(!is_comment(line)) * line.len() as f32;
+        }
+        if let Some((_, symbol)) = self.definition {
+            add(&symbol.name, IN_NAME);
+        }
+    }
+
+    pub(super) fn has_line(&self, number: u32) -> bool {
+        self.source.index_of(number).is_some_and(|index| self.lines.contains(&index))
+    }
+
+    pub(super) fn texts(&self) -> impl Iterator<Item = &str> {
+        self.lines.clone().map(|index| self.source.text(index).trim())
+    }
+
+    /// Returns the line of the definition, and the lines around `cited` or else around those with the weightiest terms.
+    pub(super) fn shown(
+        &self,
+        terms: &mut Terms,
+        weights: &[f32],
+        cited: Option<u32>,
+    ) -> Option<SearchResult> {
+        let source = self.source;
+        let mut marked: Vec<usize> = self.frequencies.keys().copied().collect();
+        marked.sort_by(|a, b| weights[*b].total_cmp(&weights[*a]));
+        marked.truncate(MARKED_TERMS);
+        let mut find = |index: usize| -> Vec<Occurrence> {
+            let all = terms.find(source.text(index)).into_iter();
+            all.filter(|one| marked.contains(&one.term)).collect()
+        };
+        let cited = cited.and_then(|number| source.index_of(number));
+        let head = self.definition.map_or(self.lines.start, |(line, _)| line);
+        let worths = (head..self.lines.end).map(|index| {
+            let found = find(index);
+            let present = marked.iter().filter(|term| found.iter().any(|one| one.term == **term));
+            (index, weight_of(source.text(index)) * present.map(|term| weights[*term]).sum::<f32>())
+        });
+        let best = cited.or(worths.min_by(|a, b| b.1.total_cmp(&a.1)).map(|(index, _)| index))?;
+        let is_near = best + LEADING_LINES < head + SHOWN_LINES;
+        let start = if is_near { head.min(best) } else { best - LEADING_LINES };
+        let last = (start..self.lines.end.min(start + SHOWN_LINES))
+            .rfind(|index| !source.text(*index).trim().is_empty())?;
+        let apart = self.definition.filter(|_| head < start).map(|_| head..head + 1);
+        let mut chunks = Vec::new();
+        for lines in apart.into_iter().chain(source.unbroken(start..last + 1)) {
+            let (mut ranges, mut symbols) = (Vec::new(), Vec::new());
+            for index in lines.clone() {
+                match self.definition.filter(|_| index == head && source.is_whole(index)) {
+                    Some((_, symbol)) => {
+                        ranges.push(symbol.range);
+                        symbols.push(symbol.clone());
+                    }
+                    None if cited == Some(index) => ranges.push(source.range_of(index)),
+                    None => ranges.extend(
+                        find(index).into_iter().map(|one| source.range_in(index, one.bytes)),
+                    ),
+                }
+            }
+            ranges.dedup();
+            if !ranges.is_empty() {
+                chunks.extend(source.chunk(lines, ranges, symbols));
+            }
+        }
+        (!chunks.is_empty()).then(|| source.result(chunks))
+    }
+}
