@@ -30,15 +30,18 @@ pub use compile::query::{Linguist, new_query};
 pub use counting::CountMethod;
 #[doc(hidden)]
 pub use dependencies::affects_dependencies;
+pub use gaps::cause::{GapCause, HISTORY_ARCHIVED};
 pub use gaps::files_left_out::CONTENT_ELSEWHERE;
 pub use gaps::gap::{Gap, GapItem, GapReason};
+pub use gaps::ledger::CatalogFacts;
 pub use gaps::parts::{CoveredPart, PartSelection};
-pub use history::gaps::HISTORY_ARCHIVED;
+#[doc(hidden)]
+pub use history::OmittedKind;
 pub use history::{FoundChange, FoundHunk, FoundLine};
 pub use paging::cursor::{cursor_at, place_of, states_of};
 pub use paging::gather::{GatheredPage, Gatherer, Place, SourceEnd, Step};
 pub use paging::position::FilePosition;
-pub use question::{Intent, is_stop_word, reads_as_sentence};
+pub use question::{Intent, is_stop_word, reads_as_sentence, stemmed_parts, whole_passages};
 pub use rank::key::RankKey;
 pub use rank::lines::LineWorth;
 pub use rank::weights::Weights;

@@ -19,7 +19,7 @@ use crate::search::counting::CountMethod;
 use crate::search::gaps::definitions;
 use crate::search::gaps::files_left_out;
 use crate::search::gaps::gap::{Gap, GapReason};
-use crate::search::gaps::unindexed;
+use crate::search::gaps::ledger::{self, CatalogFacts};
 use crate::search::paging::cursor::Cursor;
 use crate::search::paging::position::FilePosition;
 use crate::search::question::Shortlist;
@@ -63,6 +63,7 @@ pub(crate) struct Task<'a> {
     /// Set if the caller wants only counts.
     pub(crate) count: Option<CountMethod>,
     pub(crate) submodules: Option<Arc<SubmoduleScope>>,
+    pub(crate) facts: CatalogFacts,
     pub(crate) fetches: Arc<Fetches>,
     /// Shards that are left out because their pages did not arrive.
     pub(crate) unfetched: Vec<u32>,
@@ -91,7 +92,7 @@ pub(crate) struct Report {
     /// Position at which the results begin.
     pub(crate) cursor: Cursor,
     pub(crate) skipped: Vec<Gap>,
-    pub(crate) archived: Vec<String>,
+    pub(crate) caveats: Vec<Gap>,
     pub(crate) gitlinks: Vec<Gitlinks>,
     /// The trigram expressions, if an explanation is requested.
     pub(crate) plan: String,
@@ -176,14 +177,11 @@ impl Planned {
         let mode = Mode { file_order, ..Mode::new(&query, request, method, &pinned) };
         steps.end("plan");
 
-        let is_searched = |id| places.of(id).is_some();
-        let missed = unindexed::missed(&query, request, &pinned.snapshots, is_searched);
-        let skipped =
-            unfetched.into_iter().chain(missed.skipped).chain(not_mounted).chain(not_listed);
+        let skipped = unfetched.into_iter().chain(not_mounted).chain(not_listed);
         let report = Report {
             cursor: pinned.cursor.clone(),
             skipped: skipped.chain(without_commits).chain(not_rewound).collect(),
-            archived: missed.archived,
+            caveats: Vec::new(),
             gitlinks,
             // The plan is printed before its grams are sorted, since their order depends on text that the caller may
             // not see.
@@ -265,6 +263,7 @@ impl Planned {
             places,
             has_failed_lookups,
         };
+        report.caveats = ledger::account(context.running(task), &task.facts, &mut report.skipped);
         Ok((context, order, report))
     }
 }
@@ -359,11 +358,8 @@ fn all_candidates<'a>(
             Ok(candidates) => segments.push(candidates),
             Err(SearchFailure::Index(error @ IndexError::Damaged { .. })) => {
                 shards[shard].report(&error);
-                skipped.push(Gap {
-                    reason: GapReason::ShardRestoring,
-                    message: "a part of the index was damaged and is being rebuilt".to_owned(),
-                    items: Vec::new(),
-                });
+                let message = "a part of the index was damaged and is being rebuilt";
+                skipped.push(Gap::new(GapReason::ShardRestoring, message));
             }
             Err(error) => return Err(error),
         }

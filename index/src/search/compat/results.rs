@@ -191,6 +191,8 @@ impl From<SearchResponse> for SearchOutcome {
         Self {
             content_elsewhere: content_elsewhere(&from.alerts),
             submodules: Default::default(),
+            caveats: super::wire::caveats_of(&from.archived),
+            has_exact_repositories: from.facets.as_ref().is_some_and(|facets| facets.exact),
             folders: Vec::new(),
             unlisted_languages: Vec::new(),
             is_estimate: false,

@@ -8,11 +8,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use super::convert_all;
 use super::results::SearchResponse;
 use crate::document::{OmitReason, Part, RepositoryId};
-use crate::search::candidates::owners::OWNERS_UNKNOWN;
 use crate::search::dependencies::UNREAD_MANIFESTS;
+use crate::search::gaps::cause::{GapCause, HISTORY_ARCHIVED};
 use crate::search::gaps::files_left_out::{ALERT_START, SELECTED_ELSEWHERE, UNKNOWN_CHANGE};
-use crate::search::gaps::parts::UNEVEN_PARTS;
-use crate::search::history::gaps::{HISTORY_ARCHIVED, LIMITED, MISSING};
 use crate::search::snapshots::past::{self, NOT_INDEXED};
 use crate::search::{
     Alert, Counts, CoveredPart, Explain, FacetValue, Facets, Gap, GapItem, GapReason,
@@ -113,23 +111,62 @@ impl From<Gap> for Skipped {
 impl From<Skipped> for Gap {
     fn from(skipped: Skipped) -> Self {
         let Skipped { reason, message, items } = skipped;
+        let cause = cause_of(&message);
         let reason = match (reason, message.as_str()) {
             (SkipReason::RevisionNotIndexed, past::NO_COMMIT_THAT_OLD) => {
                 GapReason::NoCommitThatOld
             }
-            (SkipReason::IndexStale, OWNERS_UNKNOWN) => GapReason::OwnersUnknown,
-            (SkipReason::IndexStale, LIMITED | MISSING | HISTORY_ARCHIVED) => GapReason::HistoryCut,
-            (SkipReason::IndexStale, UNEVEN_PARTS) => GapReason::UnevenParts,
             (SkipReason::FileNotIndexed, UNKNOWN_CHANGE) => GapReason::LastChangeUnknown,
             (SkipReason::FileNotIndexed, SELECTED_ELSEWHERE) => GapReason::TextElsewhere,
             (SkipReason::FileNotIndexed, UNREAD_MANIFESTS) => GapReason::ManifestUnread,
-            _ => reason.into(),
+            _ => {
+                let finer = cause.map(|cause| cause.gap().reason);
+                finer
+                    .filter(|finer| SkipReason::from(*finer) == reason)
+                    .unwrap_or_else(|| reason.into())
+            }
         };
         let decode = |text: String| {
             let item = decode_item(reason, &text).filter(|item| item.to_string() == text);
             item.unwrap_or(GapItem::Name(text))
         };
-        Self { reason, message, items: items.into_iter().map(decode).collect() }
+        Self { items: items.into_iter().map(decode).collect(), cause, ..Self::new(reason, message) }
+    }
+}
+
+/// Recovers a cause from the released forms that have only its message: a [`Skipped`], and the error of a source of
+/// past revisions.
+pub(crate) fn cause_of(message: &str) -> Option<GapCause> {
+    let known = GapCause::ALL.iter().copied().find(|cause| cause.message() == message);
+    known.or_else(|| message.ends_with(HISTORY_ARCHIVED).then_some(GapCause::HistoryArchived))
+}
+
+/// Converts the released list of archived repositories, which ends after the eleventh.
+pub(crate) fn caveats_of(archived: &[String]) -> Vec<Gap> {
+    let mut gap = GapCause::Archived.gap().with_names(archived);
+    gap.may_have_more = gap.unlisted > 0;
+    Vec::from_iter((!archived.is_empty()).then_some(gap))
+}
+
+/// The fields of a [`Gap`] that a [`Skipped`] lacks.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct GapDetails {
+    /// A later release may send a name that is no [`GapCause`] here.
+    cause: serde_json::Value,
+    unlisted: u64,
+    may_have_more: bool,
+}
+
+impl GapDetails {
+    fn of(gap: &Gap) -> Self {
+        let cause = serde_json::to_value(gap.cause).unwrap_or_default();
+        Self { cause, unlisted: gap.unlisted, may_have_more: gap.may_have_more }
+    }
+
+    fn add_to(self, gap: &mut Gap) {
+        gap.cause = serde_json::from_value(self.cause).ok();
+        (gap.unlisted, gap.may_have_more) = (self.unlisted, self.may_have_more);
     }
 }
 
@@ -287,6 +324,8 @@ impl From<Summary> for SourceSummary {
             skipped: convert_all(summary.skipped),
             content_elsewhere: content_elsewhere(&summary.alerts),
             submodules: SubmoduleReport::default(),
+            caveats: caveats_of(&summary.archived),
+            has_exact_repositories: summary.facets.as_ref().is_some_and(|facets| facets.exact),
             alerts: summary.alerts,
             archived: summary.archived,
             facets: summary.facets,
@@ -347,6 +386,13 @@ struct SentSummary {
     /// Released nodes never ask for estimates.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_estimate: bool,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    caveats: Vec<Skipped>,
+    /// One for each of `skipped`, and then for each of `caveats`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    gap_details: Vec<GapDetails>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_exact_repositories: bool,
 }
 
 impl Serialize for SourceSummary {
@@ -373,6 +419,9 @@ impl Serialize for SourceSummary {
             folders: self.folders.clone(),
             unlisted_languages: self.unlisted_languages.clone(),
             is_estimate: self.is_estimate,
+            caveats: convert_all(self.caveats.clone()),
+            gap_details: self.skipped.iter().chain(&self.caveats).map(GapDetails::of).collect(),
+            has_exact_repositories: self.has_exact_repositories,
         };
         sent.serialize(serializer)
     }
@@ -396,6 +445,12 @@ impl<'de> Deserialize<'de> for SourceSummary {
         (summary.folders, summary.is_estimate) = (sent.folders, sent.is_estimate);
         summary.unlisted_languages = sent.unlisted_languages;
         summary.submodules = sent.submodules;
+        summary.has_exact_repositories |= sent.has_exact_repositories;
+        if !sent.caveats.is_empty() {
+            summary.caveats = convert_all(sent.caveats);
+        }
+        let gaps = summary.skipped.iter_mut().chain(&mut summary.caveats);
+        gaps.zip(sent.gap_details).for_each(|(gap, details)| details.add_to(gap));
         let Some(finer_reasons) = sent.finer_reasons else { return Ok(summary) };
         summary.skipped.iter_mut().for_each(|gap| gap.reason = gap.reason.broad());
         for (place, name) in finer_reasons {

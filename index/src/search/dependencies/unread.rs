@@ -11,16 +11,18 @@ use crate::rounds::complete;
 use crate::search::candidates::finder::Finder;
 use crate::search::compile::query::Atom;
 use crate::search::gaps::gap::{Gap, GapReason};
-use crate::search::results::response::SKIPPED_ITEMS;
 use crate::search::running::shared::Running;
 
 pub(crate) const UNREAD_MANIFESTS: &str = "some files that may list the package could not be read; \
     check them, then exclude them with `-path:`";
 
+/// Further files of one segment are not counted.
+const MAX_COUNTED: usize = 100;
+
 impl Manifests {
     pub(super) fn add_unread(&mut self, document: u32, cause: String) {
         self.unread.insert((document, cause));
-        if self.unread.len() > SKIPPED_ITEMS {
+        if self.unread.len() > MAX_COUNTED {
             self.unread.pop_last();
         }
     }
@@ -36,7 +38,7 @@ impl Manifests {
             let mut packages = finder.query.atoms.iter().filter_map(Atom::package);
             kind(&path).is_some() && packages.any(|package| package.question.may_be_in(&path))
         };
-        for document in documents.iter().filter(may_have_package).take(SKIPPED_ITEMS) {
+        for document in documents.iter().filter(may_have_package).take(MAX_COUNTED) {
             self.add_unread(document, reason.explain().to_owned());
         }
     }
@@ -47,15 +49,16 @@ impl Manifests {
 }
 
 pub(crate) fn reason(running: Running) -> Option<Gap> {
+    let mut gap = Gap::new(GapReason::ManifestUnread, UNREAD_MANIFESTS);
     let mut names = BTreeSet::new();
     for segment in running.segments {
         let unread = segment.manifests.lock().unread.clone();
+        gap.may_have_more |= unread.len() >= MAX_COUNTED;
         for (document, cause) in unread {
             let repository = running.name(segment.repository_of(document));
             let path = String::from_utf8_lossy(segment.view.path(document));
             names.insert(format!("{repository}:{path} ({cause})"));
         }
     }
-    let gap = Gap::new(GapReason::ManifestUnread, UNREAD_MANIFESTS);
-    (!names.is_empty()).then(|| gap.with_names(names.into_iter().take(SKIPPED_ITEMS)))
+    (!names.is_empty()).then(|| gap.with_names(names))
 }

@@ -183,10 +183,8 @@ pub(crate) fn reasons(segments: &[SegmentCandidates]) -> impl Iterator<Item = Ga
     ];
     let too_old = "older than a shallow clone, or than `indexing.history_commits`";
     let unknown = vec![item(|files| files.unknown_changes, too_old)];
-    let gap = |reason, message: &str, items: Vec<Option<GapItem>>| Gap {
-        reason,
-        message: message.to_owned(),
-        items: items.into_iter().flatten().collect(),
+    let gap = |reason, message: &str, items: Vec<Option<GapItem>>| {
+        Gap::new(reason, message).with_items(items.into_iter().flatten())
     };
     let all = [
         gap(GapReason::TextElsewhere, SELECTED_ELSEWHERE, elsewhere),

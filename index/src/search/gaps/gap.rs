@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::search::history::gaps::HISTORY_ARCHIVED;
+use super::cause::GapCause;
 use crate::search::results::response::SKIPPED_ITEMS;
 
 /// Reason why an answer may lack results.
@@ -119,27 +119,25 @@ pub struct Gap {
     pub message: String,
     /// All missing shards, or at most ten other items.
     pub items: Vec<GapItem>,
+    /// Number of further items.
+    pub unlisted: u64,
+    /// Whether `unlisted` is a lower bound.
+    pub may_have_more: bool,
+    #[doc(hidden)]
+    pub cause: Option<GapCause>,
 }
 
 impl Gap {
     /// Returns a gap without items.
     pub fn new(reason: GapReason, message: impl Into<String>) -> Self {
-        Self { reason, message: message.into(), items: Vec::new() }
-    }
-
-    /// Returns the gap of an answer that may not leave out archived repositories, if there are any.
-    #[doc(hidden)]
-    pub fn of_archived(names: &[String]) -> Option<Self> {
-        let message = "these repositories are archived; restore them with `aeterna repo restore`, or \
-            exclude them with `-repo:`";
-        let gap = || Self::new(GapReason::RepositoryNotIndexed, message);
-        (!names.is_empty()).then(|| gap().with_names(names.iter().take(SKIPPED_ITEMS)))
-    }
-
-    /// Returns whether a gap with this message names repositories whose history is archived.
-    #[doc(hidden)]
-    pub fn is_of_archived_history(message: &str) -> bool {
-        message.ends_with(HISTORY_ARCHIVED)
+        Self {
+            reason,
+            message: message.into(),
+            items: Vec::new(),
+            unlisted: 0,
+            may_have_more: false,
+            cause: None,
+        }
     }
 
     /// Adds shards to the items.
@@ -149,11 +147,126 @@ impl Gap {
         self
     }
 
-    /// Adds names to the items.
+    /// Adds names to the items, or counts them once ten are listed.
     #[must_use]
     pub fn with_names(mut self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
-        self.items.extend(names.into_iter().map(|name| GapItem::Name(name.into())));
+        names.into_iter().for_each(|name| self.add_name(name));
         self
+    }
+
+    /// Like [`Self::with_names`], for one name.
+    pub fn add_name(&mut self, name: impl Into<String>) {
+        let item = GapItem::Name(name.into());
+        if !self.items.contains(&item) {
+            self.add(item);
+        }
+    }
+
+    /// Declares that there may be more items than were added.
+    #[must_use]
+    pub fn with_more(self) -> Self {
+        Self { may_have_more: true, ..self }
+    }
+
+    #[must_use]
+    pub(crate) fn with_items(mut self, items: impl IntoIterator<Item = GapItem>) -> Self {
+        items.into_iter().for_each(|item| self.add(item));
+        self
+    }
+
+    /// Adds an item, or its number of files to the item with the same cause.
+    fn add(&mut self, item: GapItem) {
+        for known in &mut self.items {
+            if let (GapItem::Files { count: sum, cause: known }, GapItem::Files { count, cause })
+            | (
+                GapItem::Unparsed { count: sum, cause: known },
+                GapItem::Unparsed { count, cause },
+            ) = (known, &item)
+                && *known == *cause
+            {
+                *sum = sum.saturating_add(*count);
+                return;
+            }
+        }
+        // The repositories of missing shards are looked up later, so all shards are listed.
+        match self.items.len() < SKIPPED_ITEMS || matches!(item, GapItem::Shard(_)) {
+            true => self.items.push(item),
+            false => self.unlisted = self.unlisted.saturating_add(1),
+        }
+    }
+
+    /// Returns whether `items` may lack some.
+    pub fn is_cut(&self) -> bool {
+        self.unlisted > 0 || self.may_have_more
+    }
+
+    /// Returns the number of items, listed or not.
+    pub fn total(&self) -> u64 {
+        self.unlisted.saturating_add(self.items.len() as u64)
+    }
+
+    /// Adds the gap to a list, or its items to the entry with the same reason and message.
+    #[doc(hidden)]
+    pub fn merge_into(self, all: &mut Vec<Self>) {
+        match all
+            .iter_mut()
+            .find(|known| known.reason == self.reason && known.message == self.message)
+        {
+            Some(known) => known.merge(self),
+            None => all.push(self),
+        }
+    }
+
+    /// Adds the items of another search. Lists without a common item are taken to be of different repositories.
+    #[doc(hidden)]
+    pub fn merge(&mut self, other: Self) {
+        let (larger, is_cut) = (self.total().max(other.total()), self.is_cut() || other.is_cut());
+        let (is_same, unlisted) = (*self == other, self.unlisted);
+        let (common, new): (Vec<_>, Vec<_>) = other.items.into_iter().partition(|item| {
+            matches!(item, GapItem::Name(_) | GapItem::Shard(_)) && self.items.contains(item)
+        });
+        self.unlisted = 0;
+        let mut all = std::mem::take(&mut self.items);
+        all.extend(new);
+        // The listed repositories must not depend on which node answers first.
+        if self.cause.is_some() {
+            all.sort_by_cached_key(GapItem::to_string);
+        }
+        all.into_iter().for_each(|item| self.add(item));
+        self.may_have_more |= other.may_have_more;
+        if common.is_empty() {
+            self.unlisted = self.unlisted.saturating_add(unlisted).saturating_add(other.unlisted);
+        } else {
+            self.unlisted = self.unlisted.max(larger.saturating_sub(self.items.len() as u64));
+            self.may_have_more |= is_cut && !is_same;
+        }
+    }
+
+    /// Returns the words that end a list which is cut, such as `and 4 more`.
+    #[doc(hidden)]
+    pub fn rest(&self) -> Option<String> {
+        match (self.unlisted, self.may_have_more) {
+            (0, false) => None,
+            (0, true) => Some("and perhaps more".to_owned()),
+            (more, false) => Some(format!("and {more} more")),
+            (more, true) => Some(format!("and at least {more} more")),
+        }
+    }
+
+    /// Lists the items for people.
+    #[doc(hidden)]
+    pub fn list(&self) -> String {
+        let listed = Vec::from_iter(self.items.iter().map(GapItem::to_string)).join(", ");
+        match self.rest() {
+            Some(rest) => format!("{listed} {rest}"),
+            None => listed,
+        }
+    }
+
+    /// Returns whether the gap only names repositories that have no results at all.
+    #[doc(hidden)]
+    pub fn is_absence(&self) -> bool {
+        self.cause.is_some_and(GapCause::is_absence)
     }
 
     /// Returns the shards among the items.
@@ -191,6 +304,30 @@ impl Gap {
             | GapReason::OwnersUnknown
             | GapReason::HistoryCut
             | GapReason::UnevenParts => false,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn merged_lists_count_what_they_do_not_name() {
+        let gap = |numbers: std::ops::Range<u32>| {
+            GapCause::Failed.gap().with_names(numbers.map(|one| format!("{one:02}")))
+        };
+        for (one, other, end) in [
+            (0..4, 2..10, "09"),
+            (7..14, 0..7, "09 and 4 more"),
+            (0..8, 4..12, "09 and 2 more"),
+            (0..14, 14..30, "09 and 20 more"),
+            (0..14, 0..14, "09 and 4 more"),
+            (0..14, 2..20, "09 and at least 8 more"),
+        ] {
+            let mut merged = gap(one);
+            merged.merge(gap(other));
+            assert!(merged.list().ends_with(end), "{}", merged.list());
         }
     }
 }

@@ -1,23 +1,22 @@
-//! Collects the reasons why an answer may lack results.
+//! Collects the gaps that concern limits, revisions and single files. The [ledger](super::ledger) has those of repositories.
 
 use std::collections::BTreeMap;
 
 use aeterna_query::About;
 use aeterna_query::past::{is_dated, is_past};
 
+use super::cause::GapCause;
 use super::files_left_out;
-use crate::document::{OmitReason, RepositoryId};
+use crate::document::OmitReason;
 use crate::search::candidates::filters::unknown_revisions;
-use crate::search::candidates::owners;
 use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::dependencies;
 use crate::search::gaps::gap::{Gap, GapItem, GapReason};
 use crate::search::history;
-use crate::search::results::response::{Alert, SKIPPED_ITEMS, SearchFailure};
+use crate::search::results::response::{Alert, SearchFailure};
 use crate::search::running::budget::Stop;
 use crate::search::running::shared::Running;
 use crate::search::snapshots::past::{NO_COMMIT_THAT_OLD, NOT_IN_HISTORY, NOT_INDEXED};
-use crate::search::snapshots::selection::{Selected, selected};
 use crate::search::verify::structure;
 
 /// Returns an error if the search was cancelled, or if it lacks results although it must be complete.
@@ -29,10 +28,13 @@ pub(crate) fn refuse_incomplete(running: Running, skipped: &[Gap]) -> Result<(),
         return Ok(());
     }
     let skipped: Vec<Gap> = skipped.iter().cloned().chain(reasons(running)).collect();
-    let may_be_elsewhere = |skipped: &Gap| {
-        running.request.share > 1 && skipped.reason.broad() == GapReason::RevisionNotIndexed
+    // The node that merges the searches decides on these.
+    let depends_on_others = |skipped: &Gap| {
+        running.request.share > 1
+            && (skipped.reason.broad() == GapReason::RevisionNotIndexed
+                || skipped.cause == Some(GapCause::WithoutPullRequests))
     };
-    match skipped.iter().all(may_be_elsewhere) {
+    match skipped.iter().all(depends_on_others) {
         true => Ok(()),
         false => Err(SearchFailure::Incomplete(skipped)),
     }
@@ -41,9 +43,8 @@ pub(crate) fn refuse_incomplete(running: Running, skipped: &[Gap]) -> Result<(),
 pub(crate) fn reasons(running: Running) -> Vec<Gap> {
     let Running { query, request, snapshots, segments, budget, .. } = running;
     let mut skipped = Vec::new();
-    let mut skip = |reason, message: String, mut items: Vec<GapItem>| {
-        items.truncate(SKIPPED_ITEMS);
-        skipped.push(Gap { reason, message, items });
+    let mut skip = |reason, message: String, items: Vec<GapItem>| {
+        skipped.push(Gap::new(reason, message).with_items(items));
     };
     match budget.stopped() {
         Some(Stop::Time) => skip(
@@ -83,23 +84,6 @@ pub(crate) fn reasons(running: Running) -> Vec<Gap> {
             skip(reason, message.to_owned(), unknown.into_iter().map(GapItem::Name).collect());
         }
     }
-    let names = |keep: &dyn Fn(&Selected) -> bool| -> Vec<GapItem> {
-        let found = selected(query, &request.visible, snapshots, keep);
-        found.iter().map(|one| GapItem::Name(one.state.info.name.clone())).collect()
-    };
-    let has_damage = snapshots.iter().any(|snapshot| snapshot.has_damaged_repository());
-    let mut damaged = if has_damage { names(&|one| one.state.damaged) } else { Vec::new() };
-    let lost = snapshots.iter().flat_map(|snapshot| &snapshot.manifest.lost);
-    let lost = lost.filter(|id| request.visible.contains(id));
-    damaged.extend(lost.map(RepositoryId::to_string).map(GapItem::Name));
-    if !damaged.is_empty() {
-        skip(
-            GapReason::ShardRestoring,
-            "a part of the index was damaged and these repositories are being indexed again"
-                .to_owned(),
-            damaged,
-        );
-    }
     let all = segments.iter().flat_map(|segment| &segment.omitted);
     let omitted = counted(all.filter(|(reason, _)| reason.may_hide_text()));
     if !omitted.is_empty() {
@@ -120,18 +104,6 @@ pub(crate) fn reasons(running: Running) -> Vec<Gap> {
             undefined,
         );
     }
-    if query.asks_for_changes() {
-        let pending = names(&|one| one.snapshot.history_pending(one.state.info.id));
-        if !pending.is_empty() {
-            skip(
-                GapReason::IndexStale,
-                "who changed the files of these repositories last is still being read; ask again \
-                 in a moment"
-                    .to_owned(),
-                pending,
-            );
-        }
-    }
     let wants_symbols = query.atoms.iter().any(|atom| atom.symbol.is_some());
     let mut candidates =
         segments.iter().filter(|segment| wants_symbols && segment.has_candidates());
@@ -144,12 +116,8 @@ pub(crate) fn reasons(running: Running) -> Vec<Gap> {
     }
     skipped.extend(files_left_out::reasons(segments));
     skipped.extend(structure::reason(segments));
-    skipped.extend(owners::reason(running));
     if query.dependencies {
         skipped.extend(dependencies::reason(running));
-    }
-    if query.pull_requests {
-        skipped.extend(super::pull_requests::reasons(running));
     }
     if query.history.is_some() {
         skipped.extend(history::reasons(running));

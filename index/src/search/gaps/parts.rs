@@ -9,12 +9,10 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::document::{Part, RepositoryId};
 use crate::search::compile::query::Compiled;
-use crate::search::gaps::gap::{Gap, GapReason};
+use crate::search::gaps::cause::GapCause;
+use crate::search::gaps::gap::Gap;
 use crate::search::snapshots::selection::selects;
 use crate::shard::manifest::RepositoryState;
-
-pub(crate) const UNEVEN_PARTS: &str =
-    "these repositories are indexed in parts, of which some are missing or of another commit";
 
 /// A part of a repository, with the revisions that were searched.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -90,5 +88,5 @@ pub(crate) fn uneven(parts: &[CoveredPart]) -> Option<Gap> {
     let mut names: Vec<&str> = named.collect();
     names.sort_unstable();
     names.dedup();
-    (!names.is_empty()).then(|| Gap::new(GapReason::UnevenParts, UNEVEN_PARTS).with_names(names))
+    (!names.is_empty()).then(|| GapCause::UnevenParts.gap().with_names(names))
 }

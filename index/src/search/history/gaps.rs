@@ -1,81 +1,83 @@
-//! Reports which parts of the history a search could not cover.
+//! Reports the changes that a search could not cover, and finds out which part of the history it needs.
 
 use aeterna_query::HistoryKind;
-use aeterna_query::dates::day;
 use aeterna_query::tree::Filter;
 
+use crate::IndexError;
+use crate::bits::Bits;
 use crate::commit::file_path;
 use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::compile::query::{Compiled, CompiledFilter, Expr};
-use crate::search::gaps::gap::{Gap, GapItem, GapReason};
+use crate::search::gaps::gap::{Gap, GapReason};
 use crate::search::results::response::SKIPPED_ITEMS;
 use crate::search::running::shared::Running;
-use crate::search::snapshots::selection::selects;
-use crate::shard::{Gap as HistoryGap, HistoryCut};
+use crate::segment::View;
 
-const READING: &str =
-    "the history of these repositories is still being read; ask again in a moment";
-const READING_PULL_REQUESTS: &str =
-    "the pull requests of these repositories are still being read; ask again in a moment";
-pub(crate) const LIMITED: &str =
-    "these repositories have more commits than are indexed (`history.max_commits`); add `after:`";
-pub(crate) const MISSING: &str =
-    "the server lacks older commits of these repositories, as in a shallow clone";
-/// Message of the gap for archived histories. It also ends the message for a past revision.
-#[doc(hidden)]
-pub const HISTORY_ARCHIVED: &str = "the history is archived for lack of use; a search with `repo:` \
-    starts its restore, and finds it a moment later";
-const OUTDATED: &str = "the history of these repositories is being read again, as this version also \
-    indexes the changes of merges and lock files; ask again later";
-const OMITTED: &str = "some changes that may match are not indexed, as they are too large or cannot be \
-    read; `repo not-indexed --history` lists them, and `-is:generated` or `path:` may exclude them";
+/// Number of changes that are named as examples of vendored or generated ones.
+const EXAMPLES: usize = 2;
 
-pub(crate) fn reasons(running: Running) -> Vec<Gap> {
-    let Running { query, request, snapshots, segments, .. } = running;
-    let mut lists = [
-        Gap::new(
-            GapReason::IndexStale,
-            if query.pull_requests { READING_PULL_REQUESTS } else { READING },
-        ),
-        Gap::new(GapReason::HistoryCut, LIMITED),
-        Gap::new(GapReason::HistoryCut, MISSING),
-        Gap::new(GapReason::IndexStale, OUTDATED),
-        Gap::new(GapReason::HistoryCut, HISTORY_ARCHIVED),
-    ];
-    let earliest = earliest(query, &query.expr);
-    for snapshot in snapshots {
-        for (id, gap) in snapshot.gaps.iter().filter(|(id, _)| request.visible.contains(id)) {
-            let Some(state) = snapshot.manifest.repositories.get(id) else { continue };
-            let (list, until) = match *gap {
-                HistoryGap::Behind => (0, None),
-                HistoryGap::Unread(until) => (0, Some(until)),
-                HistoryGap::Cut(HistoryCut::Limit(until)) => (1, Some(until)),
-                HistoryGap::Cut(HistoryCut::Missing(until)) => (2, Some(until)),
-                HistoryGap::Outdated if depends_on_changes(query) => (3, None),
-                HistoryGap::Archived(until) if until >= earliest => (4, None),
-                HistoryGap::Outdated | HistoryGap::Archived(_) => continue,
-            };
-            let items = &mut lists[list].items;
-            if items.len() < SKIPPED_ITEMS
-                && until.is_none_or(|until| until >= earliest)
-                && selects(query, state)
-            {
-                let reach = until.map(|until| format!(" (searched back to {})", day(until)));
-                let name = format!("{}{}", state.info.name, reach.unwrap_or_default());
-                items.push(GapItem::Name(name));
+/// The kind of file of a change whose lines are not indexed. Each kind has its own gap.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum OmittedKind {
+    /// Any other file. Earlier releases report all changes as this kind.
+    Other,
+    /// A file that `is:vendored` selects.
+    Vendored,
+    /// A file that `is:generated` selects, and that is not vendored.
+    Generated,
+}
+
+impl OmittedKind {
+    fn message(self) -> &'static str {
+        match self {
+            Self::Other => {
+                "some changes that may match are not indexed, as they are too large or cannot be read; \
+                 `repo not-indexed --history` lists them, and `-is:generated` or `path:` may exclude them"
             }
+            Self::Vendored => "large changes of vendored files are not indexed",
+            Self::Generated => "large changes of generated files are not indexed",
         }
     }
-    let omitted = segments.iter().flat_map(|segment| {
-        segment.unsearched.iter().filter_map(|document| change(segment, *document))
-    });
-    let omitted =
-        Gap::new(GapReason::FileNotIndexed, OMITTED).with_names(omitted.take(SKIPPED_ITEMS));
-    lists.into_iter().chain([omitted]).filter(|skipped| !skipped.items.is_empty()).collect()
+
+    /// Finds the gap of this kind.
+    pub fn gap_in(self, gaps: &[Gap]) -> Option<&Gap> {
+        gaps.iter().find(|gap| gap.message == self.message())
+    }
+
+    /// Divides changes by their kind.
+    pub(crate) fn split(view: &View, mut changes: Bits) -> Result<[(Self, Bits); 3], IndexError> {
+        let [vendored, generated] = view.derived_omitted()?.clone().map(|mut set| {
+            set.and(&changes);
+            changes.and_not(&set);
+            set
+        });
+        Ok([(Self::Other, changes), (Self::Vendored, vendored), (Self::Generated, generated)])
+    }
+
+    fn gap(self, segments: &[SegmentCandidates]) -> Option<Gap> {
+        let most = if self == Self::Other { SKIPPED_ITEMS } else { EXAMPLES };
+        let (mut names, mut count) = (Vec::new(), 0);
+        for segment in segments {
+            for (_, changes) in segment.unsearched.iter().filter(|(kind, _)| *kind == self) {
+                count += u64::from(changes.count());
+                let first = changes.iter().take(most - names.len());
+                names.extend(first.filter_map(|document| change(segment, document)));
+            }
+        }
+        let mut gap = Gap::new(GapReason::FileNotIndexed, self.message()).with_names(names);
+        gap.unlisted = count - gap.items.len() as u64;
+        (count > 0).then_some(gap)
+    }
+}
+
+pub(crate) fn reasons(running: Running) -> Vec<Gap> {
+    let kinds = [OmittedKind::Other, OmittedKind::Vendored, OmittedKind::Generated];
+    kinds.into_iter().filter_map(|kind| kind.gap(running.segments)).collect()
 }
 
 /// Returns whether the results depend on the changed files of commits.
-fn depends_on_changes(query: &Compiled) -> bool {
+pub(crate) fn depends_on_changes(query: &Compiled) -> bool {
     let is_of_files = |filter: &CompiledFilter| {
         matches!(
             filter,
@@ -90,7 +92,7 @@ fn depends_on_changes(query: &Compiled) -> bool {
 }
 
 /// Returns a time before which no commit satisfies the expression.
-fn earliest(query: &Compiled, expr: &Expr) -> i64 {
+pub(crate) fn earliest(query: &Compiled, expr: &Expr) -> i64 {
     let from = match expr {
         Expr::And(children) => children.iter().map(|child| earliest(query, child)).max(),
         Expr::Or(children) => children.iter().map(|child| earliest(query, child)).min(),

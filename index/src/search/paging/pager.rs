@@ -13,7 +13,6 @@ use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::gaps::files_left_out::{content_elsewhere, unsearched};
 use crate::search::gaps::gap::Gap;
 use crate::search::gaps::left_out::{outdated_symbols, reasons, refuse_incomplete};
-use crate::search::gaps::unindexed;
 use crate::search::rank::collect::Collector;
 use crate::search::results::deliver::{Pending, written_repositories};
 use crate::search::results::event::{Ranked, SearchEvent};
@@ -225,15 +224,16 @@ impl Pager {
 
     pub(crate) fn response(&mut self, running: Running) -> SearchOutcome {
         let Running { query, request, segments, budget, shortlist, .. } = running;
-        let Report { cursor, skipped, archived, gitlinks, plan, steps } = &self.report;
+        let Report { cursor, skipped, caveats, gitlinks, plan, steps } = &self.report;
         let skipped: Vec<Gap> = skipped.iter().cloned().chain(reasons(running)).collect();
         let Progress { verified, candidates } = self.windows.progress();
         let stopped = budget.stopped().is_some();
         let is_cut = shortlist.is_some_and(|shortlist| shortlist.is_cut);
-        let all_verified = verified == candidates
+        let lacks_only_absent = verified == candidates
             && !stopped
             && !is_cut
-            && !skipped.iter().any(Gap::hides_documents);
+            && skipped.iter().all(|gap| !gap.hides_documents() || gap.is_absence());
+        let all_verified = lacks_only_absent && !skipped.iter().any(Gap::hides_documents);
         let at = |(window, within)| Cursor { window, within, ..cursor.clone() }.encode();
         let explain = request.explain.then(|| Explain {
             tree: query.tree.clone(),
@@ -253,17 +253,22 @@ impl Pager {
         }
         let alerts = query.alerts.iter().cloned().chain(unknown_attributes(running));
         let alerts = alerts.chain(outdated_symbols(running));
+        let mut facets = request.facets.then(|| self.collector.facets(running, lacks_only_absent));
+        let has_exact_repositories = facets.as_ref().is_some_and(|facets| facets.exact);
+        facets.iter_mut().for_each(|facets| facets.exact &= all_verified);
         SearchOutcome {
             counts,
-            facets: request.facets.then(|| self.collector.facets(running, all_verified)),
+            facets,
             folders: mem::take(&mut self.collector.folders),
             unlisted_languages: self.collector.unlisted_languages(),
             is_estimate: self.collector.is_estimate,
             results: mem::take(&mut self.matches),
             complete: !stopped && skipped.is_empty(),
             skipped,
-            alerts: alerts.chain(unindexed::archived_alert(archived)).collect(),
-            archived: archived.clone(),
+            alerts: alerts.collect(),
+            archived: Vec::new(),
+            caveats: Vec::new(),
+            has_exact_repositories,
             content_elsewhere: content_elsewhere(segments),
             submodules: SubmoduleReport {
                 listed: gitlinks.clone(),
@@ -276,6 +281,7 @@ impl Pager {
             parts: running.parts(),
             elapsed: steps.started.elapsed(),
         }
+        .with_caveats(caveats.iter().cloned())
     }
 }
 

@@ -380,8 +380,14 @@ pub struct SearchOutcome {
     pub skipped: Vec<Gap>,
     /// Hints about the query.
     pub alerts: Vec<Alert>,
-    /// Archived repositories that may have matches, the first few by id. An alert names them.
+    /// Archived repositories that may have matches, the first few. An alert names them.
     pub archived: Vec<String>,
+    /// The gaps that leave the answer complete. Each has an alert.
+    #[doc(hidden)]
+    pub caveats: Vec<Gap>,
+    /// Whether the counts by repository in `facets` are exact, even if other repositories are missing.
+    #[doc(hidden)]
+    pub has_exact_repositories: bool,
     /// Number of submodules and files in Git LFS that were not searched. An alert reports it.
     pub content_elsewhere: u64,
     #[doc(hidden)]
@@ -426,6 +432,8 @@ impl Default for SearchOutcome {
             skipped: Vec::new(),
             alerts: Vec::new(),
             archived: Vec::new(),
+            caveats: Vec::new(),
+            has_exact_repositories: false,
             content_elsewhere: 0,
             submodules: SubmoduleReport::default(),
             facets: None,

@@ -9,12 +9,13 @@ use super::response::{
     Alert, Count, Counts, Explain, FACET_VALUES, FacetValue, Facets, Relation, SKIPPED_ITEMS,
     STEPS, SearchOutcome, StepTime,
 };
-use crate::search::compat::wire::{is_unsupported_commit, without_binary_files};
+use crate::search::compat::wire::{caveats_of, is_unsupported_commit, without_binary_files};
 use crate::search::counting::folders::by_subfolder;
+use crate::search::gaps::cause::GapCause;
 use crate::search::gaps::files_left_out::{self, CONTENT_ELSEWHERE};
-use crate::search::gaps::gap::{Gap, GapItem, GapReason};
+use crate::search::gaps::gap::{Gap, GapReason};
 use crate::search::gaps::parts::{CoveredPart, uneven};
-use crate::search::gaps::unindexed::{ARCHIVED, archived_alert};
+use crate::search::gaps::pull_requests::drop_implied;
 use crate::search::rank::facets::{most_frequent, newest};
 use crate::search::submodules::SubmoduleReport;
 
@@ -32,6 +33,8 @@ pub struct SourceSummary {
     pub alerts: Vec<Alert>,
     /// See [`SearchOutcome::archived`].
     pub archived: Vec<String>,
+    pub(crate) caveats: Vec<Gap>,
+    pub(crate) has_exact_repositories: bool,
     /// See [`SearchOutcome::content_elsewhere`].
     pub content_elsewhere: u64,
     pub(crate) submodules: SubmoduleReport,
@@ -55,12 +58,17 @@ impl From<SearchOutcome> for SourceSummary {
         let microseconds = |time: Duration| u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
         let steps = response.steps.iter();
         let mut alerts = response.alerts;
-        alerts.retain(|alert| alert.code != ARCHIVED);
+        alerts.retain(|alert| Some(alert.code.as_str()) != GapCause::Archived.alert_code());
         Self {
             counts: response.counts,
             complete: response.complete,
             skipped: response.skipped,
             alerts,
+            caveats: match response.caveats.is_empty() {
+                true => caveats_of(&response.archived),
+                false => response.caveats,
+            },
+            has_exact_repositories: response.has_exact_repositories,
             archived: response.archived,
             content_elsewhere: response.content_elsewhere,
             submodules: response.submodules,
@@ -78,15 +86,15 @@ impl From<SearchOutcome> for SourceSummary {
 impl SourceSummary {
     /// Returns the answer without its results, steps and cursors.
     pub(crate) fn into_response(self, elapsed: Duration) -> SearchOutcome {
-        let mut alerts = self.alerts;
-        alerts.extend(archived_alert(&self.archived));
         SearchOutcome {
             results: Vec::new(),
             counts: self.counts,
             complete: self.complete,
             skipped: self.skipped,
-            alerts,
-            archived: self.archived,
+            alerts: self.alerts,
+            archived: Vec::new(),
+            caveats: Vec::new(),
+            has_exact_repositories: self.has_exact_repositories,
             content_elsewhere: self.content_elsewhere,
             submodules: self.submodules,
             facets: self.facets,
@@ -100,6 +108,7 @@ impl SourceSummary {
             parts: self.parts,
             elapsed,
         }
+        .with_caveats(self.caveats)
     }
 }
 
@@ -117,7 +126,8 @@ pub(crate) struct Together {
     /// Number of submodules and files in Git LFS.
     elsewhere: u64,
     submodules: SubmoduleReport,
-    archived: Vec<String>,
+    caveats: Vec<Gap>,
+    has_exact_repositories: bool,
     facets: Option<AllFacets>,
     folders: Vec<FacetValue>,
     unlisted_languages: Vec<FacetValue>,
@@ -139,7 +149,8 @@ impl Default for Together {
             alerts: Vec::new(),
             elsewhere: 0,
             submodules: SubmoduleReport::default(),
-            archived: Vec::new(),
+            caveats: Vec::new(),
+            has_exact_repositories: true,
             facets: None,
             folders: Vec::new(),
             unlisted_languages: Vec::new(),
@@ -154,7 +165,7 @@ impl Default for Together {
 impl Together {
     pub(crate) fn add(&mut self, summary: SourceSummary) {
         let SourceSummary { counts, complete, skipped, alerts, content_elsewhere, .. } = summary;
-        let SourceSummary { archived, facets, explain, steps, parts, .. } = summary;
+        let SourceSummary { caveats, facets, explain, steps, parts, .. } = summary;
         self.folders.extend(summary.folders);
         self.submodules.listed.extend(summary.submodules.listed);
         let unsearched = &mut self.submodules.unsearched;
@@ -165,8 +176,8 @@ impl Together {
         self.unlisted_languages.extend(summary.unlisted_languages);
         self.is_estimate |= summary.is_estimate;
         self.parts.extend(parts);
-        self.archived.extend(archived);
-        self.archived.truncate(SKIPPED_ITEMS + 1);
+        caveats.into_iter().for_each(|one| one.merge_into(&mut self.caveats));
+        self.has_exact_repositories &= summary.has_exact_repositories;
         self.counts.matches.add(counts.matches);
         self.counts.lines.add(counts.lines);
         self.counts.documents.add(counts.documents);
@@ -214,26 +225,27 @@ impl Together {
         }
         self.facets.get_or_insert_default().inexact = true;
         self.complete = false;
+        self.has_exact_repositories = false;
     }
 
     pub(crate) fn skip(&mut self, skipped: Gap) {
         let Some(skipped) = without_binary_files(skipped) else { return };
         if skipped.reason.broad() == GapReason::RevisionNotIndexed {
-            let Gap { reason, message, items } = skipped;
+            let Gap { reason, message, items, .. } = skipped;
             for item in items {
                 if is_unsupported_commit(&message, &item) {
-                    let message = "a node of an earlier version cannot search this commit".into();
-                    unite(&mut self.skipped, Gap { reason, message, items: vec![item] });
+                    let message = "a node of an earlier version cannot search this commit";
+                    Gap::new(reason, message).with_items([item]).merge_into(&mut self.skipped);
                     continue;
                 }
-                let one = Gap { reason, message: message.clone(), items: vec![item] };
+                let one = Gap::new(reason, &message).with_items([item]);
                 match self.unknown.iter_mut().find(|(known, _)| *known == one) {
                     Some((_, times)) => *times += 1,
                     None => self.unknown.push((one, 1)),
                 }
             }
         } else {
-            unite(&mut self.skipped, skipped);
+            skipped.merge_into(&mut self.skipped);
         }
     }
 
@@ -244,12 +256,15 @@ impl Together {
         });
         for (unknown, times) in std::mem::take(&mut self.unknown) {
             if times >= self.summaries && !lacks_shard {
-                unite(&mut self.skipped, unknown);
+                unknown.merge_into(&mut self.skipped);
             }
         }
         if let Some(uneven) = uneven(&self.parts) {
-            unite(&mut self.skipped, uneven);
+            uneven.merge_into(&mut self.skipped);
         }
+        drop_implied(&mut self.skipped);
+        let has_exact_repositories = self.has_exact_repositories
+            && self.skipped.iter().all(|gap| !gap.hides_documents() || gap.is_absence());
         if self.skipped.iter().any(Gap::hides_documents) {
             self.mark_incomplete();
         }
@@ -264,8 +279,7 @@ impl Together {
             *times >= self.summaries || alert.code != AlertCode::UnknownAttribute.as_str()
         };
         let alerts = self.alerts.into_iter().filter(is_for_all).map(|(alert, _)| alert);
-        let alerts = alerts.chain(files_left_out::alert_of(self.elsewhere));
-        let alerts = alerts.chain(archived_alert(&self.archived)).collect();
+        let alerts = alerts.chain(files_left_out::alert_of(self.elsewhere)).collect();
         let steps = STEPS.iter().zip(self.steps);
         let folders = Vec::from_iter(self.folders.iter().map(|one| (&*one.value, one.count)));
         SearchOutcome {
@@ -274,7 +288,9 @@ impl Together {
             complete: self.complete && self.skipped.is_empty(),
             skipped: self.skipped,
             alerts,
-            archived: self.archived,
+            archived: Vec::new(),
+            caveats: Vec::new(),
+            has_exact_repositories,
             content_elsewhere: self.elsewhere,
             submodules: self.submodules,
             facets: self.facets.and_then(AllFacets::listed),
@@ -290,40 +306,8 @@ impl Together {
             parts: self.parts,
             elapsed,
         }
+        .with_caveats(self.caveats)
     }
-}
-
-/// Adds an entry to the list, or its items to an entry with the same reason and message.
-fn unite(all: &mut Vec<Gap>, skipped: Gap) {
-    let same =
-        |known: &&mut Gap| known.reason == skipped.reason && known.message == skipped.message;
-    let Some(known) = all.iter_mut().find(same) else { return all.push(skipped) };
-    for item in skipped.items {
-        match skipped.reason.broad() {
-            GapReason::FileNotIndexed => add_counted(&mut known.items, item),
-            _ if !known.items.contains(&item) => known.items.push(item),
-            _ => {}
-        }
-    }
-    // Missing shards are counted later, so all are listed.
-    if !known.items.iter().all(|item| matches!(item, GapItem::Shard(_))) {
-        known.items.truncate(SKIPPED_ITEMS);
-    }
-}
-
-/// Adds an item to the list, or its number of files to the item with the same cause.
-fn add_counted(items: &mut Vec<GapItem>, item: GapItem) {
-    if let GapItem::Files { count, cause } = &item {
-        for known in items.iter_mut() {
-            if let GapItem::Files { count: sum, cause: known } = known
-                && *known == *cause
-            {
-                *sum = sum.saturating_add(*count);
-                return;
-            }
-        }
-    }
-    items.push(item);
 }
 
 impl Count {

@@ -17,6 +17,7 @@ use crate::remote::wait::{self, Entered};
 use crate::search::candidates::context::{Context, Planned, Task};
 use crate::search::compile::query::new_query;
 use crate::search::counting::CountMethod;
+use crate::search::gaps::ledger::CatalogFacts;
 use crate::search::paging::cursor::Cursor;
 use crate::search::paging::pager::Pager;
 use crate::search::paging::position::FilePosition;
@@ -64,6 +65,7 @@ impl Searcher {
             after: None,
             count: None,
             submodules: None,
+            facts: CatalogFacts::default(),
             fetches: Arc::new(Fetches::new(Arc::clone(&self.turns))),
             unfetched: Vec::new(),
         };
@@ -168,6 +170,13 @@ impl<'a> SearchRun<'a> {
     #[doc(hidden)]
     pub fn with_submodules(mut self, scope: Option<Arc<SubmoduleScope>>) -> Self {
         self.task.submodules = scope;
+        self
+    }
+
+    /// Makes the answer account for the repositories that are stale, or that lack the searched kind of documents.
+    #[doc(hidden)]
+    pub fn with_facts(mut self, facts: CatalogFacts) -> Self {
+        self.task.facts = facts;
         self
     }
 

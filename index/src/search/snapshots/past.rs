@@ -10,11 +10,15 @@ use aeterna_query::{About, ParseOptions, PastRevision, ValueOf};
 use super::pin::Pinned;
 use super::selection::{Selected, selected};
 use crate::document::{RepositoryId, RepositoryInfo};
+use crate::search::compat::wire::cause_of;
+use crate::search::compile::file_filter::QueryFilter;
 use crate::search::compile::query::{Compiled, CompiledFilter, Linguist};
-use crate::search::gaps::gap::{Gap, GapItem, GapReason};
-use crate::search::results::response::{SKIPPED_ITEMS, SearchRequest};
+use crate::search::gaps::gap::{Gap, GapReason};
+use crate::search::results::response::SearchRequest;
 use crate::shard::Snapshot;
-use crate::shard::past::{Allowance, MAX_SEARCH_BYTES, Needs, PastRevisions, Refusal, Wanted};
+use crate::shard::past::{
+    Allowance, FileFilter, MAX_SEARCH_BYTES, Needs, PastRevisions, Refusal, Wanted,
+};
 
 /// Maximum number of repositories in which a node looks for a commit.
 const MAX_LOOKUPS: usize = 2_000;
@@ -22,6 +26,7 @@ const MAX_LOOKUPS: usize = 2_000;
 const MAX_COMMITS: usize = 64;
 /// The same for a search that counts matches by revision, which asks for many dates of each repository.
 const MAX_COUNTED_COMMITS: usize = 3_200;
+const MAX_COUNTED_NAMES: usize = 128;
 const PENDING: &str = "the files of this commit are still being read in these repositories; ask \
     again to continue, or raise `timeout:`";
 const LONG_HISTORY: &str = "the time ran out while the ancestors of this commit were listed in \
@@ -59,6 +64,8 @@ pub(crate) fn add_commits(
     let mut lookup = Lookup { past, query, allowance: &allowance, gaps: Gaps::default() };
     let wanted = lookup.commits(request, &pinned.snapshots);
     let mut gaps = lookup.gaps;
+    let filter = QueryFilter::new(query, request);
+    let filter = filter.as_ref().map(|filter| filter as &dyn FileFilter);
     for (place, wanted) in wanted {
         if request.cursor.is_some() {
             let message = "the first page lacked this commit of these repositories; search again";
@@ -70,7 +77,7 @@ pub(crate) fn add_commits(
         let shard = pinned.shards[place].number();
         let refuse = &mut |repository: &RepositoryInfo, why| gaps.refuse(query, repository, why);
         let base = (shard, &*pinned.snapshots[place]);
-        let snapshot = past.extend(base, &wanted, (&allowance, needs(query)), refuse);
+        let snapshot = past.extend(base, &wanted, (&allowance, needs(query)), filter, refuse);
         pinned.cursor.shards[place] = (shard, snapshot.state());
         pinned.snapshots[place] = snapshot;
     }
@@ -135,7 +142,7 @@ impl Lookup<'_> {
             gaps.refuse(query, repository, why);
         };
         let base = (pinned.shards[place].number(), snapshot);
-        past.extend(base, &wanted, (allowance, needs(query)), refuse)
+        past.extend(base, &wanted, (allowance, needs(query)), None, refuse)
     }
 
     /// Returns the commits to add, by the index of their snapshot.
@@ -171,7 +178,7 @@ impl Lookup<'_> {
             return self.refuse(message, &names);
         }
         let is_counted =
-            self.query.counted == Some(ValueOf::Revision) && names.len() <= MAX_COMMITS;
+            self.query.counted == Some(ValueOf::Revision) && names.len() <= MAX_COUNTED_NAMES;
         let (mut count, most) = (0, if is_counted { MAX_COUNTED_COMMITS } else { MAX_COMMITS });
         for one in selected {
             let wanted = match self.resolve(one, &names) {
@@ -263,11 +270,10 @@ pub(crate) struct Gaps(pub(crate) Vec<Gap>);
 impl Gaps {
     pub(crate) fn add(&mut self, reason: GapReason, message: String, item: &str) {
         match self.0.iter_mut().find(|known| known.message == message) {
-            Some(known)
-                if known.items.len() >= SKIPPED_ITEMS || known.names().any(|one| one == item) => {}
-            Some(known) => known.items.push(GapItem::Name(item.to_owned())),
+            Some(known) => known.add_name(item),
             None => {
-                self.0.push(Gap { reason, message, items: vec![GapItem::Name(item.to_owned())] })
+                let cause = cause_of(&message);
+                self.0.push(Gap { cause, ..Gap::new(reason, message).with_names([item]) });
             }
         }
     }

@@ -7,7 +7,7 @@ use aeterna_query::{About, Query};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::document::RepositoryId;
-use crate::search::gaps::gap::{Gap, GapItem, GapReason};
+use crate::search::gaps::gap::{Gap, GapReason};
 use crate::search::paging::cursor::{Cursor, RANKING};
 use crate::search::results::response::{EVERY_ACCOUNT, SearchFailure, SearchRequest, Visible};
 use crate::search::verify::window_size::Growth;
@@ -127,11 +127,8 @@ fn at_current_states(
 }
 
 pub(crate) fn not_open(closed: &[u32]) -> Gap {
-    Gap {
-        reason: GapReason::ShardUnavailable,
-        message: "parts of the index are not held by the node that was asked for them".to_owned(),
-        items: closed.iter().copied().map(GapItem::Shard).collect(),
-    }
+    let message = "parts of the index are not held by the node that was asked for them";
+    Gap::new(GapReason::ShardUnavailable, message).with_shards(closed.iter().copied())
 }
 
 /// Selects the shards and the states that a cursor contains.
@@ -169,6 +166,7 @@ fn at_cursor(
 fn hash(request: &SearchRequest, query: &Query, count: u32, growth: Growth) -> u64 {
     // Nodes compare this hash, so one of an earlier release is not asked for a query that it would misread.
     let history = match query.history_kind().is_some() {
+        _ if query.is_oldest_first() => "\0oldest first",
         _ if query.searches_pull_requests() => "\0pull requests",
         true if needs_ancestry(query) => "\0history\0ancestry",
         true => "\0history",

@@ -41,8 +41,7 @@ pub(crate) fn rewind(
         let found = ids.filter_map(|id| snapshot.infos.get(id)).find(|info| info.whole() == whole);
         let Some(info) = found.cloned() else {
             if shard.number() == shard_number(whole, count) {
-                let (reason, message) = (GapReason::RepositoryNotIndexed, REMOVED.to_owned());
-                gaps.0.push(Gap { reason, message, items: Vec::new() });
+                gaps.0.push(Gap::new(GapReason::RepositoryNotIndexed, REMOVED));
             }
             continue;
         };

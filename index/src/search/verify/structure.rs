@@ -1,18 +1,21 @@
 //! Narrows the matches of an atom by the structure of the file, and finds the values that they capture.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
 
 use aeterna_query::regex::{compile_with_groups, syntax};
 use aeterna_query::{Query, RegionSet, ValueOf, ValueTerm};
 use aeterna_syntax::structure::{Regions, Shape, Unparsed};
+use parking_lot::Mutex;
 use regex_automata::meta::Regex;
 use regex_automata::{Anchored, Input, PatternID};
+use xxhash_rust::xxh3::xxh3_128;
 
 use super::matches::Matches;
 use super::scan::Scan;
 use super::verifier::{AtomMatches, Interrupted, Verified, Verifier};
+use crate::languages::Language;
 use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::compile::query::{Atom, Compiled, CompiledFilter, Expr, compile};
 use crate::search::dependencies::Package;
@@ -28,6 +31,8 @@ const MAX_VALUE_BYTES: usize = 200;
 const CAPTURE_STEPS: usize = 64;
 /// A file with more matches of a refined atom ends the search, as all are held in memory.
 const MAX_MATCHES: usize = 1 << 22;
+/// Limit on the texts and matches that a search remembers for a structural pattern.
+const MAX_REMEMBERED: usize = 1 << 17;
 
 /// What an atom needs beyond a search in the text.
 #[derive(Default)]
@@ -40,9 +45,48 @@ pub(crate) struct Refinement {
     groups: Option<Regex>,
     /// The groups or variables to look at, each with the value that it must have. One without a value is counted.
     values: Vec<(ValueOf, Option<String>)>,
+    parsed: Mutex<Parsed>,
+}
+
+/// The matches of a structural pattern in a text, and whether a syntax error may hide more.
+type ShapeResult = (Vec<Captured>, bool);
+
+/// The results for the texts that a search has parsed. Copies of a file need them again, and so does counting by a variable.
+#[derive(Default)]
+struct Parsed {
+    by_hash: HashMap<(u128, Option<Language>), ShapeResult>,
+    size: usize,
 }
 
 impl Refinement {
+    fn find_shape(
+        &self,
+        shape: &Shape,
+        language: Option<Language>,
+        text: &[u8],
+        stop: &dyn Fn() -> bool,
+    ) -> Result<ShapeResult, Unparsed> {
+        let key = (xxh3_128(text), language);
+        if let Some(known) = self.parsed.lock().by_hash.get(&key) {
+            return Ok(known.clone());
+        }
+        let names = self.values.iter().map(|(of, _)| match of {
+            ValueOf::Name(name) => name.as_str(),
+            _ => "",
+        });
+        let found = shape.find((language, text), &Vec::from_iter(names), stop)?;
+        let all = Vec::from_iter(found.matches.into_iter().map(|one| (one.range, one.variables)));
+        if all.len() < MAX_REMEMBERED {
+            let mut parsed = self.parsed.lock();
+            if parsed.size + all.len() >= MAX_REMEMBERED {
+                *parsed = Parsed::default();
+            }
+            parsed.size += 1 + all.len();
+            parsed.by_hash.insert(key, (all.clone(), found.has_gaps));
+        }
+        Ok((all, found.has_gaps))
+    }
+
     pub(crate) fn narrows(&self) -> bool {
         self.regions.is_some()
             || self.shape.is_some()
@@ -219,18 +263,14 @@ impl Verifier<'_> {
         };
         let mut all: Vec<Captured> = Vec::new();
         if let Some(shape) = &refinement.shape {
-            let names = refinement.values.iter().map(|(of, _)| match of {
-                ValueOf::Name(name) => name.as_str(),
-                _ => "",
-            });
-            let found = match shape.find((language, text), &Vec::from_iter(names), &stop) {
+            let (found, has_gaps) = match refinement.find_shape(shape, language, text, &stop) {
                 Ok(found) => found,
                 Err(why) => return unparsed(why),
             };
-            if found.has_gaps {
+            if has_gaps {
                 unparsed(Unparsed::SyntaxError)?;
             }
-            all.extend(found.matches.into_iter().map(|one| (one.range, one.variables)));
+            all = found;
         } else {
             let matches = Matches::new(atom, text, &self.pace).take(MAX_MATCHES);
             let matches = matches.take_while(|(start, _)| *start < end);
@@ -443,13 +483,10 @@ pub(crate) fn reason(segments: &[SegmentCandidates]) -> Option<Gap> {
         count: *count,
         cause: why.explain().to_owned(),
     };
-    (!counts.is_empty()).then(|| Gap {
-        reason: GapReason::FileNotIndexed,
-        message:
-            "some files that may match could not be parsed; `lang:` or `-path:` leaves them out"
-                .to_owned(),
-        items: counts.iter().map(item).collect(),
-    })
+    let message =
+        "some files that may match could not be parsed; `lang:` or `-path:` leaves them out";
+    (!counts.is_empty())
+        .then(|| Gap::new(GapReason::FileNotIndexed, message).with_items(counts.iter().map(item)))
 }
 
 #[cfg(test)]

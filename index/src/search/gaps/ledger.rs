@@ -1,0 +1,277 @@
+//! Accounts for every repository that a query selects: it is wholly searched, or listed under a [`GapCause`].
+//!
+//! [`Ledger::selects`] alone decides whether the caller may see a repository and whether the query selects it. A search of
+//! code visits only the repositories in an unusual state, so its cost does not grow with the others. Shards that are
+//! missing altogether are reported by the node that was asked.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
+
+use aeterna_query::dates::day;
+
+use super::cause::GapCause;
+use super::gap::Gap;
+use super::pull_requests;
+use super::unindexed::may_match;
+use crate::document::{ForgeTexts, RepositoryId, RepositoryInfo};
+use crate::search::history::gaps::{depends_on_changes, earliest};
+use crate::search::results::response::{NotInIndex, SKIPPED_ITEMS, Visible};
+use crate::search::running::shared::Running;
+use crate::shard::manifest::RepositoryState;
+use crate::shard::owners::Owners;
+use crate::shard::{Gap as HistoryGap, HistoryCut, Snapshot};
+
+/// Further repositories with the same cause are not counted, and the number becomes a lower bound.
+const MAX_COUNTED: usize = 1_000;
+
+/// Facts about repositories that the index does not hold.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct CatalogFacts {
+    /// The repositories whose updates have failed for too long, each with a remark that says how long.
+    pub stale: Arc<BTreeMap<RepositoryId, String>>,
+    /// In a search of pull requests or issues: the code repositories that the caller may see. Each should have a
+    /// companion with its name among the visible repositories of the request.
+    pub code: Option<Visible>,
+    /// The names of companions that may be in shards which other nodes search.
+    pub companions_elsewhere: Arc<HashSet<String>>,
+}
+
+/// What follows a name in brackets. Only the listed ones are formatted.
+#[derive(Clone, Copy)]
+enum Remark<'a> {
+    None,
+    Text(&'a str),
+    SearchedBackTo(i64),
+}
+
+type Described<'a> = (&'a RepositoryInfo, &'a ForgeTexts);
+
+struct Ledger<'a> {
+    running: Running<'a>,
+    /// The parts of a repository have one name, and so one entry.
+    entries: BTreeMap<GapCause, BTreeMap<Cow<'a, str>, Remark<'a>>>,
+}
+
+/// Adds the gaps of the selected repositories to `skipped`, and returns the caveats.
+pub(crate) fn account<'a>(
+    running: Running<'a>,
+    facts: &'a CatalogFacts,
+    skipped: &mut Vec<Gap>,
+) -> Vec<Gap> {
+    let mut ledger = Ledger { running, entries: BTreeMap::new() };
+    ledger.enter_unindexed();
+    ledger.enter_stale(facts);
+    for snapshot in running.snapshots {
+        ledger.enter_indexed(snapshot);
+        if running.query.history.is_some() {
+            ledger.enter_histories(snapshot);
+        }
+    }
+    if let Some(code) = &facts.code {
+        ledger.enter_without_companion(code, &facts.companions_elsewhere);
+    }
+    let mut caveats = Vec::new();
+    for (cause, names) in ledger.entries {
+        // `type:any` searches issues too, and must not fail for lack of them.
+        let is_required = running.request.require_complete && cause != GapCause::WithoutIssues;
+        match cause.alert_code().is_some() && !is_required {
+            true => caveats.push(gap_of(cause, &names)),
+            false => skipped.push(gap_of(cause, &names)),
+        }
+    }
+    if running.query.pull_requests {
+        pull_requests::add_unknown(running, skipped);
+    }
+    caveats
+}
+
+fn gap_of(cause: GapCause, names: &BTreeMap<Cow<str>, Remark>) -> Gap {
+    let listed = names.iter().take(SKIPPED_ITEMS).map(|(name, remark)| match remark {
+        Remark::None => name.to_string(),
+        Remark::Text(text) => format!("{name} ({text})"),
+        Remark::SearchedBackTo(time) => format!("{name} (searched back to {})", day(*time)),
+    });
+    Gap {
+        unlisted: names.len().saturating_sub(SKIPPED_ITEMS) as u64,
+        may_have_more: names.len() >= MAX_COUNTED,
+        ..cause.gap().with_names(listed)
+    }
+}
+
+impl<'a> Ledger<'a> {
+    fn enter(&mut self, cause: GapCause, one: Described<'a>, remark: Remark<'a>) {
+        if self.has_room(cause) && self.selects(&self.running.request.visible, one) {
+            self.write(cause, Cow::Borrowed(&one.0.name), remark);
+        }
+    }
+
+    fn selects(&self, visible: &Visible, one: Described) -> bool {
+        let query = self.running.query;
+        visible.contains(&one.0.id) && may_match(query, &query.expr, one) != Some(false)
+    }
+
+    fn has_room(&self, cause: GapCause) -> bool {
+        self.entries.get(&cause).is_none_or(|names| names.len() < MAX_COUNTED)
+    }
+
+    fn write(&mut self, cause: GapCause, name: Cow<'a, str>, remark: Remark<'a>) {
+        if self.has_room(cause) {
+            self.entries.entry(cause).or_default().entry(name).or_insert(remark);
+        }
+    }
+
+    /// Returns `None` if this search does not cover the repository's shard.
+    fn snapshot_of(&self, id: RepositoryId) -> Option<&'a Snapshot> {
+        let Running { places, snapshots, .. } = self.running;
+        places.of(id).map(|place| &*snapshots[place])
+    }
+
+    fn enter_unindexed(&mut self) {
+        let Running { query, request, .. } = self.running;
+        for (id, one) in request.unindexed.iter() {
+            let cause = match (one.why, query.pull_requests) {
+                (NotInIndex::Waiting, false) => GapCause::Waiting,
+                (NotInIndex::Waiting, true) => GapCause::PullRequestsWaiting,
+                (NotInIndex::Failed, false) => GapCause::Failed,
+                (NotInIndex::Failed, true) => GapCause::PullRequestsFailed,
+                (NotInIndex::Archived, _) => GapCause::Archived,
+            };
+            let is_damaged = |snapshot: &Snapshot| {
+                snapshot.manifest.lost.contains(id)
+                    || snapshot.has_damaged_repository()
+                        && snapshot.manifest.repositories.get(id).is_some_and(|state| state.damaged)
+            };
+            if self.has_room(cause) && self.snapshot_of(*id).is_some_and(|one| !is_damaged(one)) {
+                self.enter(cause, (&one.info, &one.texts), Remark::None);
+            }
+        }
+    }
+
+    fn enter_stale(&mut self, facts: &'a CatalogFacts) {
+        for (id, age) in facts.stale.iter() {
+            if self.has_room(GapCause::Stale)
+                && let Some(snapshot) = self.snapshot_of(*id)
+                && let Some(state) = snapshot.manifest.repositories.get(id)
+            {
+                self.enter(GapCause::Stale, (&state.info, &state.texts), Remark::Text(age));
+            }
+        }
+    }
+
+    fn enter_indexed(&mut self, snapshot: &'a Snapshot) {
+        let Running { query, request, .. } = self.running;
+        // The name and the attributes were lost too.
+        for id in snapshot.manifest.lost.iter().filter(|id| request.visible.contains(id)) {
+            self.write(GapCause::Damaged, Cow::Owned(id.to_string()), Remark::None);
+        }
+        let (needs_changes, needs_owners) = (query.asks_for_changes(), query.asks_for_owners());
+        if !(needs_changes
+            || needs_owners
+            || query.pull_requests
+            || snapshot.has_damaged_repository())
+        {
+            return;
+        }
+        for (id, state) in &snapshot.manifest.repositories {
+            let one = (&state.info, &state.texts);
+            if state.damaged {
+                self.enter(GapCause::Damaged, one, Remark::None);
+            }
+            if needs_changes && snapshot.history_pending(*id) {
+                self.enter(GapCause::LastChangesUnread, one, Remark::None);
+            }
+            if needs_owners
+                && self.selects(&request.visible, one)
+                && !matches!(snapshot.owners(*id), Ok(Owners::Read(_) | Owners::Absent))
+            {
+                self.enter(GapCause::OwnersUnknown, one, Remark::None);
+            }
+            if query.pull_requests && self.selects(&request.visible, one) {
+                self.enter_pull_requests(state);
+            }
+        }
+    }
+
+    fn enter_pull_requests(&mut self, state: &'a RepositoryState) {
+        let (query, name) = (self.running.query, &state.info.name);
+        for cause in pull_requests::causes_of_list(query, state) {
+            self.write(cause, Cow::Borrowed(name), Remark::None);
+        }
+        for one in pull_requests::unindexed(query, state) {
+            let name = Cow::Owned(format!("{name}#{}", one.number));
+            match &one.left_out {
+                Some(why) => self.write(GapCause::PullRequestLeftOut, name, Remark::Text(why)),
+                None => self.write(GapCause::PullRequestPending, name, Remark::None),
+            }
+        }
+    }
+
+    fn enter_histories(&mut self, snapshot: &'a Snapshot) {
+        let query = self.running.query;
+        let earliest = earliest(query, &query.expr);
+        let unread = if query.pull_requests {
+            GapCause::PullRequestsUnread
+        } else {
+            GapCause::HistoryUnread
+        };
+        for (id, gap) in &snapshot.gaps {
+            let (cause, until) = match *gap {
+                HistoryGap::Behind => (unread, None),
+                HistoryGap::Unread(until) => (unread, Some(until)),
+                HistoryGap::Cut(HistoryCut::Limit(until)) => {
+                    (GapCause::HistoryLimited, Some(until))
+                }
+                HistoryGap::Cut(HistoryCut::Missing(until)) => {
+                    (GapCause::HistoryShallow, Some(until))
+                }
+                HistoryGap::Outdated if depends_on_changes(query) => {
+                    (GapCause::HistoryOutdated, None)
+                }
+                HistoryGap::Archived(until) if until >= earliest => {
+                    (GapCause::HistoryArchived, None)
+                }
+                HistoryGap::Outdated | HistoryGap::Archived(_) => continue,
+            };
+            if until.is_none_or(|until| until >= earliest)
+                && let Some(state) = snapshot.manifest.repositories.get(id)
+            {
+                let remark = until.map_or(Remark::None, Remark::SearchedBackTo);
+                self.enter(cause, (&state.info, &state.texts), remark);
+            }
+        }
+    }
+
+    /// A companion that the caller may not see counts as missing.
+    fn enter_without_companion(&mut self, code: &Visible, elsewhere: &HashSet<String>) {
+        let Running { query, request, snapshots, places, .. } = self.running;
+        let all = || {
+            let states = snapshots.iter().flat_map(|one| one.manifest.repositories.values());
+            let unindexed =
+                request.unindexed.values().filter(|one| places.of(one.info.id).is_some());
+            (states.map(|one| (&one.info, &one.texts, None)))
+                .chain(unindexed.map(|one| (&one.info, &one.texts, Some(one.why))))
+                .filter(|(info, ..)| info.whole() == info.id)
+        };
+        let companions = all().filter(|(info, ..)| request.visible.contains(&info.id));
+        let companions: HashSet<&str> = companions.map(|(info, ..)| info.name.as_str()).collect();
+        for (info, texts, why) in all() {
+            let cause = match why {
+                _ if !query.pull_requests => GapCause::WithoutIssues,
+                Some(NotInIndex::Archived) => GapCause::Archived,
+                Some(NotInIndex::Waiting | NotInIndex::Failed) | None => {
+                    GapCause::WithoutPullRequests
+                }
+            };
+            if self.has_room(cause)
+                && self.selects(code, (info, texts))
+                && !companions.contains(info.name.as_str())
+                && !elsewhere.contains(&info.name)
+            {
+                self.write(cause, Cow::Borrowed(&info.name), Remark::None);
+            }
+        }
+    }
+}
