@@ -303,7 +303,7 @@ impl Forge for Gitea {
         id: &str,
         name: &str,
         limit: usize,
-    ) -> Result<Vec<PullRequest>, ForgeError> {
+    ) -> Result<Option<Vec<PullRequest>>, ForgeError> {
         let (owner, name) = name.split_once('/').unwrap_or_default();
         let (path, query) = (["repos", owner, name, "pulls"], [("state", "open"), SIZE]);
         List { path: &path, query: &query, refs: "pull" }.read(&self.http, id, limit).await

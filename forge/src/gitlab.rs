@@ -314,16 +314,16 @@ impl Forge for Gitlab {
         id: &str,
         _name: &str,
         limit: usize,
-    ) -> Result<Vec<PullRequest>, ForgeError> {
+    ) -> Result<Option<Vec<PullRequest>>, ForgeError> {
         let (path, query) = (["projects", id, "merge_requests"], [("state", "opened"), SIZE]);
         let list = List { path: &path, query: &query, refs: "merge-requests" };
         let open = match list.read(&self.http, id, limit).await {
-            Ok(open) if open.is_empty() => return Ok(open),
+            Ok(open) if open.as_ref().is_none_or(Vec::is_empty) => return Ok(open),
             Err(error @ ForgeError::Limited { .. }) => return Err(error),
             open => open,
         };
         let [_, is_shown] = GitlabTickets { http: &self.http }.visible_lists(id).await?;
-        if is_shown { open } else { Ok(Vec::new()) }
+        if is_shown { open } else { Ok(None) }
     }
 
     async fn account(&self, login: &str) -> Result<Option<Account>, ForgeError> {

@@ -149,16 +149,16 @@ pub trait Forge: Send + Sync {
         None
     }
 
-    /// Returns the newest open pull requests of a repository, up to a limit. There are none on a forge without
-    /// [`Forge::tickets`], and none if the forge hides them from readers whom [`IdentifiedReaders`] cannot tell apart.
+    /// Returns the newest open pull requests of a repository, up to a limit. Returns `None` if the forge has no such
+    /// list, or hides it from readers whom [`IdentifiedReaders`] cannot tell apart.
     #[doc(hidden)]
     async fn open_pull_requests(
         &self,
         _id: &str,
         _name: &str,
         _limit: usize,
-    ) -> Result<Vec<PullRequest>, ForgeError> {
-        Ok(Vec::new())
+    ) -> Result<Option<Vec<PullRequest>>, ForgeError> {
+        Ok(None)
     }
 
     /// Returns the repositories with changes since a cursor; `None` if the forge has no such list for this credential.

@@ -73,14 +73,14 @@ impl List<'_> {
         http: &Http,
         id: &str,
         limit: usize,
-    ) -> Result<Vec<PullRequest>, ForgeError> {
+    ) -> Result<Option<Vec<PullRequest>>, ForgeError> {
         // Pages overlap if a pull request is opened between them.
         let (mut open, mut next) = (BTreeMap::new(), None);
         for _ in 0..MAX_PAGES {
             let page =
                 http.list_page::<Option<Entry>>(self.path, self.query, next.as_deref()).await?;
-            // The list does not exist if pull requests are turned off.
-            let Some(page) = page else { return Ok(Vec::new()) };
+            // The list does not exist if pull requests are turned off, or if the credential may not read them.
+            let Some(page) = page else { return Ok(None) };
             // Gitea sends null for a pull request that it cannot load.
             for entry in page.entries.into_iter().flatten() {
                 let (number, base) = (entry.number, entry.base.unwrap_or_default());
@@ -104,7 +104,7 @@ impl List<'_> {
             }
             next = page.next;
             if next.is_none() || open.len() >= limit {
-                return Ok(open.into_values().rev().take(limit).collect());
+                return Ok(Some(open.into_values().rev().take(limit).collect()));
             }
         }
         Err(http.unexpected(self.path, format!("a list with more than {MAX_PAGES} pages")))
@@ -123,7 +123,7 @@ mod tests {
         ["Fix|ann|u8|c8|refs/pull/8/head|main", "Old||u7|c7|refs/pull/7/head|v1"];
 
     async fn listed(forge: &dyn Forge, id: &str, limit: usize) -> Vec<String> {
-        let all = forge.open_pull_requests(id, "o/r", limit).await.unwrap().into_iter();
+        let all = forge.open_pull_requests(id, "o/r", limit).await.unwrap().unwrap().into_iter();
         all.map(|one| {
             [one.title, one.author, one.url, one.head, one.head_ref, one.base_branch].join("|")
         })
@@ -189,10 +189,10 @@ mod tests {
             listed(&*forge, "1", 1).await,
             ["Fix|ann|u3|c3|refs/merge-requests/3/head|main"]
         );
-        assert!(listed(&*forge, "2", 1).await.is_empty());
+        assert!(forge.open_pull_requests("2", "o/r", 1).await.unwrap().is_none());
 
         let anonymous = server.anonymous_client(Kind::Gitlab);
-        assert!(listed(&*anonymous, "3", 1).await.is_empty());
+        assert!(anonymous.open_pull_requests("3", "o/r", 1).await.unwrap().is_none());
         let project = anonymous.repository("3").await.unwrap().unwrap();
         let tickets = anonymous.tickets().unwrap();
         assert_eq!(tickets.one(&project, tickets.key(true, 1)).await.unwrap(), None);

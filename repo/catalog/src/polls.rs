@@ -25,7 +25,7 @@ pub struct PollTarget {
     pub error_code: Option<String>,
     /// Time since its last sync or other change.
     pub quiet_for: Duration,
-    /// False while a job is planned, and for a ready repository whose forge reports pushes.
+    /// False while a job is planned, for a repository that is not followed, and for a ready one whose forge reports pushes.
     pub needs_polls: bool,
     /// Set if its forge lists its changes, so that a poll only has to check for those that the lists lack.
     pub check_interval: Option<Duration>,
@@ -57,7 +57,8 @@ from_row!(TargetRow {
 
 const TARGETS: &str = "SELECT r.id, r.tenant, r.url, r.branches, r.updated_at, (r.state = 'error') AS has_failed, \
      j.last_error_code, (j.next_attempt_at IS NULL AND (r.state = 'error' OR NOT EXISTS \
-       (SELECT 1 FROM codesearch_connected c WHERE c.repository_id = r.id AND c.wanted AND c.pushed <> ''))) \
+       (SELECT 1 FROM codesearch_connected c WHERE c.repository_id = r.id AND c.wanted AND c.pushed <> '')) \
+       AND NOT EXISTS (SELECT 1 FROM codesearch_unfollowed u WHERE u.repository_id = r.id)) \
        AS needs_polls, \
      CASE WHEN r.tenant LIKE '%\u{1f}issues' THEN (SELECT MIN(f.ticket_check_seconds) FROM codesearch_issues i \
          JOIN codesearch_forge_feeds f ON f.connection_id = i.connection_id WHERE i.repository_id = r.id) \

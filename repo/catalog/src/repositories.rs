@@ -498,6 +498,9 @@ impl Catalog {
             .execute(&mut *tx)
             .await
             .map_err(failed())?;
+            if request <= super::compat::REQUEST_WITHOUT_FETCH {
+                sqlx::query(super::failures::KEEP_FAILURE).bind(id.0).execute(&mut *tx).await.map_err(failed())?;
+            }
             queue_pushes!(self, tx, id.0, request > super::compat::REQUEST_WITHOUT_FETCH, unindexed);
             if let Some(parts) = parts {
                 set_parts!(tx, id.0, parts);

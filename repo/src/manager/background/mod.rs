@@ -6,6 +6,8 @@ pub(super) mod history;
 mod idle;
 pub(super) mod maintenance;
 pub(super) mod polling;
+pub(super) mod progress;
+mod staleness;
 pub(super) mod upkeep;
 pub(super) mod usage;
 pub(super) mod watermark;

@@ -198,10 +198,14 @@ async fn poll_all(inner: &Arc<Inner>, targets: Vec<PollTarget>, silent: &mut Has
             break;
         }
         let (id, host) = (target.id, host_in(&target.url).map(str::to_owned));
-        if host.as_ref().is_some_and(|host| silent.contains(host))
-            || !inner.ownership.owns_repository(id)
-            || inner.running.attempts.is_set_aside(id)
-        {
+        if !inner.ownership.owns_repository(id) || inner.running.attempts.is_set_aside(id) {
+            continue;
+        }
+        if host.as_ref().is_some_and(|host| silent.contains(host)) {
+            if let Err(error) = inner.failures.note(&inner.catalog, id, true).await {
+                tracing::warn!(%error, "cannot record that a host does not answer");
+                break;
+            }
             continue;
         }
         let (inner, forges) = (Arc::clone(inner), Arc::clone(&forges));
@@ -237,6 +241,11 @@ async fn poll(
     }
     if is_due {
         inner.polls.checks.plan_next(id);
+        // After a failed job or a change, only a job brings the repository up to date.
+        let is_current = matches!(asked, Ok(false)) && failed.is_none();
+        if is_current || asked.is_err() && !inner.stopping() {
+            inner.failures.note(&inner.catalog, id, !is_current).await?;
+        }
     }
     let is_one_of =
         |code: &str| UNREACHABLE_CODES.contains(&code) || ACCESS_DENIED_CODES.contains(&code);

@@ -216,6 +216,7 @@ async fn wait_for_limit(
     }
     let message = format!("{message} (next attempt at {})", rfc3339(next));
     inner.ownership.event(id, EventKind::Paused, &message).await;
+    inner.failures.note(&inner.catalog, id, true).await?;
     pull_requests::note_failure(&inner.index, id).await
 }
 
@@ -266,6 +267,7 @@ async fn record_error(
             catalog.request_restore(id, None, &format!("it cannot be archived: {message}")).await?;
         }
         _ => {
+            inner.failures.note(&inner.catalog, id, true).await?;
             catalog.move_to(id, State::Error, message).await?;
             inner.reconcile(id, Occasion::Change).await?;
             pull_requests::note_failure(&inner.index, id).await?;

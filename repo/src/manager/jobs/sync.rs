@@ -285,6 +285,9 @@ impl SyncJob<'_> {
             unindexed = crate::blocking::run("pull requests", read).await?.unindexed();
         }
         let catalog = inner.ownership.catalog_of(id)?;
+        if job.request != REQUEST_WITHOUT_FETCH {
+            inner.failures.note(&inner.catalog, id, false).await?;
+        }
         catalog.set_indexed_except(id, (&facts, &unindexed), parts.as_ref(), job.request).await?;
         inner.pushed.notify_one();
         inner.schedule_history_gaps(id);

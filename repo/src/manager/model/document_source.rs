@@ -24,7 +24,7 @@ pub const MAX_LISTED_PULL_REQUESTS: usize = 2000;
 #[derive(Clone, Debug, Default)]
 pub struct OpenPullRequests {
     pub open: Vec<OpenPullRequest>,
-    /// False if the listing stopped at [`MAX_LISTED_PULL_REQUESTS`].
+    /// False if the listing stopped at [`MAX_LISTED_PULL_REQUESTS`], or if the forge withholds the list.
     pub is_complete: bool,
 }
 

@@ -61,6 +61,19 @@ impl Operations<'_> {
         Ok(self.manager.inner.catalog.pin(id, is_pinned).await?)
     }
 
+    /// A repository that is not followed is not polled, and never counts as stale.
+    #[doc(hidden)]
+    pub async fn set_followed(
+        &self,
+        id: RepositoryId,
+        is_followed: bool,
+    ) -> Result<(), ManagerError> {
+        self.existing(id).await?;
+        let inner = &self.manager.inner;
+        inner.catalog.set_followed(id, is_followed).await?;
+        Ok(inner.failures.read(&inner.catalog).await?)
+    }
+
     /// Returns archives and pins of repositories of the caller's tenant. Repositories with neither
     /// are left out.
     pub async fn archive_statuses(

@@ -17,6 +17,7 @@ use super::batch_queues::Batches;
 use super::blames::UnfinishedBlames;
 use super::comparisons::Comparisons;
 use super::counters::{MirrorCounters, UsageCounters};
+use super::failures::Failures;
 use super::git_remotes::GitRemotes;
 use super::lineages::Lineages;
 use super::mirror_queue::MirrorQueue;
@@ -63,6 +64,7 @@ pub(crate) struct Inner {
     pub(crate) folders: Folders,
     pub(crate) pauses: Pauses,
     pub(crate) polls: Polls,
+    pub(crate) failures: Failures,
     pub(crate) answers: RecordedAnswers,
     pub(crate) shutdown: Shutdown,
 
@@ -109,6 +111,7 @@ impl Inner {
             folders: Folders::new(&config, &remotes),
             pauses: Pauses::new(config.disk_full_pause),
             polls: Polls::default(),
+            failures: Failures::default(),
             answers: RecordedAnswers::default(),
             shutdown: Shutdown::default(),
             scheduler: Notify::new(),
@@ -205,7 +208,7 @@ impl Inner {
             true => self.backlog.first_commits.insert(id, ()),
             false => self.backlog.commits.insert(id, ()),
         }
-        self.backlog.commits.wake();
+        self.backlog.wake_commits();
     }
 
     pub(crate) fn schedule_history(&self, id: RepositoryId) {

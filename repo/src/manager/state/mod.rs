@@ -8,6 +8,7 @@ pub(super) mod blames;
 pub(super) mod bulk;
 pub(super) mod comparisons;
 pub(super) mod counters;
+pub(super) mod failures;
 pub(super) mod git_remotes;
 pub(super) mod handle;
 pub(super) mod inner;
