@@ -283,6 +283,10 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
     if cluster.is_some() {
         tasks.spawn("credential-changes", identities::follow(Arc::clone(&manager)));
     }
+    if local.is_none() {
+        manager.find_stale(Duration::from_secs(config.stale_after_seconds)).await;
+        tasks.spawn("staleness", Arc::clone(&manager).watch_stale());
+    }
     let data = config.data.clone();
     let state = ServerState::new(
         access,

@@ -287,11 +287,14 @@ impl AlertEventReport {
 #[non_exhaustive]
 pub struct AlertEventReports {
     pub events: Vec<AlertEventReport>,
+    /// A sentence that names the watched repositories whose updates fail, so that they cause no events.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stale: Option<String>,
 }
 
 impl From<Vec<AlertEventReport>> for AlertEventReports {
     fn from(events: Vec<AlertEventReport>) -> Self {
-        Self { events }
+        Self { events, stale: None }
     }
 }
 

@@ -7,7 +7,7 @@ use aeterna_index::search::{self as engine, Finding, Gap, Intent, Match, MatchKi
 use aeterna_repo::collection::is_of_documents;
 
 use crate::access::Me;
-use crate::navigation::REPOSITORY_ARCHIVED;
+use crate::navigation::{REPOSITORY_ARCHIVED, REPOSITORY_STALE};
 use crate::question::SearchMode;
 use crate::report::Completeness;
 use crate::result::write_finding;
@@ -56,7 +56,9 @@ impl Completeness {
     /// Derives the value for a response that lacks it: a lookup, a count, or a search of an earlier release.
     pub fn decode(is_complete: bool, skipped: &[Skipped]) -> Self {
         let of_gap = |gap: &Skipped| match gap.reason.as_str() {
-            REPOSITORY_ARCHIVED | "notPermitted" | "noScipIndex" => Self::Indexed,
+            REPOSITORY_ARCHIVED | REPOSITORY_STALE | "notPermitted" | "noScipIndex" => {
+                Self::Indexed
+            }
             _ => gap.decode().as_ref().map_or(Self::Truncated, Self::from),
         };
         Self::of_gaps(is_complete, skipped.iter().map(of_gap))
@@ -72,6 +74,16 @@ impl From<engine::Skipped> for Skipped {
 impl From<&Caller> for Me {
     fn from(caller: &Caller) -> Self {
         Self::from(&Actor::from(caller))
+    }
+}
+
+/// Reads an item that [`Gap::rest`] wrote: the number of further items, and whether it is a lower bound.
+pub(crate) fn rest_of(item: &str) -> Option<(u64, bool)> {
+    let number = item.strip_prefix("and ")?.strip_suffix(" more")?;
+    match number.strip_prefix("at least ") {
+        Some(number) => Some((number.parse().ok()?, true)),
+        None if number == "perhaps" => Some((0, true)),
+        None => Some((number.parse().ok()?, false)),
     }
 }
 

@@ -12,7 +12,7 @@ use utoipa::{IntoParams, ToSchema};
 #[allow(deprecated)]
 pub use self::compat::{CountAnswer, TrendAnswer, TrendParameters};
 pub use self::trend::{FIRST_CURSOR, Trend, TrendProgress, TrendRequest};
-use super::search::{LISTED_ITEMS, Relation, SearchNotice, Skipped};
+use super::search::{Relation, SearchNotice, Skipped};
 
 /// Number of different gaps that an answer lists.
 const MAX_SKIPPED: usize = 100;
@@ -44,9 +44,12 @@ pub struct Counts {
     pub other_values: u64,
     /// Number of all matches.
     pub total: u64,
-    /// `gte` if repositories or matches were left out, so that all numbers are lower bounds.
+    /// `gte` if repositories or matches were left out, so that the numbers are lower bounds.
     #[serde(default = "exact")]
     pub relation: Relation,
+    /// Whether the numbers in `values` are exact. By `repo` or `folder`, they are even if other repositories are missing.
+    #[serde(default)]
+    pub exact_values: bool,
     /// Whether everything that may match was searched. If not, the counts are lower bounds.
     pub complete: bool,
     pub skipped: Vec<Skipped>,
@@ -67,6 +70,7 @@ impl Counts {
             other_values,
             total,
             relation,
+            exact_values: relation == Relation::Eq,
             complete: skipped.is_empty(),
             skipped,
             alerts,
@@ -74,7 +78,10 @@ impl Counts {
     }
 
     pub fn rows(&self) -> Vec<Row> {
-        self.values.iter().map(|one| Row::new(one.clone(), self.is_exact())).collect()
+        self.values
+            .iter()
+            .map(|one| Row::new(one.clone(), self.exact_values || self.is_exact()))
+            .collect()
     }
 
     /// Returns the number of all matches.
@@ -113,12 +120,7 @@ pub fn add_skipped(all: &mut Vec<Skipped>, skipped: Skipped) {
     };
     // Numbers of files overlap, and cannot be added.
     if lowers_counts(&skipped) {
-        let items = &mut all[at].items;
-        for item in skipped.items {
-            if items.len() < LISTED_ITEMS && !items.contains(&item) {
-                items.push(item);
-            }
-        }
+        all[at].add_items(&skipped);
     }
 }
 

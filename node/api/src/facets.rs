@@ -30,6 +30,9 @@ pub struct FacetCounts {
     /// Their matches; null if a request for estimates has not counted them.
     pub matches: Option<Count>,
     pub facets: Facets,
+    /// Whether each listed repository was wholly covered, so that its number is no lower bound even if others are missing.
+    #[serde(default, rename = "wholeRepositories")]
+    pub whole_repositories: bool,
     /// For code: the files by the subfolders of their deepest common folder, each with a final `/`. Empty while a node
     /// of an earlier release has some of the files.
     pub folders: Vec<FacetValue>,
@@ -48,6 +51,7 @@ impl From<engine::SearchOutcome> for FacetCounts {
         Self {
             estimated: outcome.is_estimate,
             documents,
+            whole_repositories: outcome.has_exact_repositories,
             matches: (has_matches && !outcome.is_estimate).then_some(matches),
             facets: outcome.facets.unwrap_or_default().into(),
             folders: subfolders(outcome.folders, documents.value),

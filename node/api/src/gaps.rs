@@ -2,8 +2,8 @@
 
 use aeterna_index::search as engine;
 
-use crate::compat::shard_of;
-use crate::search::{LISTED_ITEMS, MissingRepositories, Relation, Skipped};
+use crate::compat::{rest_of, shard_of};
+use crate::search::{Count, LISTED_ITEMS, MissingRepositories, Relation, Skipped};
 
 impl Skipped {
     /// Returns the numbers of the shards among the items.
@@ -21,6 +21,40 @@ impl Skipped {
         Some(self.decode()?.reason)
     }
 
+    /// Returns the state of the repositories among the items.
+    #[doc(hidden)]
+    pub fn cause(&self) -> Option<engine::GapCause> {
+        self.decode()?.cause
+    }
+
+    /// Returns a gap with the items and their number. Its reason means nothing, as lookups have reasons of their own.
+    fn listed(&self) -> engine::Gap {
+        let mut gap = engine::Gap::new(engine::GapReason::MatchLimit, "");
+        gap.cause = self.cause();
+        for item in &self.items {
+            match (rest_of(item), shard_of(item)) {
+                (Some(rest), _) => (gap.unlisted, gap.may_have_more) = rest,
+                (None, Some(shard)) => gap.items.push(engine::GapItem::Shard(shard)),
+                (None, None) => gap.items.push(engine::GapItem::Name(item.clone())),
+            }
+        }
+        if let (Some(MissingRepositories { count, .. }), Some(_)) = (&self.repositories, gap.cause)
+        {
+            gap.unlisted = count.value.saturating_sub(gap.items.len() as u64);
+            gap.may_have_more = count.relation == Relation::Gte;
+        }
+        gap
+    }
+
+    /// Adds the items of the same gap in another search.
+    pub(crate) fn add_items(&mut self, other: &Self) {
+        let mut all = self.listed();
+        all.merge(other.listed());
+        let Self { items, repositories, .. } = Self::from_gap(all);
+        (self.items, self.repositories) =
+            (items, repositories.or_else(|| self.repositories.take()));
+    }
+
     /// Returns the numbers of files that the index lacks, each with its cause.
     pub fn omitted_files(&self) -> Vec<(u64, String)> {
         let items = self.decode().into_iter().flat_map(|gap| gap.items);
@@ -33,9 +67,12 @@ impl Skipped {
 
     /// Lists what is missing for a searcher, to whom the numbers of shards mean nothing. The text may be empty.
     pub fn subjects(&self) -> String {
-        let Some(MissingRepositories { names, count }) = &self.repositories else {
-            let items = self.items.iter().filter(|item| shard_of(item).is_none());
-            return items.map(String::as_str).collect::<Vec<_>>().join(", ");
+        let Some(MissingRepositories { names, count }) =
+            self.repositories.as_ref().filter(|_| self.cause().is_none())
+        else {
+            let mut listed = self.listed();
+            listed.items.retain(|item| !matches!(item, engine::GapItem::Shard(_)));
+            return listed.list();
         };
         let names_text = names.join(", ");
         match (count.value.saturating_sub(names.len() as u64), count.relation) {
@@ -49,8 +86,10 @@ impl Skipped {
     pub fn sentence(&self) -> String {
         match (self.subjects().as_str(), &self.repositories) {
             ("", _) => self.message.clone(),
-            (subjects, Some(_)) => format!("{}; repositories: {subjects}", self.message),
-            (subjects, None) => format!("{}: {subjects}", self.message),
+            (subjects, Some(_)) if self.cause().is_none() => {
+                format!("{}; repositories: {subjects}", self.message)
+            }
+            (subjects, _) => format!("{}: {subjects}", self.message),
         }
     }
 
@@ -63,12 +102,52 @@ impl Skipped {
 }
 
 impl From<engine::Gap> for Skipped {
-    fn from(gap: engine::Gap) -> Self {
+    fn from(mut gap: engine::Gap) -> Self {
+        let is_of_repositories = gap.cause.is_some_and(engine::GapCause::names_repositories);
+        let repositories = (is_of_repositories && gap.is_cut()).then(|| {
+            let names = gap.names().filter_map(|item| item.split(" (").next());
+            let relation = if gap.may_have_more { Relation::Gte } else { Relation::Eq };
+            MissingRepositories {
+                names: names.map(str::to_owned).collect(),
+                count: Count { value: gap.total(), relation },
+            }
+        });
+        // The released form has no field for the number of other items, so the last one says it.
+        if !is_of_repositories && gap.is_cut() && gap.items.len() >= LISTED_ITEMS {
+            gap.items.pop();
+            gap.unlisted = gap.unlisted.saturating_add(1);
+        }
+        let rest = gap.rest().filter(|_| !is_of_repositories);
         Self {
             reason: gap.reason.as_str().to_owned(),
+            items: gap.items.iter().map(engine::GapItem::to_string).chain(rest).collect(),
             message: gap.message,
-            items: gap.items.iter().map(engine::GapItem::to_string).collect(),
-            repositories: None,
+            repositories,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_list_that_is_cut_keeps_its_number_in_the_api() {
+        let of_files = engine::Gap::new(engine::GapReason::ManifestUnread, "unread");
+        for (gap, first, both) in [
+            (engine::GapCause::Failed.gap(), "19 and 4 more", "19 and 18 more"),
+            (of_files, "18 and 5 more", "18 and 19 more"),
+        ] {
+            let from = |start: u32| {
+                Skipped::from_gap(
+                    gap.clone().with_names((start..start + 14).map(|one| one.to_string())),
+                )
+            };
+            let mut skipped = from(10);
+            assert!(skipped.sentence().ends_with(first), "{skipped:?}");
+            skipped.add_items(&from(30));
+            assert!(skipped.sentence().ends_with(both), "{skipped:?}");
+            assert_eq!(skipped.items.len(), LISTED_ITEMS);
         }
     }
 }

@@ -87,7 +87,7 @@ pub struct Navigation {
     /// Whether nothing was left out, apart from later pages.
     pub complete: bool,
     /// What was left out and why. Besides the reasons of a search: `limitReached`, `requestFailed`, `notPermitted`,
-    /// `repositoryArchived` and `noScipIndex`.
+    /// `repositoryArchived`, `repositoryStale` and `noScipIndex`.
     pub skipped: Vec<Skipped>,
     /// Cursor of the next page of references; null on the last one.
     pub next_cursor: Option<String>,
@@ -110,21 +110,24 @@ impl Navigation {
 }
 
 pub const REPOSITORY_ARCHIVED: &str = "repositoryArchived";
+pub(crate) const REPOSITORY_STALE: &str = "repositoryStale";
 /// Maximum number of messages in `skipped` for one reason. One further entry has the items of all others.
 const MAX_GAPS_OF_REASON: usize = 10;
 const FURTHER_GAPS: &str = "more was left out";
 
-/// Returns what a search left out. Unlike a search, a lookup is incomplete without archived repositories: a name would
+/// Returns what a search left out. Unlike a search, a lookup is incomplete with archived or stale repositories: a name would
 /// look unused or undefined.
 pub fn gaps_of(answer: &SearchAnswer) -> impl Iterator<Item = Skipped> {
-    let archived = answer.alerts.iter().filter(|alert| alert.code == "archived");
-    let archived = archived.map(|alert| Skipped {
-        reason: REPOSITORY_ARCHIVED.to_owned(),
-        message: alert.message.clone(),
-        items: Vec::new(),
-        repositories: None,
+    let caveats = answer.alerts.iter().filter_map(|alert| {
+        let reason = match alert.code.as_str() {
+            "archived" => REPOSITORY_ARCHIVED,
+            "stale" => REPOSITORY_STALE,
+            _ => return None,
+        };
+        let (reason, message) = (reason.to_owned(), alert.message.clone());
+        Some(Skipped { reason, message, items: Vec::new(), repositories: None })
     });
-    answer.skipped.iter().filter(|_| !answer.complete).cloned().chain(archived)
+    answer.skipped.iter().filter(|_| !answer.complete).cloned().chain(caveats)
 }
 
 /// Adds a gap to a list, or merges it into the entry with the same reason and message.
@@ -135,10 +138,11 @@ pub fn add_gap(gaps: &mut Vec<Skipped>, mut gap: Skipped) {
     }
     let is_same = |one: &&mut Skipped| one.reason == gap.reason && one.message == gap.message;
     let Some(known) = gaps.iter_mut().find(is_same) else { return gaps.push(gap) };
-    add_names(&mut known.items, gap.items);
-    known.items.truncate(LISTED_ITEMS);
-    known.repositories =
-        known.repositories.take().into_iter().chain(gap.repositories).reduce(union);
+    known.add_items(&gap);
+    if known.cause().is_none() {
+        known.repositories =
+            known.repositories.take().into_iter().chain(gap.repositories).reduce(union);
+    }
 }
 
 fn add_names(known: &mut Vec<String>, names: Vec<String>) {

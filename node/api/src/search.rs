@@ -324,10 +324,12 @@ pub struct Skipped {
     pub reason: String,
     /// Human-readable reason.
     pub message: String,
-    /// Names of the affected items; at most ten.
+    /// Names of the affected items; at most ten. If there are more, `repositories` counts them, or the last item reads
+    /// like `and 4 more`.
     pub items: Vec<String>,
     /// If the items are shards: their repositories that the caller may find and the query selects. Missing if they are
-    /// not known, and for searches of issues, pull requests, wikis and accounts.
+    /// not known, and for searches of issues, pull requests, wikis and accounts. If the items are the first ten of more
+    /// repositories: these.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repositories: Option<MissingRepositories>,
 }

@@ -179,6 +179,9 @@ fn print_list(list: &AlertList) -> io::Result<()> {
 }
 
 fn print_events(list: &AlertEventReports) -> io::Result<()> {
+    if let Some(stale) = &list.stale {
+        eprintln!("note: {}", shown(stale));
+    }
     list.events.iter().try_for_each(|report| {
         let summary = Summary::of_report(report, usize::MAX);
         write!(

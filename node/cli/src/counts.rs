@@ -135,6 +135,10 @@ pub async fn by_value(
         let reasons = Vec::from_iter(answer.skipped.iter().map(skipped_line));
         return Err(CommandError::Other(reasons.join("; ")));
     }
+    let is_stale = |alert: &&SearchNotice| alert.code == "stale";
+    if let Some(stale) = answer.alerts.iter().find(is_stale).filter(|_| args.require_complete) {
+        return Err(CommandError::Other(printable(stale.message.as_bytes())));
+    }
     if args.require_complete && answer.rows().is_empty() && query.names_repositories() {
         // Only a search refuses a name that no repository has.
         let strict = [("requireComplete", "true"), ("mode", "exact")];

@@ -58,6 +58,7 @@ Examples:
   aeterna repo add . --wait
   aeterna repo add https://example.com/owner/name --branch main --branch 'release/*'
   aeterna repo set owner/name --branch main --branch 'release/*'
+  aeterna repo status --wait
   aeterna repo list --state error
   aeterna repo not-indexed owner/name")]
 pub struct RepoArgs {
@@ -105,6 +106,14 @@ pub enum RepoCommand {
         #[arg(long)]
         state: Option<String>,
     },
+    /// Show how far text, definitions and history of all repositories are indexed, and the time that is left.
+    Status {
+        /// Wait until all of them are searchable. The exit status is 2 if a repository has failed.
+        #[arg(long)]
+        wait: bool,
+    },
+    /// Show the disk space of index, history and mirrors, and the largest repositories.
+    Disk,
     /// Show a repository: its state, progress, revisions and last error.
     Show {
         /// Name, id or URL.
@@ -152,6 +161,16 @@ pub enum RepoCommand {
         #[command(flatten)]
         repository: NamedArgs,
     },
+    /// Keep a repository searchable, but stop polling it and warning that it is out of date.
+    Unfollow {
+        #[command(flatten)]
+        repository: NamedArgs,
+    },
+    /// Undo `unfollow`.
+    Follow {
+        #[command(flatten)]
+        repository: NamedArgs,
+    },
     /// Remove a repository from the index.
     #[command(visible_alias = "remove")]
     Rm {
@@ -188,7 +207,7 @@ impl RepoCommand {
     /// Returns the argument that names an existing repository, if the command has one.
     pub fn repository(&self) -> Option<&str> {
         match self {
-            Self::Add { .. } | Self::List { .. } => None,
+            Self::Add { .. } | Self::List { .. } | Self::Status { .. } | Self::Disk => None,
             Self::Set(change) => Some(&change.repository),
             Self::Show { repository }
             | Self::Sync { repository, .. }
@@ -199,6 +218,8 @@ impl RepoCommand {
             | Self::Transitions { repository, .. } => Some(repository),
             Self::Archive { repository, .. }
             | Self::Restore { repository, .. }
+            | Self::Follow { repository }
+            | Self::Unfollow { repository }
             | Self::Pin { repository }
             | Self::Unpin { repository } => Some(repository.typed()),
         }

@@ -5,6 +5,7 @@ mod format;
 mod jobs;
 mod lists;
 mod paths;
+mod status;
 mod submodules;
 
 use std::io::{self, Write};
@@ -16,6 +17,7 @@ use self::format::details;
 pub use self::format::ready_line;
 pub use self::paths::absolute;
 use self::paths::existing_repository;
+pub(crate) use self::status::note_pending;
 use super::client::Client;
 use super::similar::with_similar;
 use super::terminal::printable;
@@ -27,6 +29,15 @@ pub async fn run(args: &RepoArgs) -> Result<Exit, CommandError> {
     let commands = RepoCommands { client, json: args.json };
     match (commands.run(&args.command).await, args.command.repository()) {
         (Err(error), Some(typed)) => Err(with_similar(&commands.client, typed, error).await),
+        (Ok(exit), None)
+            if matches!(
+                args.command,
+                RepoCommand::List { .. } | RepoCommand::Add { wait: true, .. }
+            ) =>
+        {
+            note_pending(&commands.client).await;
+            Ok(exit)
+        }
         (result, _) => result,
     }
 }
@@ -60,6 +71,8 @@ impl RepoCommands {
                 self.change(&before, &change.request(), change.wait).await
             }
             RepoCommand::List { name, state } => self.list(name.as_deref(), state.as_deref()).await,
+            RepoCommand::Status { wait } => self.status(*wait).await,
+            RepoCommand::Disk => self.disk().await,
             RepoCommand::Show { repository } => self.show(&existing_repository(repository)).await,
             RepoCommand::Sync { repository, wait } => {
                 self.start_job(&existing_repository(repository), "sync", *wait).await
@@ -74,10 +87,16 @@ impl RepoCommands {
                 self.start_job(&existing_repository(repository.typed()), "restore", *wait).await
             }
             RepoCommand::Pin { repository } => {
-                self.pin(Method::PUT, &existing_repository(repository.typed())).await
+                self.switch(Method::PUT, "pin", repository.typed(), "pinned").await
             }
             RepoCommand::Unpin { repository } => {
-                self.pin(Method::DELETE, &existing_repository(repository.typed())).await
+                self.switch(Method::DELETE, "pin", repository.typed(), "not pinned").await
+            }
+            RepoCommand::Follow { repository } => {
+                self.switch(Method::PUT, "follow", repository.typed(), "followed").await
+            }
+            RepoCommand::Unfollow { repository } => {
+                self.switch(Method::DELETE, "follow", repository.typed(), "not followed").await
             }
             RepoCommand::Rm { repository } => self.remove(&existing_repository(repository)).await,
             RepoCommand::NotIndexed { repository, history } => {
@@ -107,15 +126,22 @@ impl RepoCommands {
         self.started(after, since, wait).await
     }
 
-    async fn pin(&self, method: Method, repository: &str) -> Result<Exit, CommandError> {
-        let request = self.client.request(method, &["api", "v1", "repos", repository, "pin"]);
+    /// Sets or clears a flag of a repository, and prints its new `state`.
+    async fn switch(
+        &self,
+        method: Method,
+        flag: &str,
+        typed: &str,
+        state: &str,
+    ) -> Result<Exit, CommandError> {
+        let repository = existing_repository(typed);
+        let request = self.client.request(method, &["api", "v1", "repos", &repository, flag]);
         let repository: RepositoryReport = self.client.json(request).await?;
         if self.json {
             print_json(&repository)?;
         } else {
             let name = printable(repository.name.as_bytes());
-            let pinned = if repository.pinned { "pinned" } else { "not pinned" };
-            writeln!(io::stdout(), "{name}  {pinned}")?;
+            writeln!(io::stdout(), "{name}  {state}")?;
         }
         Ok(Exit::Success)
     }

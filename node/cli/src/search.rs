@@ -13,6 +13,7 @@ use aeterna_index::search::{GapReason, Intent, reads_as_sentence};
 use aeterna_node_api::copies::FOLD_COPIES;
 use aeterna_node_api::json as api_json;
 use aeterna_node_api::lines::{FILE_ORDER, LINES_TYPE};
+use aeterna_node_api::order::{Order as TimeOrder, OrderedSearch};
 use aeterna_node_api::pasted::may_be_pasted;
 use aeterna_node_api::qualified::{QualifiedName, take_definitions};
 use aeterna_node_api::question::{SearchMode, remove_repeated};
@@ -37,11 +38,11 @@ use super::listing::listing_for;
 use super::outcome::{Gaps, exit_status};
 use super::query::{count, index_needs, limited, narrowed, typed_query, wants_all};
 use super::saved::find_search;
-use super::search_args::SearchArgs;
+use super::search_args::{SearchArgs, SearchOptions};
 use super::terminal::{printable, use_colors};
 use super::{CommandError, Exit, local};
 
-pub async fn run(args: &SearchArgs) -> Result<Exit, CommandError> {
+pub async fn run(args: &SearchArgs, options: &SearchOptions) -> Result<Exit, CommandError> {
     let mut query = typed_query(args.query.join(" "));
     if let Some(name) = &args.saved {
         let (client, _) = connect(args, None).await?;
@@ -58,7 +59,8 @@ pub async fn run(args: &SearchArgs) -> Result<Exit, CommandError> {
     }
     let (query, limit) = limited(query, args.limit);
     let is_question = Intent::from(&query) == Intent::Question;
-    let search = Search { args, client: &client, paths, limit, is_question };
+    let time_order = if options.oldest_first { TimeOrder::Oldest } else { TimeOrder::Newest };
+    let search = Search { args, time_order, client: &client, paths, limit, is_question };
     let outcome = match (args.json, is_question) {
         (true, _) => search.json(&query).await,
         (false, true) => search.question(&query).await,
@@ -99,6 +101,7 @@ enum Order {
 
 struct Search<'a> {
     args: &'a SearchArgs,
+    time_order: TimeOrder,
     client: &'a Client,
     paths: LocalPaths,
     limit: Option<u64>,
@@ -178,7 +181,7 @@ impl Search<'_> {
             Order::Files => Some(FILE_ORDER),
             Order::Rank => self.is_read_by_person().then_some(FOLD_COPIES),
         };
-        post(self.client, body, takes_lines, preference).await
+        post(self.client, OrderedSearch::new(body, self.time_order), takes_lines, preference).await
     }
 
     /// Prints the server's JSON. With `count:all`, the results of all pages are joined into one
@@ -358,12 +361,12 @@ fn is_commit(typed: &Query, corrected: &Corrected) -> bool {
 /// `mode` always searches exactly, and one without the lines format answers in JSON.
 async fn post(
     client: &Client,
-    mut body: SearchParameters,
+    mut asked: OrderedSearch,
     takes_lines: bool,
     preference: Option<&str>,
 ) -> Result<SpooledAnswer, CommandError> {
     loop {
-        let mut request = client.request(Method::POST, &["api", "v1", "search"]).json(&body);
+        let mut request = client.request(Method::POST, &["api", "v1", "search"]).json(&asked);
         if takes_lines {
             request = request.header(ACCEPT, format!("{LINES_TYPE}, application/json"));
         }
@@ -379,6 +382,12 @@ async fn post(
             Err(error) => return Err(error.into()),
         };
         let refuses = |field: &str| problem.detail.contains(&format!("unknown field `{field}`"));
+        if refuses("order") {
+            return Err(CommandError::other(
+                "`--oldest-first` needs a server of version 0.5 or later",
+            ));
+        }
+        let body = &mut asked.parameters;
         let is_removed = refuses("mode") && body.mode.take().is_some()
             || refuses("rangesPerFile") && body.ranges_per_file.take().is_some()
             || refuses("lineBytes") && body.line_bytes.take().is_some();
@@ -459,7 +468,10 @@ pub fn skipped_line(skipped: &Skipped) -> String {
     let (message, subjects) = (&skipped.message, skipped.subjects());
     let line = if subjects.is_empty() {
         format!("incomplete: {message}")
-    } else if skipped.repositories.is_some() && skipped.reason != GapReason::IndexStale.as_str() {
+    } else if skipped.repositories.is_some()
+        && skipped.cause().is_none()
+        && skipped.reason != GapReason::IndexStale.as_str()
+    {
         // Only the JSON output has the full reason.
         let reason = message.split(": ").next().unwrap_or_default();
         format!("not searched: {subjects} ({reason})")

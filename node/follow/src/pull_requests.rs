@@ -124,8 +124,8 @@ impl Forges {
                 ScanError::Forge(error) => fetch_error(location(), &error),
                 error => failed(error.to_string()).into(),
             })?;
-        let is_complete = listed.len() <= MAX_LISTED_PULL_REQUESTS;
-        let open = listed.into_iter().take(MAX_LISTED_PULL_REQUESTS).map(|one| {
+        let is_complete = listed.as_ref().is_some_and(|all| all.len() <= MAX_LISTED_PULL_REQUESTS);
+        let open = listed.into_iter().flatten().take(MAX_LISTED_PULL_REQUESTS).map(|one| {
             let PullRequest { number, title, author, url, head, head_ref, base_branch, .. } = one;
             OpenPullRequest { number, title, author, url, head, head_ref, base_branch }
         });

@@ -1,4 +1,4 @@
-//! Routes that archive, restore and pin repositories, and report their usage.
+//! Routes that archive, restore, pin and unfollow repositories, and report their usage.
 
 use std::sync::Arc;
 
@@ -33,14 +33,18 @@ pub async fn shown(
     let ids = Vec::from_iter(repositories.iter().map(|repository| repository.id.0));
     let exclusions = state.manager.catalog().exclusions_of_all(&ids).await;
     let mut exclusions = exclusions.map_err(aeterna_repo::ManagerError::from)?;
+    let stale = state.manager.stale();
     let shown = repositories.into_iter().map(|repository| {
         let keeping = keepings.get(&repository.id);
         let exclude_paths = exclusions.remove(&repository.id.0).unwrap_or_default();
         let hidden = state.access.why_hidden(repository.id);
+        let stale = stale.get(&repository.id).cloned();
+        let is_unfollowed = state.manager.is_unfollowed(repository.id);
         let shown = Repository { exclude_paths, ..Repository::kept(repository, keeping) };
         let mut report =
             RepositoryReport::new(shown, keeping.and_then(|status| status.archive.as_ref()));
         report.hidden = hidden;
+        (report.stale, report.unfollowed) = (stale, is_unfollowed);
         report
     });
     Ok(shown.collect())
@@ -133,6 +137,40 @@ async fn set_pinned(
     let repository = by.repository(state, id).await?;
     repository.pin(is_pinned).await?;
     shown_one(state, &by.caller, repository.into_inner()).await
+}
+
+/// Follows a repository again.
+#[utoipa::path(put, path = "/api/v1/repos/{id}/follow", tag = "repositories",
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
+    (status = 200, body = RepositoryReport),
+    (status = 404),
+))]
+pub async fn follow(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<Json<RepositoryReport>, Problem> {
+    let repository = by.repository(&state, &id).await?;
+    repository.set_followed(true).await?;
+    shown_one(&state, &by.caller, repository.into_inner()).await
+}
+
+/// Stops following a repository: it stays searchable, is not polled, and never counts as stale.
+#[utoipa::path(delete, path = "/api/v1/repos/{id}/follow", tag = "repositories",
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
+    (status = 200, body = RepositoryReport),
+    (status = 404),
+))]
+pub async fn unfollow(
+    State(state): State<Arc<ServerState>>,
+    by: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<Json<RepositoryReport>, Problem> {
+    let repository = by.repository(&state, &id).await?;
+    repository.set_followed(false).await?;
+    shown_one(&state, &by.caller, repository.into_inner()).await
 }
 
 /// Lists the state changes of a repository, newest first, with their principals and reasons.

@@ -77,6 +77,7 @@ const ROUTES: &[(&str, &str, Requirement)] = &[
     ("GET", "/api/v1/repos/{id}", Requirement::For(Action::SearchRepository)),
     // Changing a repository needs the permissions both to remove and to add it. The handler checks the second.
     ("PATCH", "/api/v1/repos/{id}", Requirement::For(Action::RemoveRepository)),
+    ("POST", "/api/v1/repos/{id}/pinned-commits", Requirement::For(Action::RemoveRepository)),
     ("DELETE", "/api/v1/repos/{id}", Requirement::For(Action::RemoveRepository)),
     ("POST", "/api/v1/repos/{id}/sync", Requirement::For(Action::SyncRepository)),
     ("POST", "/api/v1/repos/{id}/reindex", Requirement::For(Action::ReindexRepository)),
@@ -84,6 +85,8 @@ const ROUTES: &[(&str, &str, Requirement)] = &[
     ("POST", "/api/v1/repos/{id}/restore", Requirement::For(Action::ArchiveRepository)),
     ("PUT", "/api/v1/repos/{id}/pin", Requirement::For(Action::ArchiveRepository)),
     ("DELETE", "/api/v1/repos/{id}/pin", Requirement::For(Action::ArchiveRepository)),
+    ("PUT", "/api/v1/repos/{id}/follow", Requirement::For(Action::ArchiveRepository)),
+    ("DELETE", "/api/v1/repos/{id}/follow", Requirement::For(Action::ArchiveRepository)),
     ("GET", "/api/v1/repos/{id}/transitions", Requirement::For(Action::SearchRepository)),
     ("GET", "/api/v1/repos/{id}/not-indexed", Requirement::For(Action::ReadRepository)),
     ("GET", "/api/v1/repos/{id}/events", Requirement::For(Action::SearchRepository)),
@@ -116,6 +119,8 @@ const ROUTES: &[(&str, &str, Requirement)] = &[
     ("GET", "/api/v1/alerts/{id}/deliveries", Requirement::Callers),
     // The handler checks the token in the URL.
     ("GET", "/feeds/{id}", Requirement::Everyone),
+    ("GET", "/api/v1/indexing", Requirement::Callers),
+    ("GET", "/api/v1/disk", Requirement::For(Action::ViewCluster)),
     ("GET", "/api/v1/usage", Requirement::For(Action::ViewUsage)),
     ("GET", "/api/v1/requests", Requirement::Callers),
     ("POST", "/api/v1/requests", Requirement::For(Action::RequestRepository)),
@@ -264,7 +269,7 @@ impl Authorized {
         if !is_allowed || !self.is_recorded.swap(true, Ordering::Relaxed) {
             self.record(access, action, object, is_allowed).await?;
         }
-        if is_allowed { Ok(()) } else { Err(forbidden(action)) }
+        if is_allowed { Ok(()) } else { Err(forbidden_for(access, &self.caller, action)) }
     }
 
     /// Records in the audit log a decision that the handler made itself.
@@ -380,18 +385,34 @@ async fn check_and_run(
             Err(problem) => return problem.into_response(),
         }
     }
-    let is_visitor = by.caller.is_visitor();
+    let caller = Arc::clone(&by.caller);
     request.extensions_mut().insert(by);
     let mut response = next.run(request).await;
-    if is_visitor
-        && let Some(problem) = response.extensions_mut().get_mut::<Problem>()
-        && problem.body().code == "repository-not-found"
-        // The problem may come from a request within this one.
-        && !problem.detail().ends_with(SIGN_IN_HINT)
-    {
-        problem.body_mut().detail.extend(["; ", SIGN_IN_HINT]);
+    if let Some(problem) = response.extensions_mut().get_mut::<Problem>() {
+        explain_not_found(state.access(), &caller, action, problem);
     }
     counted(response, in_progress)
+}
+
+/// Adds to the error about an unknown repository the reason that lies in the caller's sign-in or role.
+fn explain_not_found(
+    access: &Access,
+    caller: &Actor,
+    action: Option<Action>,
+    problem: &mut Problem,
+) {
+    // A check of the policies does not look for the repository in the caller's name.
+    if problem.body().code != "repository-not-found" || action == Some(Action::ViewPolicies) {
+        return;
+    }
+    let hint = match caller.is_visitor() {
+        true => Some(SIGN_IN_HINT.to_owned()),
+        false => access.search_refusal(caller),
+    };
+    // The problem may come from a request within this one.
+    if let Some(hint) = hint.filter(|hint| !problem.detail().ends_with(hint.as_str())) {
+        problem.body_mut().detail.extend(["; ", hint.as_str()]);
+    }
 }
 
 /// Checks an action on the tenant or the cluster. Returns the request, whose body the audit log may have read.
@@ -473,12 +494,22 @@ pub fn check_scope(caller: &Actor, scope: Scope) -> Result<(), Problem> {
 }
 
 pub fn forbidden(action: Action) -> Problem {
+    not_permitted(action, None)
+}
+
+/// Like [`forbidden`], and names the role or scope that the caller lacks.
+pub fn forbidden_for(access: &Access, caller: &Actor, action: Action) -> Problem {
+    not_permitted(action, access.missing_role(caller, action))
+}
+
+fn not_permitted(action: Action, missing: Option<String>) -> Problem {
+    let missing = missing.map(|clause| format!(", as {clause}")).unwrap_or_default();
     let instead = match action {
         Action::AddRepository => "request the repository with `aeterna request create`",
         _ => "ask an administrator",
     };
     let detail = format!(
-        "you may not do this: no policy allows you the action {}; {instead}",
+        "you may not do this: no policy allows you the action {}{missing}; {instead}",
         action.name()
     );
     Problem::new(StatusCode::FORBIDDEN, "not-permitted", detail)

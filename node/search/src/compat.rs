@@ -231,7 +231,7 @@ pub mod first_pages {
             request: &ParsedRequest,
             sink: &mut dyn Sink,
         ) -> Result<SearchResponse, SearchError> {
-            Ok(self.find(&request.to_request(), sink)?.into())
+            Ok(self.find(&request.to_request(), Default::default(), sink)?.into())
         }
     }
 
@@ -240,7 +240,12 @@ pub mod first_pages {
 
     impl<'a> LocalSearch<'a> {
         pub fn start(pages: &'a FirstPages, request: &'a ParsedRequest, reader: Reader) -> Self {
-            Self(LocalRun::start(pages, Cow::Owned(request.to_request()), reader))
+            Self(LocalRun::start(
+                pages,
+                Cow::Owned(request.to_request()),
+                Default::default(),
+                reader,
+            ))
         }
 
         pub fn response(&self) -> Result<SearchResponse, SearchError> {

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_index::search::{
-    Alert, FACET_VALUES, FacetValue, Gatherer, Place, Ranked, SearchFailure, SearchOutcome,
-    SourceEnd,
+    Alert, FACET_VALUES, FacetValue, GapCause, Gatherer, Place, Ranked, SearchFailure,
+    SearchOutcome, SourceEnd,
 };
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::Purpose;
@@ -61,6 +61,8 @@ pub(crate) fn search_each_kind(search: Search<'_>, sink: &mut dyn Sink, next: Ne
                 let count = response.counts.documents.value;
                 counted.push(FacetValue { value: kind.about.as_str().to_owned(), count });
                 response.alerts.clear();
+                // The query asks for whatever kinds a repository has.
+                response.caveats.retain(|one| one.cause != Some(GapCause::WithoutIssues));
                 endings.push(response);
             }
         }
@@ -135,6 +137,7 @@ fn merge(responses: Vec<SearchOutcome>, elapsed: Duration) -> SearchOutcome {
     }
     let mut response = gather.finish(elapsed).response;
     response.facets.iter_mut().for_each(|facets| facets.exact &= is_exact);
+    response.has_exact_repositories &= is_exact;
     response
 }
 

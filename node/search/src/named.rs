@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use aeterna_access::Actor;
-use aeterna_index::search::{Gap, GapReason, SearchFailure, new_query};
+use aeterna_index::search::{Gap, GapCause, GapReason, SearchFailure, new_query};
 use aeterna_node_request::problem::Problem;
 use aeterna_query::tree::{Filter, Node};
 use aeterna_query::{About, NameMatch, Qualifier, Query};
@@ -26,6 +26,14 @@ pub(crate) fn check_repositories(
 ) -> Outcome {
     let Search { state, caller, request, .. } = search;
     let outcome = next.run(request, sink);
+    // The engine has refused all other caveats. `type:any` has dropped this one by now.
+    if let Ok(found) = &outcome
+        && request.require_complete
+        && found.counts.documents.value == 0
+        && found.caveats.iter().any(|one| one.cause == Some(GapCause::WithoutIssues))
+    {
+        return Err(SearchFailure::Incomplete(found.caveats.clone()).into());
+    }
     let (query, mut filters) = (request.query(), Vec::new());
     if request.is_first_page()
         && request.purpose().is_counted()
@@ -45,7 +53,7 @@ pub(crate) fn check_repositories(
     let archived: Vec<String> = match &outcome {
         Ok(outcome) => {
             let gaps =
-                outcome.skipped.iter().filter(|gap| Gap::is_of_archived_history(&gap.message));
+                outcome.skipped.iter().filter(|gap| gap.cause == Some(GapCause::HistoryArchived));
             gaps.flat_map(Gap::names).map(str::to_owned).collect()
         }
         Err(problem) => {
@@ -53,7 +61,7 @@ pub(crate) fn check_repositories(
                 .body()
                 .skipped
                 .iter()
-                .filter(|gap| Gap::is_of_archived_history(&gap.message));
+                .filter(|gap| gap.cause() == Some(GapCause::HistoryArchived));
             gaps.flat_map(|gap| gap.items.iter().cloned()).collect()
         }
     };

@@ -3,7 +3,7 @@
 
 use std::ops::ControlFlow;
 
-use aeterna_index::search::{Alert, Gap, GapReason, Ranked, SearchOutcome, new_query};
+use aeterna_index::search::{Gap, GapReason, Ranked, SearchOutcome, new_query};
 use aeterna_node_request::problem::{INCOMPLETE, Problem};
 pub use aeterna_query::file_conditions;
 use aeterna_query::tree::{Filter, Node};
@@ -20,8 +20,6 @@ use crate::sink::Sink;
 
 /// Each takes a search of its own.
 const MAX_PREDICATES: usize = 4;
-/// Code of the alert that names archived repositories.
-pub(crate) const ARCHIVED: &str = "archived";
 
 /// Runs a search for the query with lists of repositories in place of its predicates. Blocks.
 pub(crate) fn replace_predicates(
@@ -136,8 +134,7 @@ impl Sink for Names {
 #[derive(Default)]
 struct Unknown {
     gaps: Vec<Gap>,
-    archived: Vec<String>,
-    alert: Option<Alert>,
+    caveats: Vec<Gap>,
 }
 
 impl Unknown {
@@ -153,10 +150,7 @@ impl Unknown {
                 }
             }
         }
-        if self.archived.is_empty() {
-            self.archived = page.archived;
-            self.alert = page.alerts.into_iter().find(|alert| alert.code == ARCHIVED);
-        }
+        page.caveats.into_iter().for_each(|one| one.merge_into(&mut self.caveats));
         Ok(())
     }
 
@@ -167,10 +161,7 @@ impl Unknown {
                 outcome.skipped.push(gap);
             }
         }
-        if outcome.archived.is_empty() {
-            outcome.archived = self.archived;
-            outcome.alerts.extend(self.alert);
-        }
+        *outcome = std::mem::take(outcome).with_caveats(self.caveats);
     }
 }
 

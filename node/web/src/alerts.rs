@@ -230,6 +230,7 @@ struct AlertPage {
     /// Each event with its time.
     events: Vec<(String, Summary)>,
     deliveries: Vec<AlertDelivery>,
+    stale: Option<String>,
 }
 
 async fn shown(
@@ -240,11 +241,13 @@ async fn shown(
     let frame = visitor.frame(&alert.name).at(MENU);
     let newest = |what: &str| format!("/api/v1/alerts/{}/{what}?limit={LISTED}", alert.id);
     let is_own = alert.owner == visitor.caller.principal;
-    let (mut events, mut deliveries) = (Vec::new(), Vec::new());
+    let (mut events, mut deliveries, mut stale) = (Vec::new(), Vec::new(), None);
     if is_own && secrets.is_empty() {
         deliveries = visitor.get::<AlertDeliveryList>(&newest("deliveries")).await?.deliveries;
         let server = format!("{}/", visitor.state.url);
-        for report in visitor.get::<AlertEventReports>(&newest("events")).await?.events {
+        let reports: AlertEventReports = visitor.get(&newest("events")).await?;
+        stale = reports.stale;
+        for report in reports.events {
             let mut summary = Summary::of_report(&report, usize::MAX);
             // The visitor may reach this server under another host name than its public URL.
             for item in &mut summary.items {
@@ -258,7 +261,7 @@ async fn shown(
         }
     }
     let is_locked = alert.held && !visitor.may(Action::ManageTokens);
-    page(&frame, &AlertPage { alert, is_own, is_locked, secrets, events, deliveries })
+    page(&frame, &AlertPage { alert, is_own, is_locked, secrets, events, deliveries, stale })
 }
 
 pub async fn show(visitor: Visitor, Path(id): Path<String>) -> Result<Response, Problem> {

@@ -1,6 +1,6 @@
 //! Decides which of an answer's alerts and gaps the search page shows, and how prominently.
 
-use aeterna_index::search::{CONTENT_ELSEWHERE, GapReason};
+use aeterna_index::search::{CONTENT_ELSEWHERE, GapCause, GapReason};
 use aeterna_node_api::account_links::NOT_LINKED;
 use aeterna_node_api::pasted::PastedKind;
 use aeterna_node_api::query::parts;
@@ -34,7 +34,8 @@ pub struct Advice {
 impl Advice {
     pub fn new(query: &Query, alert: SearchNotice) -> Self {
         let marked = |Span { start, end }| parts(query.text(), start, end).map(str::to_owned);
-        let rewrite = alert.rewrite.map(|rewrite| (links::search(&rewrite), rewrite));
+        let rewrite =
+            alert.rewrite.map(|rewrite| (links::in_order(links::search(&rewrite), query), rewrite));
         Self { message: message(&alert.message), query: alert.position.map(marked), rewrite }
     }
 }
@@ -52,12 +53,14 @@ pub struct Notices {
     pub unlinked: Vec<String>,
     /// The link to the sign-in, if a search without one has found nothing.
     pub sign_in: Option<String>,
-    /// Sentences about files that every search of these repositories leaves out. They are shown on request.
+    /// Sentences about files and repositories that every such search leaves out. They are shown on request.
     pub routine: Vec<Html>,
+    /// Whether some of these sentences are about whole repositories.
+    pub lacks_repositories: bool,
 }
 
 impl Notices {
-    /// Files that are never indexed concern an answer only if it is empty, or if the query may aim at them.
+    /// Files and repositories that stay unindexed concern an answer only if it is empty, or if the query may aim at them.
     pub fn new(
         query: &Query,
         alerts: Vec<SearchNotice>,
@@ -66,8 +69,18 @@ impl Notices {
     ) -> Self {
         let is_aimed = query.has_structure() || OF_FILES.into_iter().any(|one| query.has(one));
         let (mut notices, is_unaffected) = (Self::default(), has_results && !is_aimed);
+        let is_broad = has_results && !query.names_repositories();
         for gap in gaps {
-            match is_unaffected && gap.reason == GapReason::FileNotIndexed.as_str() {
+            let is_routine = match gap.cause() {
+                Some(
+                    GapCause::Failed
+                    | GapCause::WithoutPullRequests
+                    | GapCause::PullRequestsWithheld,
+                ) => is_broad,
+                _ => is_unaffected && gap.reason == GapReason::FileNotIndexed.as_str(),
+            };
+            notices.lacks_repositories |= is_routine && gap.cause().is_some();
+            match is_routine {
                 true => notices.routine.push(message(&gap.sentence())),
                 false => notices.gaps.push(gap),
             }
@@ -76,6 +89,13 @@ impl Notices {
         for alert in alerts.into_iter().filter(|alert| PastedKind::of_notice(alert).is_none()) {
             if is_unaffected && alert.code == CONTENT_ELSEWHERE {
                 notices.routine.push(message(&alert.message));
+            } else if is_broad && Some(alert.code.as_str()) == GapCause::WithoutIssues.alert_code()
+            {
+                notices.routine.push(message(&alert.message));
+                notices.lacks_repositories = true;
+            } else if Some(alert.code.as_str()) == GapCause::Stale.alert_code() {
+                // Only the first remark is shown without a click.
+                notices.remarks.insert(0, message(&alert.message));
             } else if alert.code == NOT_SIGNED_IN {
                 notices.sign_in = Some(links::sign_in(&links::search(query.text())));
             } else if alert.code == NOT_LINKED {

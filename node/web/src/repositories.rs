@@ -1,11 +1,11 @@
 //! The repository list, the page of each repository, and the forms that change repositories.
 
 use aeterna_access::{Action, without_secrets};
+use aeterna_node_api::indexing::{DiskBytes, DiskUsage, IndexingStatus, LACKS_SHARDS};
 use aeterna_node_api::repos::{
     AddRequest, ChangeRequest, Event, EventList, NotIndexedFile, NotIndexedList, RepositoryReport,
     RepositoryReports,
 };
-use aeterna_node_request::access::forbidden;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_query::Qualifier;
@@ -117,6 +117,10 @@ struct ListPage {
     pages: Pages,
     may_add: bool,
     may_connect: bool,
+    /// Why the visitor finds no repository at all.
+    refusal: Option<String>,
+    may_see_disk: bool,
+    indexing: Option<IndexingStatus>,
     draft: Draft,
 }
 
@@ -143,19 +147,62 @@ async fn list_page(
     let pages = Pages::new(&list, wanted.cursor.as_deref(), found.next_cursor.as_deref());
     let repositories: Vec<RepositoryView> =
         found.repositories.into_iter().map(RepositoryView::new).collect();
+    // Visitors get no progress, and the list does not depend on it.
+    let indexing: Option<IndexingStatus> =
+        match visitor.caller.is_visitor() || repositories.is_empty() {
+            true => None,
+            false => visitor.get("/api/v1/indexing").await.ok(),
+        };
+    let is_busy = indexing.as_ref().is_some_and(IndexingStatus::is_pending)
+        || repositories.iter().any(RepositoryView::is_busy);
     // Do not refresh a page with a refused form, as that would clear the entered values.
-    let is_live = !draft.is_refused() && repositories.iter().any(RepositoryView::is_busy);
+    let is_live = !draft.is_refused() && is_busy;
     let frame = visitor.frame("Repositories").at("/repositories").live(is_live);
     let may_add = visitor.may(Action::AddRepository);
     let may_connect = visitor.may(Action::ManageConnections);
+    let may_see_disk = visitor.may(Action::ViewCluster);
+    let refusal = visitor.state.access.search_refusal(&visitor.caller);
     // The list omits repositories that are being removed.
     let states = Stage::ALL.into_iter().filter(|stage| *stage != Stage::Removing);
     let states = states.map(Stage::as_str).collect();
     page_with_status(
         draft.status(),
         &frame,
-        &ListPage { wanted, states, repositories, pages, may_add, may_connect, draft },
+        &ListPage {
+            wanted,
+            states,
+            repositories,
+            pages,
+            may_add,
+            may_connect,
+            refusal,
+            may_see_disk,
+            indexing,
+            draft,
+        },
     )
+}
+
+#[derive(Template)]
+#[template(path = "disk.html")]
+struct DiskPage {
+    /// The total, then the largest repositories, each with its size in every column.
+    rows: Vec<(String, Vec<(&'static str, String)>)>,
+    is_complete: bool,
+}
+
+const DISK_COLUMNS: [&str; 5] = ["On disk", "Index", "History", "Mirror", "Indexed text"];
+
+pub async fn disk(visitor: Visitor) -> Result<Response, Problem> {
+    let usage: DiskUsage = visitor.get("/api/v1/disk").await?;
+    let sizes = |bytes: DiskBytes| {
+        let sizes = [bytes.on_disk(), bytes.index, bytes.history, bytes.mirrors, bytes.text];
+        Vec::from_iter(DISK_COLUMNS.into_iter().zip(sizes.map(text::size)))
+    };
+    let mut rows = vec![("All repositories".to_owned(), sizes(usage.total))];
+    rows.extend(usage.largest.into_iter().map(|one| (one.name, sizes(one.bytes))));
+    let frame = visitor.frame("Disk usage").at("/repositories");
+    page_with_status(StatusCode::OK, &frame, &DiskPage { rows, is_complete: usage.complete })
 }
 
 #[derive(Deserialize)]
@@ -247,6 +294,8 @@ pub async fn change(visitor: Visitor, uri: Uri, request: Request) -> Result<Resp
     let (method, part) = match &*part {
         "sync" | "reindex" | "archive" | "restore" => (Method::POST, &*part),
         "pin" => (Method::PUT, "pin"),
+        "follow" => (Method::PUT, "follow"),
+        "unfollow" => (Method::DELETE, "follow"),
         "unpin" => (Method::DELETE, "pin"),
         _ => return Err(nothing()),
     };
@@ -311,7 +360,7 @@ async fn overview_with(visitor: &Visitor, name: &str, draft: Draft) -> Result<Re
 pub async fn removal(visitor: &Visitor, name: &str) -> Result<Response, Problem> {
     let overview = Overview::new(visitor, visitor.get(&links::api(name, "")).await?, "remove");
     if !overview.may_remove {
-        return Err(forbidden(Action::RemoveRepository));
+        return Err(visitor.forbidden(Action::RemoveRepository));
     }
     overview.page(visitor).await
 }

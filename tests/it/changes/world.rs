@@ -271,8 +271,11 @@ impl World {
         let words = notice.split(|c: char| !c.is_alphanumeric() && c != '/');
         let names = BTreeSet::from_iter(words.filter(|word| word.contains('/')));
         let archived = names.iter().map(|name| format!("{name}:archived"));
-        // This gap says that no repository has pull requests, which the results show too.
-        let gaps = each("skipped").filter(|gap| gap["items"][0] != "pr:open");
+        // These gaps say which repositories have no pull requests, which the results show too.
+        let gaps = each("skipped").filter(|gap| {
+            gap["items"][0] != "pr:open"
+                && !text(&gap["message"]).ends_with("you may not read them")
+        });
         let gaps = gaps.map(|gap| gap.to_string());
         Ok(Answer { results: sorted(found.chain(listed).chain(archived)), gaps: sorted(gaps) })
     }

@@ -112,6 +112,13 @@ pub(super) fn details(repository: &RepositoryReport) -> String {
         text.push_str(&format!("{:<15} {}\n", "archived at", archive.archived_at));
         text.push_str(&format!("{:<15} {}\n", "archive", printable(key.as_bytes())));
     }
+    if let Some(stale) = &repository.stale {
+        let advice = "`aeterna repo unfollow` accepts that";
+        text.push_str(&format!("{:<15} {}; {advice}\n", "stale", printable(stale.as_bytes())));
+    }
+    if repository.unfollowed {
+        text.push_str(&format!("{:<15} no\n", "followed"));
+    }
     if repository.pinned {
         text.push_str(&format!("{:<15} yes\n", "pinned"));
     }

@@ -6,11 +6,14 @@ use std::time::{Duration, Instant};
 
 use aeterna_access::Actor;
 use aeterna_index::RepositoryId;
+use aeterna_index::search::{GapCause, new_query};
 use aeterna_node_alerts::delivery::{Alerts, SEND_TIMEOUT, TESTS_PER_HOUR};
 use aeterna_node_api::alerts::{AlertDeliveryList, AlertEventReports};
 use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
+use aeterna_node_request::search::Purpose;
+use aeterna_node_search::Search;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::PermissionsUnavailable;
 use aeterna_repo::ManagerError;
@@ -79,7 +82,32 @@ pub async fn events(
     let found = state.manager.catalog().alert_events(alert.id, limit_of(parameters.limit)?).await;
     let found = found.map_err(ManagerError::from)?;
     let found = visible(&state, &caller, found, |event| event.repository).await?;
-    Ok(Json(alerts.reports(found).await?.into()))
+    let mut reports = AlertEventReports::from(alerts.reports(found).await?);
+    if !state.manager.stale().is_empty() {
+        match stale_note(&state, caller, &alert.query).await {
+            Ok(note) => reports.stale = note,
+            Err(problem) => tracing::debug!(
+                detail = problem.detail(),
+                "cannot name the stale repositories of an alert"
+            ),
+        }
+    }
+    Ok(Json(reports))
+}
+
+/// A search names its stale repositories even if it may read no content.
+async fn stale_note(
+    state: &Arc<ServerState>,
+    caller: Arc<Actor>,
+    query: &str,
+) -> Result<Option<String>, Problem> {
+    let request = state.request(&caller, Purpose::Probe, new_query(query), Default::default())?;
+    let request = request.probe(request.query(), 1).everywhere().with_chunks(false).with_bytes(0);
+    let search = Search::spawn(state, caller, request, |search| {
+        Ok(search.collect(search.request)?.1.caveats)
+    })?;
+    let stale = search.finish().await?.into_iter().find(|one| one.cause == Some(GapCause::Stale));
+    Ok(stale.map(|gap| format!("the alert may miss new commits of {}", gap.list())))
 }
 
 /// Lists the newest deliveries of an alert, without those about repositories that the caller may

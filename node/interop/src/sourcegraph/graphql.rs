@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use aeterna_access::Actor;
 use aeterna_index::search::{GapReason, Relation};
+use aeterna_node_api::search::Skipped;
 use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::JsonBody;
 use aeterna_node_request::in_process::{InProcess, Routes};
@@ -134,8 +135,8 @@ async fn run(
     let gaps = response
         .skipped
         .iter()
-        .filter(|skipped| !is_listed(skipped.reason))
-        .map(|skipped| skipped.message.clone());
+        .filter(|skipped| !is_listed(skipped.reason) || skipped.is_cut())
+        .map(|skipped| Skipped::from(skipped.clone()).sentence());
     let advice = response.alerts.iter().map(|alert| alert.message.clone());
     let mut messages = advice.chain(gaps).chain(unread);
     let alert = messages

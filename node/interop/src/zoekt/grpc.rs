@@ -59,11 +59,21 @@ impl Requester {
         message::read(query, &names).map_err(refused)
     }
 
-    async fn search(&self, request: SearchRequest) -> Result<SearchResponse, Status> {
+    async fn search(
+        &self,
+        request: SearchRequest,
+    ) -> Result<tonic::Response<SearchResponse>, Status> {
         let options = ZoektOptions::from(request.opts.unwrap_or_default());
         let query = self.query(request.query).await.map_err(|problem| status(&problem))?;
         let reply = answer(self, query, options).await.map_err(|problem| status(&problem))?;
-        Ok(reply.into())
+        // Zoekt's messages have no field for text.
+        let stale =
+            reply.stale().and_then(|text| tonic::metadata::AsciiMetadataValue::try_from(text).ok());
+        let mut response = tonic::Response::new(SearchResponse::from(reply));
+        if let Some(stale) = stale {
+            response.metadata_mut().insert("aeterna-stale", stale);
+        }
+        Ok(response)
     }
 }
 
@@ -73,7 +83,7 @@ impl WebserverService for Requester {
         &self,
         request: tonic::Request<SearchRequest>,
     ) -> Result<tonic::Response<SearchResponse>, Status> {
-        self.search(request.into_inner()).await.map(tonic::Response::new)
+        self.search(request.into_inner()).await
     }
 
     type StreamSearchStream = BoxStream<'static, Result<StreamSearchResponse, Status>>;

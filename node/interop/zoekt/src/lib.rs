@@ -196,6 +196,17 @@ impl ZoektReply {
         aeterna_node_api::json(&self)
     }
 
+    /// Returns the message that names stale repositories.
+    #[doc(hidden)]
+    pub fn stale(&self) -> Option<&str> {
+        let code = engine::GapCause::Stale.alert_code()?;
+        self.result
+            .alerts
+            .iter()
+            .find(|alert| alert.code == code)
+            .map(|alert| alert.message.as_str())
+    }
+
     /// Builds a reply. `files` is the batch that `returned` has converted last.
     pub fn new(
         response: engine::SearchOutcome,
@@ -265,7 +276,7 @@ impl ZoektResult {
         use engine::GapReason::{
             FileNotIndexed, MatchLimit, ShardRestoring, ShardTimeout, ShardUnavailable,
         };
-        let items = skipped.items.len().max(1) as u64;
+        let items = skipped.total().max(1);
         match skipped.reason.broad() {
             ShardRestoring | ShardUnavailable => self.crashes += items,
             ShardTimeout => self.shards_skipped += items,

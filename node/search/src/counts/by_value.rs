@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use aeterna_index::languages::{Language, further_languages};
-use aeterna_node_api::counts::{CountParameters, CountedValue, Counts};
+use aeterna_node_api::counts::{CountParameters, CountedValue, Counts, lowers_counts};
 use aeterna_node_api::search::{FacetValue, ResultType, SearchNotice, SearchResult};
 use aeterna_node_request::problem::Problem;
 use aeterna_query::regex::escaped;
@@ -195,7 +195,12 @@ pub(super) fn count(
         let rewrite = Some(counter.text_with(&Qualifier::Revision.with("HEAD")));
         alerts.push(SearchNotice { rewrite, ..notice(SEVERAL_BRANCHES, message.to_owned()) });
     }
+    let is_by_place = matches!(by, By::Repository | By::Folder);
+    let lacks_only_absent =
+        gaps.iter().all(|gap| gap.is_absence() || !lowers_counts(&gap.clone().into()));
     let mut skipped = Vec::new();
     add_gaps(&mut skipped, gaps);
-    Ok(Counts::new(values, other_values, total.matches, skipped, alerts))
+    let mut counts = Counts::new(values, other_values, total.matches, skipped, alerts);
+    counts.exact_values |= is_by_place && lacks_only_absent;
+    Ok(counts)
 }

@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
-use aeterna_index::search::{Gap, GapReason, Ranked, SearchOutcome};
+use aeterna_index::search::{Gap, GapCause, GapReason, Ranked, SearchOutcome};
 use aeterna_node_api::counts::add_skipped;
 use aeterna_node_api::origin::FoundResult;
 use aeterna_node_api::search::{
@@ -18,7 +18,6 @@ use aeterna_query::tree::{self, Count, Select};
 use axum::http::StatusCode;
 
 use crate::advice::advise;
-use crate::predicates::ARCHIVED;
 pub(super) use crate::related::alert as notice;
 use crate::resolved::{typed_span, without_position};
 use crate::run::Search;
@@ -184,7 +183,10 @@ impl<'a> Counter<'a> {
             }
             let tally = &mut pages.tally;
             // Archived repositories make a count a lower bound, so their alert becomes a gap.
-            let alerts = outcome.alerts.into_iter().filter(|alert| alert.code != ARCHIVED);
+            let alerts = outcome
+                .alerts
+                .into_iter()
+                .filter(|alert| Some(alert.code.as_str()) != GapCause::Archived.alert_code());
             add_alerts(&mut tally.alerts, alerts.map(SearchNotice::from));
             if !outcome.complete && outcome.skipped.is_empty() {
                 tally.skip(Gap::new(
@@ -195,7 +197,9 @@ impl<'a> Counter<'a> {
             outcome
                 .skipped
                 .into_iter()
-                .chain(Gap::of_archived(&outcome.archived))
+                .chain(
+                    outcome.caveats.into_iter().filter(|one| one.cause == Some(GapCause::Archived)),
+                )
                 .for_each(|gap| tally.skip(gap));
             request = request.after(outcome.next);
             if request.cursor.is_none() {

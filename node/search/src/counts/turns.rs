@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use aeterna_index::search::{Gap, GapReason, new_query};
+use aeterna_index::search::{Gap, GapCause, GapReason, new_query};
 use aeterna_node_api::counts::add_skipped;
 use aeterna_node_api::search::{FacetValue, LISTED_ITEMS, SearchNotice, SearchResult, Skipped};
 use aeterna_node_request::problem::Problem;
@@ -157,8 +157,7 @@ impl<'a> Turns<'a> {
         let others =
             names.into_iter().filter(|name| self.listed.names.binary_search(name).is_err());
         let message = "the default branch of these repositories is not indexed; name a branch, or exclude them";
-        let gap =
-            Gap::new(GapReason::RevisionNotIndexed, message).with_names(others.take(LISTED_ITEMS));
+        let gap = Gap::new(GapReason::RevisionNotIndexed, message).with_names(others);
         gaps.extend(Some(gap).filter(|gap| !gap.items.is_empty()));
         Ok(gaps)
     }
@@ -247,7 +246,7 @@ impl<'a> Turns<'a> {
         let is_exact = !tally.gaps.iter().any(lowers_counts);
         let is_late = tally.gaps.iter().any(|gap| gap.reason == GapReason::ShardTimeout)
             || !is_exact && self.counter.is_late();
-        if tally.gaps.iter().any(|gap| Gap::is_of_archived_history(&gap.message)) {
+        if tally.gaps.iter().any(|gap| gap.cause == Some(GapCause::HistoryArchived)) {
             self.counter.restore_histories(names);
         }
         if let Some(parts) = split(names, days.clone(), &tally.gaps).filter(|_| !is_late) {
@@ -273,7 +272,7 @@ type Search = (Vec<String>, Range<usize>);
 fn split(names: &[String], days: Range<usize>, gaps: &[Gap]) -> Option<[Search; 2]> {
     let is_too_large = gaps.iter().any(|gap| gap.reason == GapReason::MatchLimit);
     let unread = gaps.iter().filter(|gap| {
-        gap.reason == GapReason::ShardUnavailable && !Gap::is_of_archived_history(&gap.message)
+        gap.reason == GapReason::ShardUnavailable && gap.cause != Some(GapCause::HistoryArchived)
     });
     let unread = BTreeSet::from_iter(unread.flat_map(Gap::names).map(str::to_ascii_lowercase));
     let (some, others): (Vec<String>, Vec<String>) = if is_too_large {

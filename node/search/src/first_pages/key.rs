@@ -1,6 +1,6 @@
 //! The cache key of a search's first page. It covers everything that the page depends on, so a cached page is never out of date.
 
-use aeterna_index::search::Visible;
+use aeterna_index::search::{CatalogFacts, Visible};
 use aeterna_node_request::search::Request;
 use aeterna_node_service::cache::{Digester, Key, Kind, RepositorySets};
 use aeterna_repo::RepoManager;
@@ -37,6 +37,24 @@ pub fn key_of(
         .with(Vec::from_iter(numbers).as_flattened().as_flattened())
         .finish();
     Some((Key { kind: Kind::FirstPage, digest }, states))
+}
+
+/// Adds the facts to a key. Returns `None` if the response cannot be cached.
+pub fn with_facts(sets: &RepositorySets, key: Key, facts: &CatalogFacts) -> Option<Key> {
+    let digester = match &facts.code {
+        _ if !facts.companions_elsewhere.is_empty() => return None,
+        None if facts.stale.is_empty() => return Some(key),
+        None => Digester::of_release().with("none"),
+        Some(Visible::All) => Digester::of_release().with("all"),
+        Some(Visible::Only(ids)) => Digester::of_release().with(sets.of_ids(ids)?),
+    };
+    let mut stale = xxhash_rust::xxh3::Xxh3::new();
+    for (id, remark) in facts.stale.iter() {
+        stale.update(id.0.as_bytes());
+        stale.update(remark.as_bytes());
+    }
+    let digest = digester.with(key.digest).with(stale.digest128().to_le_bytes()).finish();
+    Some(Key { digest, ..key })
 }
 
 /// Returns the states of the searched shards; `None` if one of the shards is not open.

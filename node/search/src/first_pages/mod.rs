@@ -3,6 +3,7 @@
 //! A server without a cluster caches whole responses. A cluster node caches its own part of each response, as only this
 //! node knows the states of its shards and which of their repositories the caller may find.
 
+mod facts;
 mod key;
 mod page;
 mod recorder;
@@ -11,7 +12,7 @@ mod search;
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use aeterna_index::search::{SearchEvent, SearchFailure, SearchOutcome};
+use aeterna_index::search::{CatalogFacts, SearchEvent, SearchFailure, SearchOutcome};
 use aeterna_node_request::search::Request;
 use aeterna_node_service::cache::Cache;
 use aeterna_repo::RepoManager;
@@ -24,11 +25,12 @@ use crate::sink::Sink;
 pub struct FirstPages {
     manager: Arc<RepoManager>,
     cache: Arc<Cache>,
+    with_issues: facts::NamesWithIssues,
 }
 
 impl FirstPages {
     pub fn new(manager: Arc<RepoManager>, cache: Arc<Cache>) -> Self {
-        Self { manager, cache }
+        Self { manager, cache, with_issues: Default::default() }
     }
 
     pub fn manager(&self) -> &Arc<RepoManager> {
@@ -39,10 +41,11 @@ impl FirstPages {
     pub(crate) fn find(
         &self,
         request: &Request,
+        facts: CatalogFacts,
         sink: &mut dyn Sink,
     ) -> Result<SearchOutcome, SearchFailure> {
         let reader = if sink.is_live() { Reader::LiveClient } else { Reader::Client };
-        let mut search = LocalRun::start(self, Cow::Borrowed(request), reader);
+        let mut search = LocalRun::start(self, Cow::Borrowed(request), facts, reader);
         for event in &mut search {
             match event? {
                 SearchEvent::Results(ranked) => {

@@ -6,7 +6,8 @@ use std::mem;
 use std::time::Instant;
 
 use aeterna_index::search::{
-    Ranked, SearchEvent, SearchFailure, SearchOutcome, SearchRequest, SearchRun, SourceEnd,
+    CatalogFacts, Ranked, SearchEvent, SearchFailure, SearchOutcome, SearchRequest, SearchRun,
+    SourceEnd,
 };
 use aeterna_index::{IndexError, RepositoryId};
 use aeterna_node_api::lines::write_file;
@@ -16,7 +17,7 @@ use aeterna_node_service::cache::Lookup;
 use uuid::Uuid;
 
 use super::FirstPages;
-use super::key::key_of;
+use super::key::{key_of, with_facts};
 use super::page::{Page, StoredResult};
 use super::recorder::Recorder;
 
@@ -34,6 +35,7 @@ pub enum Reader {
 pub struct LocalRun<'a> {
     pages: &'a FirstPages,
     request: Cow<'a, Request>,
+    facts: CatalogFacts,
     reader: Reader,
     /// `None` while the events come from a cached page.
     search: Option<SearchRun<'a>>,
@@ -60,11 +62,17 @@ struct End {
 
 impl<'a> LocalRun<'a> {
     /// Blocks while an identical search fills the cache.
-    pub fn start(pages: &'a FirstPages, request: Cow<'a, Request>, reader: Reader) -> Self {
+    pub fn start(
+        pages: &'a FirstPages,
+        request: Cow<'a, Request>,
+        facts: CatalogFacts,
+        reader: Reader,
+    ) -> Self {
         let started = Instant::now();
         let mut this = Self {
             pages,
             request,
+            facts,
             reader,
             search: None,
             recorder: None,
@@ -75,10 +83,11 @@ impl<'a> LocalRun<'a> {
             found: HashMap::new(),
             end: None,
         };
-        let FirstPages { manager, cache } = pages;
+        let FirstPages { manager, cache, .. } = pages;
         if cache.is_on()
             && reader != Reader::LiveClient
             && let Some((key, states)) = key_of(&cache.sets, manager, &this.request)
+            && let Some(key) = with_facts(&cache.sets, key, &this.facts)
         {
             let request = &this.request;
             let is_wanted = || !request.cancel.is_cancelled();
@@ -119,7 +128,7 @@ impl<'a> LocalRun<'a> {
 
     fn search_index(&self, request: &SearchRequest) -> SearchRun<'a> {
         let search = self.pages.manager.index().run_in_steps(request, AS_JSON);
-        let search = search.with_query(&self.request.query());
+        let search = search.with_query(&self.request.query()).with_facts(self.facts.clone());
         let search = search.with_submodules(self.request.submodules().cloned());
         let search = match self.request.output() {
             Output::Json => search,

@@ -29,8 +29,8 @@ use std::time::{Duration, Instant};
 use aeterna_access::Actor;
 use aeterna_cluster::name::NodeName;
 use aeterna_index::search::{
-    Gap, GapReason, Gatherer, Held, Place, Progress, RankKey, Ranked, SearchFailure, SearchOutcome,
-    SourceEnd, Step, cursor_at,
+    Gap, GapCause, GapReason, Gatherer, Held, Place, Progress, RankKey, Ranked, SearchFailure,
+    SearchOutcome, SourceEnd, Step, cursor_at,
 };
 use aeterna_node_api::result::unite_results;
 use aeterna_node_request::search::Request;
@@ -215,7 +215,8 @@ pub(crate) fn find(
     let mut response = gathered.response;
     // Nodes of earlier releases do not refuse for an archived repository.
     if request.require_complete
-        && let Some(gap) = Gap::of_archived(&response.archived)
+        && let Some(gap) =
+            response.caveats.iter().find(|one| one.cause == Some(GapCause::Archived)).cloned()
     {
         response.complete = false;
         response.skipped.push(gap);

@@ -137,6 +137,7 @@ pub(super) fn start(
         let (LocalShards { serving, away, stale: skipped }, visible) =
             searchable_shards(&manager, &access, &known, &wanted, &caller, &query, may_decline);
         let request = request.with_shards(Some(serving)).with_visible(visible, &manager);
+        let facts = pages.facts(&access, &caller, &request);
         let is_refused = request.require_complete && !skipped.is_empty();
         let mut outbox = Outbox {
             sender,
@@ -151,7 +152,9 @@ pub(super) fn start(
         };
         let answer = match is_refused {
             true => Err(SearchFailure::Incomplete(outbox.skipped.clone())),
-            false => outbox.run(LocalRun::start(&pages, Cow::Owned(request), Reader::Merger)),
+            false => {
+                outbox.run(LocalRun::start(&pages, Cow::Owned(request), facts, Reader::Merger))
+            }
         };
         outbox.end(match answer {
             Ok(response) => {

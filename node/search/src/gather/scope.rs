@@ -49,17 +49,15 @@ pub(crate) fn shards_of(
     }
     let tenant = searched_tenant(caller, &parsed);
     let mut records = look_up(state, &tenant, &names)?;
-    // Only a node that is asked can report that no pull requests are indexed.
-    if records.is_empty() && parsed.searches_pull_requests() {
+    // Only the holder of a repository can report that it lacks issues or pull requests.
+    if tenant != caller.tenant && !has_all(&records, &names) {
         return None;
     }
     if !finds_everything(state, caller) {
         // A hidden repository must look like one that does not exist. Its holder may know of newer permissions, so
         // both lead to a search of all shards.
         records.retain(|record| state.access.may_find(caller, &record.repository));
-        let found = records.iter().map(|record| record.repository.name.to_ascii_lowercase());
-        let found: HashSet<String> = found.collect();
-        if !names.iter().all(|name| found.contains(&name.to_ascii_lowercase())) {
+        if !has_all(&records, &names) {
             return None;
         }
     }
@@ -70,6 +68,12 @@ pub(crate) fn shards_of(
     let ids = parts.map(|part| part.id).chain(reached).chain(mounted);
     let shards: BTreeSet<u32> = ids.map(|id| state.manager.index().number_of(id)).collect();
     Some(shards.into_iter().collect())
+}
+
+fn has_all(records: &[Record], names: &[String]) -> bool {
+    let found = records.iter().map(|record| record.repository.name.to_ascii_lowercase());
+    let found: HashSet<String> = found.collect();
+    names.iter().all(|name| found.contains(&name.to_ascii_lowercase()))
 }
 
 /// Returns the tenant under which the catalog lists the repositories that a query searches.

@@ -138,6 +138,7 @@ pub(crate) fn add_gap(outcome: &mut SearchOutcome, gap: Gap) {
         count.relation = Relation::GreaterOrEqual;
     }
     outcome.facets.iter_mut().for_each(|facets| facets.exact = false);
+    outcome.has_exact_repositories = false;
     outcome.complete = false;
     if outcome.skipped.iter().all(|known| known.message != gap.message) {
         outcome.skipped.push(gap);

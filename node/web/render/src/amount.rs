@@ -22,6 +22,12 @@ impl Amount {
         Self { count, is_estimate: counts.estimated }
     }
 
+    pub(crate) fn of_repository(counts: &FacetCounts, value: u64) -> Self {
+        let relation =
+            if counts.whole_repositories { Relation::Eq } else { counts.facets.relation };
+        Self { count: Count { value, relation }, is_estimate: counts.estimated }
+    }
+
     pub fn is_exact(self) -> bool {
         !self.is_estimate && self.count.relation == Relation::Eq
     }

@@ -186,8 +186,9 @@ pub fn values_of(
     });
     let values: Vec<(&str, u64)> = values.collect();
     let values = if qualifier == Qualifier::Author { by_name(&values) } else { values };
-    let values = values.into_iter();
-    values.map(|(name, count)| (name.to_owned(), Amount::within(counts, count))).collect()
+    let amount =
+        if qualifier == Qualifier::Repository { Amount::of_repository } else { Amount::within };
+    values.into_iter().map(|(name, count)| (name.to_owned(), amount(counts, count))).collect()
 }
 
 struct Facet {

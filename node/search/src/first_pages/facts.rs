@@ -1,0 +1,64 @@
+//! Gathers what the engine needs to account for repositories, and cannot read from the index.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aeterna_access::Actor;
+use aeterna_index::search::CatalogFacts;
+use aeterna_node_request::search::Request;
+use aeterna_node_service::access::Access;
+use aeterna_query::About;
+use aeterna_repo::catalog::without_waiting;
+use aeterna_repo::collection::{ISSUES, collection};
+use parking_lot::Mutex;
+use tokio::runtime::Handle;
+use tokio::time::timeout;
+
+use super::FirstPages;
+
+/// Time for which searches share the names of the repositories with issues.
+const MAX_AGE: Duration = Duration::from_secs(5);
+const CATALOG_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// `None` if the catalog did not answer.
+type Names = Option<Arc<HashSet<String>>>;
+/// By tenant.
+pub(super) type NamesWithIssues = Mutex<HashMap<String, (Instant, Names)>>;
+
+impl FirstPages {
+    /// Blocks.
+    pub(crate) fn facts(&self, access: &Access, caller: &Actor, request: &Request) -> CatalogFacts {
+        let (query, mut facts) = (request.query(), CatalogFacts::default());
+        facts.stale = self.manager.stale();
+        let is_of_issues =
+            matches!(query.about(), About::Tickets(_)) && !query.about().is_of_accounts();
+        // Pull requests are in the shard of their code, but issues may be in any.
+        if is_of_issues && request.shards.is_some() {
+            let Some(names) = self.names_with_issues(&caller.tenant) else { return facts };
+            facts.companions_elsewhere = names;
+        }
+        if is_of_issues || query.searches_pull_requests() {
+            facts.code = Some(access.visible(caller, About::Code));
+        }
+        facts
+    }
+
+    fn names_with_issues(&self, tenant: &str) -> Names {
+        let mut all = self.with_issues.lock();
+        all.retain(|_, (at, _)| at.elapsed() < MAX_AGE);
+        let read = || {
+            let collection = collection(tenant, ISSUES);
+            let names = without_waiting(self.manager.catalog().names_in(&collection));
+            let names = Handle::current().block_on(async { timeout(CATALOG_TIMEOUT, names).await });
+            let names = names.ok().and_then(Result::ok);
+            if names.is_none() {
+                tracing::warn!(
+                    "the catalog does not answer; searches name no repositories without issues"
+                );
+            }
+            (Instant::now(), names.map(|names| Arc::new(HashSet::from_iter(names))))
+        };
+        all.entry(tenant.to_owned()).or_insert_with(read).1.clone()
+    }
+}

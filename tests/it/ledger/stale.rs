@@ -1,0 +1,78 @@
+//! Tests of how commands, pages and the APIs of other tools name stale and missing repositories.
+
+use serde_json::json;
+
+use crate::credentials::PLAIN;
+use crate::forges::{Forge, soon, succeeded};
+use crate::harness::{Server, ServerOptions};
+
+fn start() -> (Forge, Server) {
+    let forge = Forge::start();
+    forge.host.change_account("");
+    let settings = [PLAIN, "search.stale_after_seconds=1", "indexing.attempts=1"];
+    let server = Server::start_with(&ServerOptions::set(&settings));
+    succeeded(&server.cli(&[
+        "repo",
+        "add",
+        &forge.host.url("app/.git"),
+        "--name",
+        "acme/app",
+        "--wait",
+    ]));
+    (forge, server)
+}
+
+#[test]
+fn a_repository_is_stale_until_it_is_fetched_or_unfollowed() {
+    const NOTE: &str = "acme/app (updates have failed for ";
+    let (forge, server) = start();
+    let gate = || server.cli(&["search", "--require-complete", "\"forbidden\""]).code;
+    assert_eq!(gate(), 1);
+    forge.host.cut(true);
+    assert_ne!(server.cli(&["repo", "sync", "acme/app", "--wait"]).code, 0);
+    soon("the gate fails", || gate() == 2);
+
+    let plain = server.cli(&["search", "\"forbidden\""]);
+    assert!(plain.code == 1 && plain.stderr.contains(NOTE), "{plain:?}");
+    assert_eq!(server.search("plan", "").json()["complete"], true);
+    for target in
+        ["/api/v1/search?", "/api/v1/search/counts?by=repo&", "/search?", "/.api/search/stream?"]
+    {
+        let text = server.get(&format!("{target}q=plan")).text();
+        assert!(text.contains(NOTE), "{target}: {text}");
+    }
+    assert!(server.post("/api/search", &json!({"Q": "plan"})).text().contains(NOTE));
+    succeeded(&server.cli(&["alert", "add", "plans", "plan"]));
+    assert!(server.cli(&["alert", "events", "plans"]).stderr.contains(NOTE));
+
+    succeeded(&server.cli(&["repo", "unfollow", "acme/app"]));
+    assert_eq!(gate(), 1);
+    succeeded(&server.cli(&["repo", "follow", "acme/app"]));
+    assert_eq!(gate(), 2);
+    forge.host.cut(false);
+    succeeded(&server.cli(&["repo", "sync", "acme/app", "--wait"]));
+    assert_eq!(gate(), 1);
+}
+
+#[test]
+fn failed_repositories_are_counted_and_leave_the_numbers_of_others_exact() {
+    let (forge, server) = start();
+    for number in 10..24 {
+        server
+            .try_add(&forge.host.url(&format!("{number}.git")), &format!("lost/{number}"))
+            .unwrap();
+    }
+    soon("all have failed", || {
+        let note = server.cli(&["search", "plan"]).stderr;
+        note.contains("could not be indexed") && note.contains("lost/19 and 4 more")
+    });
+    let counts = |by: &str| server.get(&format!("/api/v1/search/counts?q=plan&by={by}")).json();
+    assert_eq!(counts("repo")["relation"], "gte");
+    assert_eq!(counts("repo")["exactValues"], true);
+    assert_eq!(counts("lang")["exactValues"], false);
+    assert_eq!(server.get("/api/v1/search/facets?q=plan").json()["wholeRepositories"], true);
+    let warns = |word: &str| {
+        server.get(&format!("/search?q={word}")).text().contains("Results may be missing")
+    };
+    assert!(!warns("plan") && warns("forbidden"));
+}
