@@ -158,9 +158,10 @@ impl Table {
             let query = format!("repo:{} {}", condition.name(), search.query());
             assert!(has_match(&all, condition) || names(&all, condition), "{query}: {all}");
             let own = ask(&query);
-            let has_none_open = own["skipped"][0]["items"][0] == "pr:open";
+            let has_none = own["skipped"][0]["items"][0] == "pr:open"
+                || own["alerts"].to_string().contains("are indexed for");
             assert!(
-                has_match(&own, condition) || names(&own, condition) || has_none_open,
+                has_match(&own, condition) || names(&own, condition) || has_none,
                 "{query}: {own}"
             );
             assert!(

@@ -1,7 +1,7 @@
 //! Explains an empty answer by its filters: one that matches nothing, several that exclude each other, or a kind of
 //! document that is not indexed.
 
-use aeterna_index::search::GapReason;
+use aeterna_index::search::{GapCause, GapReason};
 use aeterna_node_api::search::{SearchAnswer, SearchNotice, SearchResult, Span};
 use aeterna_node_api::similar::{nearest, nearest_repository};
 use aeterna_query::{
@@ -21,7 +21,12 @@ impl Advisor<'_> {
     pub(super) fn explain(&self, answer: &mut SearchAnswer) {
         let typed = self.typed();
         if let About::Tickets(kind) = typed.about() {
-            return answer.alerts.extend(self.unindexed_kind(kind));
+            let Some(notice) = self.unindexed_kind(kind) else { return };
+            // It is said of all selected repositories, so their names add nothing.
+            answer
+                .alerts
+                .retain(|alert| Some(alert.code.as_str()) != GapCause::WithoutIssues.alert_code());
+            return answer.alerts.push(notice);
         }
         if let Some(notice) = self.without_history() {
             return answer.alerts.push(notice);

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use aeterna_access::Actor;
 use aeterna_index::search::CatalogFacts;
-use aeterna_node_request::search::Request;
+use aeterna_node_request::search::{Output, Request};
 use aeterna_node_service::access::Access;
 use aeterna_query::About;
 use aeterna_repo::catalog::without_waiting;
@@ -31,8 +31,10 @@ impl FirstPages {
     pub(crate) fn facts(&self, access: &Access, caller: &Actor, request: &Request) -> CatalogFacts {
         let (query, mut facts) = (request.query(), CatalogFacts::default());
         facts.stale = self.manager.stale();
-        let is_of_issues =
-            matches!(query.about(), About::Tickets(_)) && !query.about().is_of_accounts();
+        // A page counts the issues beside each search of code, and shows no notes about them.
+        let is_of_issues = !matches!(request.output(), Output::Counts(_))
+            && matches!(query.about(), About::Tickets(_))
+            && !query.about().is_of_accounts();
         // Pull requests are in the shard of their code, but issues may be in any.
         if is_of_issues && request.shards.is_some() {
             let Some(names) = self.names_with_issues(&caller.tenant) else { return facts };

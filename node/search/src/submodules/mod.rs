@@ -158,7 +158,11 @@ pub(crate) fn name_unsearched(outcome: &mut SearchOutcome) {
     let mut names = Vec::from_iter(all.iter().map(|(name, _)| name.as_str()));
     names.sort_unstable();
     names.dedup();
-    let more = if names.len() > NAMED_REPOSITORIES { " and others" } else { "" };
+    let more = match names.len().saturating_sub(NAMED_REPOSITORIES) {
+        0 => String::new(),
+        // The engine lists only the first repositories.
+        more => format!(" and at least {more} more"),
+    };
     names.truncate(NAMED_REPOSITORIES);
     let (names, are) = (names.join(", "), if count == 1 { "is" } else { "are" });
     for alert in outcome.alerts.iter_mut().filter(|alert| alert.code == CONTENT_ELSEWHERE) {

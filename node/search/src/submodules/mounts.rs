@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use aeterna_index::RepositoryId;
-use aeterna_index::search::{Gap, GapItem, GapReason, Gitlinks, Mount, Ranked, SubmoduleStep};
-use aeterna_node_api::search::LISTED_ITEMS;
+use aeterna_index::search::{Gap, GapReason, Gitlinks, Mount, Ranked, SubmoduleStep};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::submodules::{MAX_DEPTH, resolve};
 use aeterna_query::Query;
@@ -219,8 +218,7 @@ impl Finder<'_> {
 
     fn skip(&mut self, reason: GapReason, message: &str, name: String) {
         match self.gaps.iter_mut().find(|gap| gap.message == message) {
-            Some(gap) if gap.items.len() >= LISTED_ITEMS || gap.names().any(|one| one == name) => {}
-            Some(gap) => gap.items.push(GapItem::Name(name)),
+            Some(gap) => gap.add_name(name),
             None => self.gaps.push(Gap::new(reason, message).with_names([name])),
         }
     }
