@@ -11,6 +11,10 @@ use utoipa::ToSchema;
 
 use super::time_of;
 
+/// Code of the alert for a caller whose role or token does not include searching.
+#[doc(hidden)]
+pub const NOT_PERMITTED: &str = "not-permitted";
+
 /// The identity and permissions of the caller.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]

@@ -129,6 +129,23 @@ pub struct FileBlame {
     pub commits: Vec<Commit>,
 }
 
+/// For each line of a file, the commit that last changed it, as far as the time limit allowed.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct BlameReport {
+    #[serde(flatten)]
+    pub blame: FileBlame,
+    /// Whether the time limit has left lines without a commit. Repeating the request continues the work.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unfinished: bool,
+}
+
+impl From<LineOrigins> for BlameReport {
+    fn from(blame: LineOrigins) -> Self {
+        Self { unfinished: blame.is_unfinished, blame: blame.into() }
+    }
+}
+
 impl From<LineOrigins> for FileBlame {
     fn from(blame: LineOrigins) -> Self {
         let lines = blame.lines.into_iter().map(|range| {

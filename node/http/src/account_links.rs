@@ -8,7 +8,7 @@ use aeterna_access::policy::Resource;
 use aeterna_access::{Action, Actor, SignInMethod};
 use aeterna_node_api::account_links::{AccountLink, AccountLinkList, AccountLinkRequest};
 use aeterna_node_follow::Forges;
-use aeterna_node_request::access::{Authorized, forbidden};
+use aeterna_node_request::access::{Authorized, forbidden_for};
 use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::objects;
 use aeterna_node_request::problem::Problem;
@@ -52,7 +52,7 @@ async fn tenant_for<'a>(
     }
     let object = objects::account_links(tenant, "everyone");
     by.record(&state.access, Action::ManageTokens, &object, false).await?;
-    Err(forbidden(Action::ManageTokens))
+    Err(forbidden_for(&state.access, &by.caller, Action::ManageTokens))
 }
 
 /// Returns the connections whose forges' permissions apply.
@@ -209,5 +209,5 @@ pub async fn remove(
     }
     let object = objects::account_links(tenant, principal);
     by.record(&state.access, Action::ManageTokens, &object, false).await?;
-    Err(forbidden(Action::ManageTokens))
+    Err(forbidden_for(&state.access, &by.caller, Action::ManageTokens))
 }

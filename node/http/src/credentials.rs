@@ -10,6 +10,7 @@ use aeterna_node_api::credentials::{
     Credential, CredentialChanged, CredentialList, CredentialRequest, CredentialTestRequest,
     CredentialTested, RotateRequest, SecretSource,
 };
+use aeterna_node_follow::Forges;
 use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::problem::Problem;
@@ -68,25 +69,37 @@ pub async fn list(
 ))]
 pub async fn add(
     State(state): State<Arc<ServerState>>,
+    State(forges): State<Arc<Forges>>,
     Authorized { caller, .. }: Authorized,
     Parameters(NoParameters {}): Parameters<NoParameters>,
     JsonBody(body): JsonBody<CredentialRequest>,
 ) -> Result<(StatusCode, Json<CredentialChanged>), Problem> {
     let new = new_credential(body)?;
     let added = store(&state)?.add(&caller.tenant, new, &caller.principal).await.map_err(failed)?;
-    let changed = changed(&state, &caller, added).await?;
+    let changed = changed(&state, &forges, &caller, added).await?;
     Ok((StatusCode::CREATED, changed))
 }
 
 /// Retries the repositories that the new secret may give access to.
 async fn changed(
     state: &ServerState,
+    forges: &Forges,
     caller: &aeterna_access::Actor,
     credential: Stored,
 ) -> Result<Json<CredentialChanged>, Problem> {
     let operations = state.manager.for_caller(caller);
     let retried =
         operations.retry_refused_among(&credential.given.prefix, may_find(state, caller)).await?;
+    let connections = state.manager.catalog().connections(Some(&caller.tenant)).await;
+    let folder = format!("{}/", credential.given.prefix);
+    for one in connections.map_err(aeterna_repo::ManagerError::from)? {
+        let address = aeterna_access::without_secrets(&one.url).parse::<Prefix>();
+        if one.last_error.is_some()
+            && address.is_ok_and(|address| format!("{address}/").starts_with(&folder))
+        {
+            forges.request_scan(one.id, true).await?;
+        }
+    }
     Ok(Json(CredentialChanged { credential: credential.into(), retried }))
 }
 
@@ -209,6 +222,7 @@ fn expiry_after(days: Option<u32>) -> Result<Option<OffsetDateTime>, Problem> {
 ))]
 pub async fn rotate(
     State(state): State<Arc<ServerState>>,
+    State(forges): State<Arc<Forges>>,
     Authorized { caller, .. }: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
@@ -223,7 +237,7 @@ pub async fn rotate(
         return Err(Problem::parameter("secret", "`secret` or `knownHosts` is needed"));
     }
     let rotated = store(&state)?.rotate(&caller.tenant, id_of(&id)?, replacement).await;
-    changed(&state, &caller, rotated.map_err(failed)?).await
+    changed(&state, &forges, &caller, rotated.map_err(failed)?).await
 }
 
 /// Removes a credential. Repositories that were fetched with it stay.

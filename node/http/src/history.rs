@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use aeterna_access::Actor;
 use aeterna_node_admission::{Admission, Permit};
-use aeterna_node_api::history::{FileBlame, FileHistory};
+use aeterna_node_api::history::{BlameReport, FileHistory};
 use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::{ForwardingErrors, Problem};
@@ -97,7 +97,7 @@ pub async fn history(
 /// Shows the commit of each line of a file, across renames, within a time limit of a few seconds.
 #[utoipa::path(get, path = "/api/v1/repos/{id}/blame", tag = "repositories", operation_id = "file_blame",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), PathParameters), responses(
-    (status = 200, body = FileBlame),
+    (status = 200, body = BlameReport),
     (status = 400, description = "The path is outside of the repository, or is not a file"),
     (status = 404),
     (status = 422, description = "The file is too large"),
@@ -109,7 +109,7 @@ pub async fn blame(
     by: Authorized,
     Path(id): Path<String>,
     Parameters(parameters): Parameters<PathParameters>,
-) -> Result<Json<FileBlame>, Problem> {
+) -> Result<Json<BlameReport>, Problem> {
     let repository = by.repository(&state, &id).await?;
     let (path, revision) = parameters.file()?;
     let _permit = histories.take(&by.caller).await?;

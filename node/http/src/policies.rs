@@ -59,6 +59,9 @@ pub async fn show(
     if parameters.version == Some(0) {
         return Ok(Json(builtin()));
     }
+    if let (None, Some(documents)) = (parameters.version, state.access.policy_files()) {
+        return Ok(Json(Policies { documents, ..builtin() }));
+    }
     let stored = state.manager.catalog().policies(parameters.version).await;
     match (stored.map_err(ManagerError::from)?, parameters.version) {
         (Some(set), _) => Ok(Json(set.into())),

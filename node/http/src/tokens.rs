@@ -10,7 +10,7 @@ use aeterna_access::{Action, Actor, Memberships, Scope, SignInMethod};
 use aeterna_node_api::access::{
     CreatedToken, Me, SignOutCounts, SignOutRequest, Token, TokenList, TokenRequest,
 };
-use aeterna_node_request::access::{Authorized, forbidden};
+use aeterna_node_request::access::{Authorized, forbidden_for};
 use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::objects;
 use aeterna_node_request::problem::Problem;
@@ -130,7 +130,7 @@ pub async fn create(
     if is_elsewhere || exceeds_caller(caller, &new) && !manages(&state, caller) {
         let object = objects::token(None, &new.tenant, &new.principal, &new.roles);
         by.record(&state.access, Action::ManageTokens, &object, false).await?;
-        return Err(forbidden(Action::ManageTokens));
+        return Err(forbidden_for(&state.access, caller, Action::ManageTokens));
     }
     for role in new.roles.difference(&caller.memberships().roles) {
         state.access.check_role(role).map_err(|detail| Problem::parameter("roles", detail))?;
@@ -300,7 +300,7 @@ pub async fn sign_out(
     )
     .await?;
     if !is_allowed {
-        return Err(forbidden(Action::ManageTokens));
+        return Err(forbidden_for(&state.access, &by.caller, Action::ManageTokens));
     }
     if request.principal.is_empty() {
         return Err(Problem::parameter("principal", "`principal` is empty; name a person"));

@@ -15,7 +15,7 @@ use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::{Flag, Purpose, Request};
 use aeterna_query::Query;
 
-use crate::advice::{advise, explain_question};
+use crate::advice::{advise, explain_question, omitted};
 use crate::answer::Collected;
 pub use crate::compat::entry::*;
 use crate::pasted::{Pasted, recognise, shortened, shortened_alert};
@@ -149,7 +149,9 @@ impl Search<'_> {
         self.name_repositories(&mut skipped);
         skipped.iter_mut().for_each(|one| one.items.truncate(LISTED_ITEMS));
         let completeness = Completeness::from(&response);
-        let answer = SearchAnswer::from_outcome(response, self.shards());
+        let offer = omitted::offer(&self.request.query(), &response.skipped);
+        let mut answer = SearchAnswer::from_outcome(response, self.shards());
+        answer.alerts.extend(offer.filter(|_| self.request.is_first_page()));
         let is_text = answer.alerts.iter().any(|alert| alert.code == SEARCHED_AS_TEXT);
         let text = as_text(&self.request.query()).filter(|_| is_text);
         let query = Some(text.unwrap_or_else(|| self.request.query()).to_string());

@@ -12,7 +12,7 @@ use aeterna_access::policy::Resource;
 use aeterna_access::{Action, Actor, Scope};
 use aeterna_node_alerts::evaluation::check_query;
 use aeterna_node_api::alerts::{AlertList, SavedAlert};
-use aeterna_node_request::access::{Authorized, check_scope, forbidden};
+use aeterna_node_request::access::{Authorized, check_scope, forbidden_for};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::state::ServerState;
@@ -179,7 +179,7 @@ pub async fn list(
 ) -> Result<Json<AlertList>, Problem> {
     let owner = match parameters.all {
         Some(true) if is_administrator(&state, &caller) => None,
-        Some(true) => return Err(forbidden(Action::ManageTokens)),
+        Some(true) => return Err(forbidden_for(&state.access, &caller, Action::ManageTokens)),
         _ => check_scope(&caller, Scope::Search).map(|()| Some(&*caller.principal))?,
     };
     let catalog = state.manager.catalog();

@@ -21,6 +21,7 @@ mod proxy;
 mod readers;
 mod rechecks;
 mod replay;
+mod roles;
 mod sessions;
 mod settings;
 mod sign_in;

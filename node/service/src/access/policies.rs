@@ -38,6 +38,8 @@ struct Version {
 pub struct Policies {
     source: PolicySource,
     now: RwLock<Arc<PolicyEvaluator>>,
+    /// The documents in force, if they come from files. The files may since have become invalid.
+    files: Mutex<Option<BTreeMap<String, String>>>,
     version: Mutex<Version>,
     /// The newest version that may belong to a series of changes, and the time at which it was
     /// first seen.
@@ -95,8 +97,10 @@ impl Policies {
         log_missing_sets(&missing);
         let now = RwLock::new(Arc::new(policies));
         let unsettled = Mutex::new((version, Instant::now()));
+        let files = Mutex::new(documents.filter(|_| matches!(source, PolicySource::Path(_))));
         Ok(Self {
             source,
+            files,
             now,
             version: Mutex::new(Version { rewinds, number: version }),
             unsettled,
@@ -158,6 +162,7 @@ impl Policies {
             log_missing_sets(&missing);
         }
         self.set(Version { rewinds, number: version }, Arc::new(policies));
+        *self.files.lock() = documents.filter(|_| matches!(self.source, PolicySource::Path(_)));
         Ok(())
     }
 
@@ -382,6 +387,23 @@ impl Access {
             PolicySource::Catalog => Ok(&control.policies),
             PolicySource::Path(path) => Err(PolicyChangeError::FromFiles(path.clone())),
         }
+    }
+
+    /// Returns the documents in force if they come from files.
+    #[doc(hidden)]
+    pub fn policy_files(&self) -> Option<BTreeMap<String, String>> {
+        self.control.as_ref()?.policies.files.lock().clone()
+    }
+
+    /// Returns why people should not edit the policies on this server, if so.
+    #[doc(hidden)]
+    pub async fn policies_read_only(&self) -> Result<Option<String>, PolicyChangeError> {
+        if let Err(reason) = self.stored_policies() {
+            return Ok(Some(reason.to_string()));
+        }
+        let newest = self.manager.catalog().policy_versions(None, 1).await?.pop();
+        let reason = "OPAL has stored the newest version, and would overwrite a change; change the policies in its git repository";
+        Ok(newest.filter(may_be_incomplete).map(|_| reason.to_owned()))
     }
 
     /// Returns `None` without access control.

@@ -1,0 +1,38 @@
+//! Tells callers what they lack for an action. The answers depend on no resource, and so reveal none.
+
+use aeterna_access::caller::{ADMINISTRATOR, DEVELOPER, LEAD, OPERATOR};
+use aeterna_access::policy::{Holder, Permission};
+use aeterna_access::{Action, Actor};
+
+use super::Access;
+
+impl Access {
+    /// Returns a clause that names the missing role or scope, if the caller may perform an action on no resource.
+    /// It names only built-in roles, because the others are known only to those who may read the policies.
+    #[doc(hidden)]
+    pub fn missing_role(&self, caller: &Actor, action: Action) -> Option<String> {
+        let policies = self.control_of(caller).filter(|_| !caller.is_visitor())?.policies.now();
+        if caller.scopes.as_ref().is_some_and(|scopes| !scopes.contains(&action.scope())) {
+            return Some(format!("it needs a token with the scope `{}`", action.scope().as_str()));
+        }
+        if policies.has_permit_for(caller, action) {
+            return None;
+        }
+        let is_allowed = |role: &&str| {
+            let holder = Holder::Role((*role).to_owned());
+            policies.permission(&caller.tenant, &holder, action) != Permission::None
+        };
+        let roles = [DEVELOPER, LEAD, ADMINISTRATOR, OPERATOR].into_iter().filter(is_allowed);
+        Some(match roles.collect::<Vec<_>>().join("` or `").as_str() {
+            "" => "it needs another role or group".to_owned(),
+            roles => format!("it needs the role `{roles}`"),
+        })
+    }
+
+    /// Returns the reason why a caller finds nothing, whichever repositories the server has.
+    #[doc(hidden)]
+    pub fn search_refusal(&self, caller: &Actor) -> Option<String> {
+        let missing = self.missing_role(caller, Action::SearchRepository)?;
+        Some(format!("you may not search or list repositories: {missing}"))
+    }
+}
