@@ -152,7 +152,7 @@ async function throughImplementations(page) {
 
   // The next file keeps the panel, its filters and the widths.
   await section.locator('a:has-text("Job8")').click();
-  await page.waitForURL(/Job8\.java#L3$/);
+  await page.waitForURL(/Job8\.java\?uses=run&.*#L3$/);
   await page.waitForSelector('#panel [aria-current]:has-text("Job8")');
   assert.deepEqual(await classes(), ['Job1', 'Job8']);
   assert.deepEqual([await width('#tree'), await width('#panel')], [tree + 50, panel + 24]);
@@ -160,6 +160,21 @@ async function throughImplementations(page) {
   await page.evaluate(() => new Promise((done) => { requestAnimationFrame(done); }));
   await page.locator('#tree-handle').press('Enter');
   assert.equal(await width('#tree'), tree);
+
+  // The address alone opens the panel, after a reload and on the way back.
+  await page.reload();
+  await section.getByText('12 lines in 12 files').waitFor();
+  await page.goBack();
+  await page.waitForURL(/Job\.java\?uses=run&at=\d+\.\d+$/);
+  await section.waitFor();
+  await page.click('#panel > button');
+  await page.waitForURL(/Job\.java$/);
+
+  for (const lines of ['#L400-402', '#L400C3-L402C9']) {
+    await page.goto(`${shop}/file/src/long.rs?uses=x&via=owner/shop/-/raw/src/cart.rs${lines}`);
+    await page.waitForSelector('#L402.on');
+    assert.equal(await page.locator('#panel').count(), 0);
+  }
 }
 
 async function onPhone(page) {

@@ -128,15 +128,43 @@ for (const button of $$('[data-copy]')) {
   });
 }
 
+// Browsers do not send the fragment of an address, so the sign-in has to carry it.
+$('#sign-in')?.addEventListener('click', ({ target }) => { target.hash = location.hash; });
+const destination = $('.sign-in [name=to]');
+if (destination && !destination.value.includes('#')) {
+  destination.value += location.hash;
+  for (const link of $$('.sign-in a[href*="/auth/start?to="]')) link.href += encodeURIComponent(location.hash);
+}
+
+// The caret starts at the error in a policy.
+for (const field of $$('[data-wrong-line]')) {
+  const lines = field.value.split('\n').slice(0, field.dataset.wrongLine);
+  const start = [...lines.pop()].slice(0, field.dataset.wrongColumn - 1).join('');
+  const at = [...lines, start].join('\n').length;
+  field.setSelectionRange(at, at);
+  field.scrollTop = lines.length * parseFloat(getComputedStyle(field).lineHeight) - field.clientHeight / 2;
+}
+
+/** Replaces the content of the page. The focus moves to the control that corresponds to the one that had it. */
+function replaceMain(nodes) {
+  const focused = $('#main :focus');
+  const keyOf = (one) => [one.id, one.getAttribute('href') ?? one.ariaLabel ?? one.textContent, one.form?.getAttribute('action')].join();
+  const alike = () => (focused ? $$(`#main ${focused.localName}`).filter((one) => keyOf(one) === keyOf(focused)) : []);
+  const at = alike().indexOf(focused);
+  $('#main').replaceChildren(...nodes);
+  if (focused) (alike()[at] ?? $('#main')).focus({ preventScroll: true });
+}
+
 // Live pages refresh themselves, except while a form on them is in use.
 if ('live' in document.body.dataset) {
   const fetchPage = latest();
-  const isInUse = () => $('#main :is(input, select):focus') || $('#main details[open]')
-    || $$('#main input').some((input) => input.value !== input.defaultValue) || $('.timeline')?.scrollTop;
+  const isInUse = () => $('#main :is(input, select, textarea):focus') || $('#main details[open]')
+    || $$('#main :is(input, textarea)').some((field) => field.value !== field.defaultValue || field.checked !== field.defaultChecked)
+    || $('.timeline')?.scrollTop;
   const refresh = async () => {
     const page = new DOMParser().parseFromString(await fetchPage(location.href), 'text/html');
     if (isInUse()) return;
-    $('#main').replaceChildren(...$('#main', page).childNodes);
+    if (!$('#main').isEqualNode($('#main', page))) replaceMain($('#main', page).childNodes);
     if (!('live' in page.body.dataset)) clearInterval(timer);
   };
   const showOutdated = () => {

@@ -1,5 +1,5 @@
 // The panel with the definitions and uses of a name. reader.js opens it with the event `lookup`.
-/* global $, $$, isPlain, make -- from app.js */
+/* global $, $$, home, isPlain, make -- from app.js */
 export {};
 
 /** Number of files that a section shows until all are asked for. */
@@ -10,6 +10,8 @@ const EAGER_PAGES = 1;
 const FILTERED_PAGES = 10;
 /** The key under which the panel is passed to the next page. */
 const CARRIED = 'reader.panel';
+/** The parameters of a page's address that describe its panel. */
+const PARAMETERS = ['uses', 'at', 'via'];
 
 const code = $('.reader .code');
 const content = make('div', {});
@@ -17,11 +19,52 @@ const closer = make('button', { className: 'plain', ariaLabel: 'Close', onclick:
 const panel = make('aside', { id: 'panel', className: 'side', tabIndex: -1, ariaLabel: 'Definitions and uses' }, closer, content);
 let requests = new AbortController();
 let state = { path: '', hidesTests: false, pages: 0 };
+/** The address of the lookup that the panel shows. */
+let current;
 
 const failure = (error) => make('p', { className: 'error' }, `The request failed: ${error.message}`);
 const pathOf = (file) => file.firstChild.title;
 const isFiltered = () => state.hidesTests || state.path.trim() !== '';
 const parsed = (html) => $('.name', new DOMParser().parseFromString(html, 'text/html'));
+
+/** Returns an address with the parameters for a lookup, or without any. `via` names the lookup's file if that is another. */
+function withLookup(link, lookup, isSameFile = true) {
+  const url = new URL(link);
+  for (const name of PARAMETERS) url.searchParams.delete(name);
+  if (!lookup) return url;
+  const { pathname, searchParams } = new URL(lookup);
+  const { q, rev, line, column } = Object.fromEntries(searchParams);
+  url.searchParams.set('uses', q);
+  if (line) url.searchParams.set('at', `${line}.${column}`);
+  if (!isSameFile || pathname !== $('#lookup').pathname || rev !== code.dataset.revision) {
+    url.searchParams.set('via', pathname.slice(`${home}r/`.length) + (rev ? `?${new URLSearchParams({ rev })}` : ''));
+  }
+  return url;
+}
+
+/** Returns the lookup that the page's address names. Anyone can write an address, so it may only lead to the page of a name. */
+function lookupInAddress() {
+  const { uses, at, via } = Object.fromEntries(new URLSearchParams(location.search));
+  if (!code || !uses) return undefined;
+  const url = new URL(via ? `${home}r/${via}` : $('#lookup').href, location.href);
+  if (!url.pathname.startsWith(`${home}r/`) || !url.pathname.split('/-/')[1]?.startsWith('name/')) return undefined;
+  const [, line, column] = /^(\d+)\.(\d+)$/.exec(at ?? '') ?? [];
+  const rev = via ? url.searchParams.get('rev') ?? '' : code.dataset.revision;
+  url.search = String(new URLSearchParams({ rev, q: uses, ...(line ? { line, column } : {}) }));
+  return url.href;
+}
+
+function showInAddress(lookup) {
+  history.replaceState(history.state, '', withLookup(location.href, lookup));
+  current = lookupInAddress();
+}
+
+function followAddress() {
+  const url = lookupInAddress();
+  if (url === current) return;
+  if (url) open({ url, takesFocus: false });
+  else close();
+}
 
 async function load(link, part) {
   const [url, { signal }] = [new URL(link), requests];
@@ -31,6 +74,7 @@ async function load(link, part) {
   if (response.redirected) location.reload();
   if (response.status === 410) throw new Error('the index has changed; click the name again');
   if (!response.ok) throw new Error((await response.json()).detail);
+  if (!response.headers.get('content-type')?.startsWith('text/html')) throw new Error('the answer is not a page');
   const html = await response.text();
   signal.throwIfAborted();
   return parsed(html);
@@ -39,6 +83,7 @@ async function load(link, part) {
 function close() {
   requests.abort();
   if (panel.contains(document.activeElement)) code.focus({ preventScroll: true });
+  showInAddress();
   panel.remove();
   content.replaceChildren();
   CSS.highlights?.delete('uses');
@@ -133,6 +178,7 @@ async function open({ url, takesFocus }) {
   requests.abort();
   requests = new AbortController();
   state.pages = 0;
+  showInAddress(url);
   if (!panel.isConnected) $('.reader').append(panel);
   if (takesFocus) panel.focus({ preventScroll: true });
   panel.ariaBusy = true;
@@ -158,11 +204,15 @@ function follow(link, click) {
     link.focus({ preventScroll: true });
     return;
   }
+  if (!link.pathname.includes('/-/file/')) return;
+  const to = withLookup(link.href, current, false).href;
   try {
-    sessionStorage.setItem(CARRIED, JSON.stringify({ to: link.href, html: content.innerHTML, top: panel.scrollTop, state }));
+    sessionStorage.setItem(CARRIED, JSON.stringify({ to, html: content.innerHTML, top: panel.scrollTop, state }));
   } catch (error) {
     console.warn('the panel cannot be kept for the next page', error);
   }
+  click.preventDefault();
+  location.assign(to);
 }
 
 function restore() {
@@ -177,6 +227,7 @@ function restore() {
   const page = parsed(carried.html);
   for (const later of $$('.later', page)) later.ariaBusy = null;
   ({ state } = carried);
+  current = lookupInAddress();
   $('.reader').append(panel);
   fill(page);
   panel.scrollTop = carried.top;
@@ -210,4 +261,6 @@ panel.addEventListener('input', ({ target }) => {
 });
 
 addEventListener('lookup', (/** @type {any} */ { detail }) => (detail ? open(detail) : close()));
+addEventListener('popstate', followAddress);
 restore();
+followAddress();

@@ -232,10 +232,10 @@ if (code?.matches('.blamed')) {
   new ResizeObserver(pin).observe(code);
 }
 
-// Lines and ranges: #L10-L20.
+// Lines and ranges: #L10-L20, GitLab's #L10-20, and GitHub's #L10C5-L20C8.
 
 function selectedLines() {
-  const [, first, last] = /^#L(\d+)(?:-L(\d+))?$/.exec(location.hash) ?? [];
+  const [, first, last] = /^#L(\d+)(?:C\d+)?(?:-L?(\d+)(?:C\d+)?)?$/.exec(location.hash) ?? [];
   return first ? [Number(first), Number(last ?? first)].sort((a, b) => a - b) : [];
 }
 
@@ -335,7 +335,7 @@ if (code) {
   addEventListener('hashchange', () => {
     $$(':popover-open').forEach((popup) => popup.hidePopover());
     markLines();
-    if (location.hash.includes('-')) showLines();
+    if (/[-C]/.test(location.hash)) showLines();
   });
   markLines();
   const [visit] = performance.getEntriesByType('navigation');
