@@ -19,7 +19,7 @@ use super::files::{FileParameters, tool};
 use super::frame::Html;
 use super::scope::{self, Scope, literal};
 use super::visitor::Visitor;
-use super::{filters, fuzzy, links};
+use super::{fuzzy, links};
 
 const MAX_LISTED: usize = 40;
 /// Maximum number of candidate paths from one search.

@@ -14,6 +14,7 @@ use aeterna_node_api::repos::RepositoryList;
 use aeterna_node_request::problem::Problem;
 use aeterna_repo::ManagerError;
 use askama::Template;
+use axum::extract::{Path, RawQuery};
 use axum::http::{HeaderValue, Method, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use uuid::Uuid;
@@ -70,7 +71,10 @@ struct ForgesPage {
     connections: Vec<ConnectionReport>,
     /// Number of repositories that are fetched or indexed, or wait for that.
     busy: usize,
-    takes_token: bool,
+    /// What the visitor lacks to store a token.
+    lacks: Option<String>,
+    /// Whether the visitor has just asked for a sync, and waits for its outcome.
+    is_watching: bool,
     takes_http: bool,
     form: ConnectForm,
     draft: Draft,
@@ -93,11 +97,30 @@ struct PreviewPage<'a> {
     replaces: Option<String>,
 }
 
-pub async fn list(visitor: Visitor) -> Result<Response, Problem> {
-    shown(&visitor, ConnectForm::default(), Draft::default()).await
+pub async fn list(visitor: Visitor, RawQuery(query): RawQuery) -> Result<Response, Problem> {
+    let is_watching = query.as_deref() == Some("watch");
+    shown(&visitor, ConnectForm::default(), Draft::default(), is_watching).await.map_err(|mut problem| {
+        if problem.body().status == 403 && visitor.may(Action::ManageCredentials) {
+            let share = "; you can store the forge's token for a colleague with `aeterna credential add`";
+            let detail = problem.detail().trim_end_matches("; ask an administrator").to_owned();
+            problem.body_mut().detail = detail + share;
+        }
+        problem
+    })
 }
 
-async fn shown(visitor: &Visitor, form: ConnectForm, draft: Draft) -> Result<Response, Problem> {
+pub async fn sync(visitor: Visitor, Path(id): Path<String>) -> Result<Response, Problem> {
+    let id = Uuid::parse_str(&id).map_err(|_| nothing())?;
+    visitor.act(Method::POST, &format!("/api/v1/connections/{id}/sync")).await?;
+    Ok(Redirect::to("/forges?watch").into_response())
+}
+
+async fn shown(
+    visitor: &Visitor,
+    form: ConnectForm,
+    draft: Draft,
+    is_watching: bool,
+) -> Result<Response, Problem> {
     let ConnectionReports { mut connections, .. } = visitor.get("/api/v1/connections").await?;
     // The URL of a list may have a token as a parameter.
     for one in &mut connections {
@@ -113,14 +136,14 @@ async fn shown(visitor: &Visitor, form: ConnectForm, draft: Draft) -> Result<Res
             && (one.listed_at.is_none() || one.added + one.failed < one.repositories)
     };
     let is_adding = connections.iter().any(|one| is_adding(&one.connection));
-    let is_live = !draft.is_refused() && (busy > 0 || is_adding);
+    let is_live = !draft.is_refused() && (busy > 0 || is_adding || is_watching);
     let frame = visitor.frame("Forges").at("/forges").live(is_live);
-    let takes_token = visitor.may(Action::ManageCredentials);
+    let lacks = visitor.lacks(Action::ManageCredentials);
     let takes_http = visitor.state.config.allow_http;
     page_with_status(
         draft.status(),
         &frame,
-        &ForgesPage { connections, busy, takes_token, takes_http, form, draft },
+        &ForgesPage { connections, busy, lacks, is_watching, takes_http, form, draft },
     )
 }
 
@@ -135,7 +158,7 @@ pub async fn connect(visitor: Visitor, Form(form): Form<ConnectForm>) -> Result<
         Err(problem) => {
             let url = without_secrets(&form.url);
             let draft = Draft::refused(problem, &[("url", &url), ("branches", &form.branches)])?;
-            shown(&visitor, form, draft).await
+            shown(&visitor, form, draft, false).await
         }
     }
 }
@@ -199,5 +222,7 @@ async fn save(
     if let (Err(_), Some(id)) = (&connected, added) {
         visitor.act(Method::DELETE, &format!("/api/v1/credentials/{id}")).await?;
     }
-    connected.map(|_| Redirect::to("/forges").into_response())
+    // An earlier error stays until the forge has been asked again.
+    let list = if connected?.last_error.is_some() { "/forges?watch" } else { "/forges" };
+    Ok(Redirect::to(list).into_response())
 }

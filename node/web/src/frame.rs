@@ -196,18 +196,48 @@ pub fn html(body: impl IntoResponse) -> Response {
     response
 }
 
+/// The fields of a form, with line feeds in place of the CR LF that browsers send.
 pub struct Form<T>(pub T);
 
 impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Form<T> {
     type Rejection = Problem;
 
     async fn from_request(request: Request, state: &S) -> Result<Self, Problem> {
-        match axum::Form::<T>::from_request(request, state).await {
-            Ok(axum::Form(fields)) => Ok(Self(fields)),
-            Err(rejection) => {
-                Err(Problem::new(rejection.status(), "invalid-form", rejection.body_text()))
-            }
-        }
+        let Fields(fields) = Fields::from_request(request, state).await?;
+        let text = serde_urlencoded::to_string(fields).map_err(|_| Problem::internal())?;
+        serde_urlencoded::from_str(&text).map(Self).map_err(|error| {
+            let detail = format!("the form cannot be read: {error}");
+            Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "invalid-form", detail)
+        })
+    }
+}
+
+/// Like [`Form`], for fields whose names repeat or vary.
+pub struct Fields(pub Vec<(String, String)>);
+
+impl<S: Send + Sync> FromRequest<S> for Fields {
+    type Rejection = Problem;
+
+    async fn from_request(request: Request, state: &S) -> Result<Self, Problem> {
+        let form = axum::Form::<Vec<(String, String)>>::from_request(request, state).await;
+        let axum::Form(fields) = form.map_err(|rejection| {
+            Problem::new(rejection.status(), "invalid-form", rejection.body_text())
+        })?;
+        Ok(Self(
+            fields.into_iter().map(|(name, value)| (name, value.replace("\r\n", "\n"))).collect(),
+        ))
+    }
+}
+
+impl Fields {
+    /// Returns the trimmed values of all fields with a name.
+    pub fn all(&self, wanted: &str) -> Vec<&str> {
+        self.0.iter().filter(|(name, _)| name == wanted).map(|(_, value)| value.trim()).collect()
+    }
+
+    /// Returns the trimmed value of a field; empty if it is missing.
+    pub fn text(&self, name: &str) -> &str {
+        self.all(name).first().copied().unwrap_or_default()
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::fmt::Write;
 
-use aeterna_node_api::history::{Commit, FileBlame, FileHistory, PreviousLine};
+use aeterna_node_api::history::{BlameReport, Commit, FileBlame, FileHistory, PreviousLine};
 use aeterna_node_api::repos::Repository;
 use aeterna_node_request::problem::Problem;
 use askama::Template;
@@ -182,28 +182,48 @@ async fn history_across_renames(visitor: &Visitor, asked: &str) -> Result<FileHi
     }
 }
 
-/// Returns the blame column: the last line and the annotation of each run of lines that one commit has changed.
+/// The blame column.
+#[derive(Default)]
+pub struct Origins {
+    /// The last line and the annotation of each run of lines that one commit has changed.
+    pub runs: Vec<(usize, Html)>,
+    /// Why some lines have no commit.
+    pub note: Option<&'static str>,
+}
+
 pub async fn origins(
     visitor: &Visitor,
     name: &str,
     path: &[u8],
     revision: &str,
-) -> Result<Vec<(usize, Html)>, Problem> {
+) -> Result<Origins, Problem> {
     let asked = links::api(name, &format!("/blame{}", links::api_path(path, revision)));
-    let FileBlame { lines, commits } = visitor.get(&asked).await?;
+    let BlameReport { blame: FileBlame { lines, commits }, unfinished, .. } =
+        visitor.get(&asked).await?;
+    let (unknown, reason) = match unfinished {
+        true => (
+            "not found yet",
+            "Time ran out before every line had its commit. Reload the page to continue from there.",
+        ),
+        false => (
+            "unknown",
+            "Some lines have no commit: the server lacks older commits, as in a shallow clone, or a version is too large to compare.",
+        ),
+    };
+    let note = lines.iter().any(|run| run.commit.is_none()).then_some(reason);
     let commits: HashMap<&str, &Commit> = commits.iter().map(|one| (&*one.id, one)).collect();
     let (mut origins, now) = (Vec::new(), OffsetDateTime::now_utc());
     for part in lines {
         let commit = part.commit.and_then(|id| commits.get(&*id));
         let entry = match commit {
             Some(commit) => origin(name, commit, part.previous.as_ref(), now),
-            None => Html("unknown".to_owned()),
+            None => Html(unknown.to_owned()),
         };
         let class = commit.and_then(|commit| age_class(commit, now)).unwrap_or_default();
         let entry = Html(format!("<div class=\"beside {class}\">{entry}</div>"));
         origins.push((part.last as usize, entry));
     }
-    Ok(origins)
+    Ok(Origins { runs: origins, note })
 }
 
 fn age_class(commit: &Commit, now: OffsetDateTime) -> Option<String> {

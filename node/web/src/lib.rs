@@ -25,6 +25,7 @@
 mod accounts;
 mod alerts;
 mod assets;
+mod attention;
 mod audit;
 mod branches;
 mod charts;
@@ -52,6 +53,7 @@ mod names;
 mod notices;
 mod open_search;
 mod overview;
+mod person;
 mod phrase;
 mod places;
 mod policies;
@@ -129,6 +131,7 @@ pub fn pages(api: Router, state: &Arc<ServerState>, manual: &'static [Page]) -> 
         .route("/sets/delete", post(saved::delete_set))
         .route("/sets/default", post(saved::make_default))
         .route("/repositories", get(repositories::list).post(repositories::add))
+        .route("/disk", get(repositories::disk))
         .route("/r/{*path}", get(files::get).post(repositories::change))
         .route("/requests", get(requests::list).post(requests::create))
         .route("/requests/{id}", get(requests::show).post(requests::decide))
@@ -146,8 +149,10 @@ pub fn pages(api: Router, state: &Arc<ServerState>, manual: &'static [Page]) -> 
         .route("/credentials/{id}", post(credentials::change))
         .route("/forges", get(forges::list).post(forges::connect))
         .route("/forges/{id}", get(forges::change::show).post(forges::change::submit))
+        .route("/forges/{id}/sync", post(forges::sync))
         .route("/forges/{id}/remove", get(forges::remove::ask).post(forges::remove::submit))
-        .route("/policies", get(policies::show))
+        .route("/policies", get(policies::show).post(policies::try_in_force))
+        .route("/policies/edit", get(policies::edit::show).post(policies::edit::submit))
         .route("/audit", get(audit::list))
         .route("/cluster", get(cluster::show))
         .layer(admit);

@@ -1,5 +1,9 @@
-//! The page with the access policies in force and their versions.
+//! The page with the access policies and their versions. [`edit`] changes them, and `trial` shows what a person finds.
 
+pub mod edit;
+mod trial;
+
+use aeterna_access::Action;
 use aeterna_node_api::access::{Policies, PolicyVersion, PolicyVersionList};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
@@ -8,41 +12,88 @@ use askama::Template;
 use axum::response::Response;
 use serde::Deserialize;
 
-use super::frame::page;
+use self::trial::Trial;
+use super::frame::{Fields, page};
+use super::person::PersonForm;
 use super::text;
 use super::visitor::Visitor;
 
-/// Without a version, the newest is shown.
+const POLICIES: &str = "/api/v1/policies";
+
 #[derive(Debug, Default, Deserialize)]
 pub struct PolicyParameters {
+    /// Without a version, the newest is shown.
     version: Option<u64>,
+    /// The version that the visitor has just saved.
+    saved: Option<u64>,
 }
 
 #[derive(Template)]
-#[template(path = "policies_page.html")]
+#[template(path = "policies.html")]
 struct PoliciesPage {
     policies: Policies,
-    versions: Vec<(PolicyVersion, String)>,
+    /// Empty for policies from files.
+    versions: Vec<PolicyVersion>,
+    is_from_files: bool,
+    is_newest: bool,
+    is_saved: bool,
+    /// Why the visitor cannot edit the policies.
+    read_only: Option<String>,
     /// Warnings about the policies in force, whichever version is shown.
     warnings: Vec<String>,
+    person: PersonForm,
+    repository: String,
+    trial: Option<Trial>,
+}
+
+async fn read(visitor: &Visitor, version: Option<u64>) -> Result<Policies, Problem> {
+    let version = version.map(|version| format!("?version={version}")).unwrap_or_default();
+    visitor.get(&format!("{POLICIES}{version}")).await
+}
+
+impl PoliciesPage {
+    async fn load(visitor: &Visitor, wanted: PolicyParameters) -> Result<Self, Problem> {
+        let access = &visitor.state.access;
+        let is_from_files = access.is_on() && access.policy_version().is_none();
+        let policies = read(visitor, wanted.version.filter(|_| !is_from_files)).await?;
+        let versions = match is_from_files {
+            true => Vec::new(),
+            false => visitor.get::<PolicyVersionList>("/api/v1/policies/versions").await?.versions,
+        };
+        let warnings = match access.policies_in_force() {
+            Some(in_force) => policy_warnings(&visitor.state, &visitor.caller, &in_force).await?,
+            None => Vec::new(),
+        };
+        let read_only = access.policies_read_only().await?;
+        Ok(Self {
+            is_newest: versions
+                .first()
+                .is_none_or(|newest| newest.version == policies.version.version),
+            is_saved: wanted.saved == Some(policies.version.version),
+            policies,
+            versions,
+            is_from_files,
+            read_only: read_only.or_else(|| visitor.lacks(Action::ChangePolicies)),
+            warnings,
+            person: PersonForm::new(visitor),
+            repository: String::new(),
+            trial: None,
+        })
+    }
 }
 
 pub async fn show(
     visitor: Visitor,
     Parameters(wanted): Parameters<PolicyParameters>,
 ) -> Result<Response, Problem> {
-    let version = wanted.version.map(|version| format!("?version={version}")).unwrap_or_default();
-    let asked = format!("/api/v1/policies{version}");
-    let (policies, PolicyVersionList { versions }) =
-        tokio::try_join!(visitor.get(&asked), visitor.get("/api/v1/policies/versions"))?;
-    let timed = |version: PolicyVersion| {
-        let at = version.created_at.as_deref().map(text::time).unwrap_or_default();
-        (version, at)
-    };
-    let versions = versions.into_iter().map(timed).collect();
-    let warnings = match visitor.state.access.policies_in_force() {
-        Some(in_force) => policy_warnings(&visitor.state, &visitor.caller, &in_force).await?,
-        None => Vec::new(),
-    };
-    page(&visitor.frame("Policies").at("/policies"), &PoliciesPage { policies, versions, warnings })
+    let shown = PoliciesPage::load(&visitor, wanted).await?;
+    page(&visitor.frame("Policies").at("/policies"), &shown)
+}
+
+pub async fn try_in_force(visitor: Visitor, fields: Fields) -> Result<Response, Problem> {
+    let mut shown = PoliciesPage::load(&visitor, PolicyParameters::default()).await?;
+    shown.person = PersonForm::read(&visitor, &fields);
+    shown.repository = fields.text("repository").to_owned();
+    shown.trial = Some(trial::run(&visitor, &shown.person, &shown.repository, None).await?);
+    page(&visitor.frame("Policies").at("/policies"), &shown)
 }

@@ -1,17 +1,19 @@
 //! The pages for repository requests and their approval.
 
 use aeterna_access::{Action, without_secrets};
+use aeterna_node_api::repos::RepositoryReport;
 use aeterna_node_api::requests::{CreateRequest, DecisionRequest, RepositoryRequest, RequestList};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use askama::Template;
 use axum::extract::Path;
+use axum::http::Method;
 use axum::response::{IntoResponse, Redirect, Response};
 use serde::Deserialize;
 
 use super::draft::Draft;
 use super::frame::{Form, Pages, page_with_status};
-use super::repositories::nothing;
+use super::repositories::{RepositoryView, nothing};
 use super::visitor::Visitor;
 use super::{links, text};
 
@@ -29,17 +31,14 @@ struct RequestView {
     link: String,
     at: String,
     decided_at: String,
-    repository: Option<(String, String)>,
 }
 
 impl From<RepositoryRequest> for RequestView {
     fn from(about: RepositoryRequest) -> Self {
-        let repository = about.repository.as_ref();
         Self {
             link: format!("/requests/{}", about.id),
             at: text::time(&about.requested_at),
             decided_at: about.decided_at.as_deref().map(text::time).unwrap_or_default(),
-            repository: repository.map(|one| (links::repository(&one.name), one.name.clone())),
             about,
         }
     }
@@ -107,6 +106,9 @@ pub async fn create(visitor: Visitor, Form(form): Form<RequestForm>) -> Result<R
 #[template(path = "request.html")]
 struct RequestPage {
     request: RequestView,
+    /// The added repository, if the visitor may find it.
+    repository: Option<RepositoryView>,
+    may_sync: bool,
     may_approve: bool,
     may_reject: bool,
     is_own: bool,
@@ -123,9 +125,26 @@ async fn request_page(visitor: &Visitor, id: &str, draft: Draft) -> Result<Respo
     let [may_approve, may_reject] = [Action::ApproveRepository, Action::RejectRepository]
         .map(|action| visitor.may_decide(action, &about));
     let is_own = about.requested_by == visitor.caller.principal;
-    let is_live = about.state == "approved" && !about.added && about.error.is_none();
+    let repository =
+        about.repository.clone().map(|one| RepositoryView::new(RepositoryReport::new(one, None)));
+    let may_sync =
+        about.repository.as_ref().is_some_and(|one| visitor.may_with(Action::SyncRepository, one));
+    let is_live = match &repository {
+        // A failed fetch is repeated, at the latest when a credential is added.
+        Some(shown) => shown.is_busy() || shown.about.last_error.is_some(),
+        None if about.state == "pending" => !may_approve,
+        None => about.state == "approved" && !about.added && about.error.is_none(),
+    };
     let frame = visitor.frame("Request").at("/requests").live(is_live && !draft.is_refused());
-    let shown = RequestPage { request: about.into(), may_approve, may_reject, is_own, draft };
+    let shown = RequestPage {
+        request: about.into(),
+        repository,
+        may_sync,
+        may_approve,
+        may_reject,
+        is_own,
+        draft,
+    };
     page_with_status(shown.draft.status(), &frame, &shown)
 }
 
@@ -142,9 +161,15 @@ pub async fn decide(
     Path(id): Path<String>,
     Form(form): Form<DecisionForm>,
 ) -> Result<Response, Problem> {
+    let page = format!("/requests/{}", links::value(&id));
+    if form.decision == "sync" {
+        let request: RepositoryRequest = visitor.get(&format!("/api/v1{page}")).await?;
+        let repository = request.repository.ok_or_else(nothing)?;
+        visitor.act(Method::POST, &links::api(&repository.name, "/sync")).await?;
+        return Ok(Redirect::to(&page).into_response());
+    }
     let decisions = ["approve", "reject", "cancel"];
     let decision = decisions.into_iter().find(|one| *one == form.decision).ok_or_else(nothing)?;
-    let page = format!("/requests/{}", links::value(&id));
     let body = DecisionRequest { comment: form.comment };
     match visitor.post::<RepositoryRequest>(&format!("/api/v1{page}/{decision}"), &body).await {
         Ok(_) => Ok(Redirect::to(&page).into_response()),

@@ -9,6 +9,7 @@ use askama::Template;
 use axum::response::Response;
 use futures_util::stream;
 
+use super::attention::{self, Task};
 use super::frame::{Frame, Later, html, render_late, render_part, streamed};
 use super::overview::{self, Overview};
 use super::repositories::label_of;
@@ -28,6 +29,8 @@ pub struct Searched {
     pub may_add: bool,
     pub may_connect: bool,
     pub must_sign_in: bool,
+    /// Why the visitor finds no repository at all.
+    pub refusal: Option<String>,
 }
 
 impl Searched {
@@ -49,6 +52,7 @@ impl Searched {
             may_add: visitor.may(Action::AddRepository),
             may_connect: visitor.may(Action::ManageConnections),
             must_sign_in: visitor.caller.is_visitor(),
+            refusal: visitor.state.access.search_refusal(&visitor.caller),
         })
     }
 
@@ -149,6 +153,7 @@ struct Home {
     unlinked: Vec<String>,
     invitations: Vec<Invitation>,
     cards: Vec<Card>,
+    tasks: Vec<Task>,
 }
 
 impl Home {
@@ -172,6 +177,7 @@ impl Home {
             unlinked,
             invitations: Vec::new(),
             cards: Vec::new(),
+            tasks: Vec::new(),
         })
     }
 
@@ -181,6 +187,7 @@ impl Home {
         let overviews = overview::describe(visitor, repositories).await;
         let cards = repositories.iter().zip(&overviews);
         self.cards = cards.map(|(repository, overview)| Card::new(repository, overview)).collect();
+        self.tasks = attention::tasks(visitor).await;
         self.invitations = invitations(&overviews);
         self
     }

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use aeterna_access::action::ResourceKind;
+use aeterna_access::audit::Object;
 use aeterna_access::policy::{RepositoryAttributes, RequestAttributes, Resource, host_of};
 use aeterna_access::{Action, Actor};
 use aeterna_node_api::json;
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::requests::RepositoryRequest;
 use aeterna_node_request::Server;
-use aeterna_node_request::access::{SignedInActor, isolated};
+use aeterna_node_request::access::{SignedInActor, forbidden_for, isolated};
 use aeterna_node_request::client;
 use aeterna_node_request::in_process::InProcess;
 use aeterna_node_request::problem::Problem;
@@ -17,6 +18,7 @@ use aeterna_node_request::proxy::{person, person_name};
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::SignInFailure;
 use aeterna_node_service::telemetry::request::current;
+use aeterna_repo::ManagerError;
 use aeterna_repo_send_sync::SendSync;
 use axum::Router;
 use axum::extract::{FromRequestParts, MatchedPath, Request, State};
@@ -61,7 +63,7 @@ pub struct Visitor {
     pub state: Arc<ServerState>,
     pub manual: &'static [Page],
     pub overviews: Arc<Overviews>,
-    api: InProcess,
+    pub(crate) api: InProcess,
     /// Whether the local server has admitted the visitor, who then searches folders on disk and can manage nothing.
     pub is_local: bool,
     /// For a visitor who has not signed in, the link to the sign-in, which returns to this page.
@@ -195,6 +197,32 @@ impl Visitor {
             _ => Resource::Tenant(&self.caller.tenant),
         };
         self.state.access.allows(&self.caller, action, &resource)
+    }
+
+    pub fn forbidden(&self, action: Action) -> Problem {
+        forbidden_for(&self.state.access, &self.caller, action)
+    }
+
+    /// Decides on an operation for which a page calls no route, and records the decision in the audit log.
+    pub async fn check(
+        &self,
+        action: Action,
+        operation: &str,
+        object: &str,
+    ) -> Result<(), Problem> {
+        let (is_allowed, object) = (self.may(action), Object::from(object));
+        let recorded =
+            self.state.access.record(&self.caller, action, &object, operation, is_allowed);
+        recorded.await.map_err(ManagerError::from)?;
+        if is_allowed { Ok(()) } else { Err(self.forbidden(action)) }
+    }
+
+    /// Returns a clause that says what the visitor lacks for an action; `None` if it is allowed.
+    pub fn lacks(&self, action: Action) -> Option<String> {
+        (!self.may(action)).then(|| {
+            let role = self.state.access.missing_role(&self.caller, action);
+            role.unwrap_or_else(|| format!("it needs the action `{}`", action.name()))
+        })
     }
 
     pub fn may_with(&self, action: Action, repository: &Repository) -> bool {

@@ -7,6 +7,7 @@ use std::ops::Range;
 
 use super::highlight::{Style, Styles};
 use super::html::Html;
+pub use super::messages::{message, message_about};
 
 /// Lines per block. A browser lays out a block only when it comes near the viewport.
 const LINES_OF_BLOCK: usize = 200;
@@ -126,24 +127,6 @@ pub fn escape(text: &str, into: &mut Html) {
         from = at + character.len_utf8();
     }
     into.0.push_str(&text[from..]);
-}
-
-/// Renders an API message, with backquoted parts as code.
-pub fn message(text: &str) -> Html {
-    let mut html = Html::default();
-    let mut rest = text;
-    while let Some((before, code, after)) = rest
-        .split_once('`')
-        .and_then(|(before, rest)| rest.split_once('`').map(|(code, after)| (before, code, after)))
-    {
-        escape(before, &mut html);
-        html.0.push_str("<code>");
-        escape(code, &mut html);
-        html.0.push_str("</code>");
-        rest = after;
-    }
-    escape(rest, &mut html);
-    html
 }
 
 /// Renders a whole file in blocks of linked line numbers and code.

@@ -20,6 +20,7 @@ pub mod highlight;
 pub mod html;
 pub mod hunks;
 pub mod links;
+mod messages;
 pub mod outline;
 mod people;
 pub mod results;

@@ -23,7 +23,8 @@ struct ChangePage {
     connected: Connected,
     form: ConnectForm,
     draft: Draft,
-    takes_token: bool,
+    /// What the visitor lacks to store a token.
+    lacks: Option<String>,
     takes_http: bool,
     takes_permissions: bool,
     /// The prefix of the credential that the connection uses.
@@ -42,8 +43,8 @@ async fn shown(
     mut form: ConnectForm,
     draft: Draft,
 ) -> Result<Response, Problem> {
-    let takes_token = visitor.may(Action::ManageCredentials);
-    let stored = match takes_token {
+    let lacks = visitor.lacks(Action::ManageCredentials);
+    let stored = match lacks.is_none() {
         true => token::stored_for(visitor, &connected.url).await?,
         false => None,
     };
@@ -59,15 +60,7 @@ async fn shown(
     page_with_status(
         draft.status(),
         &visitor.frame("Change a connection").at("/forges"),
-        &ChangePage {
-            connected,
-            form,
-            draft,
-            takes_token,
-            takes_http,
-            takes_permissions,
-            credential,
-        },
+        &ChangePage { connected, form, draft, lacks, takes_http, takes_permissions, credential },
     )
 }
 

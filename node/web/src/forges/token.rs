@@ -7,7 +7,6 @@ use aeterna_access::{Action, without_secrets};
 use aeterna_node_api::credentials::{
     Credential, CredentialChanged, CredentialList, CredentialRequest, RotateRequest, SecretSource,
 };
-use aeterna_node_request::access::forbidden;
 use aeterna_node_request::problem::Problem;
 use aeterna_repo::ManagerError;
 use serde::{Deserialize, Serialize};
@@ -78,7 +77,7 @@ impl ForgeToken {
             return Ok(None);
         };
         if !visitor.may(Action::ManageCredentials) {
-            return Err(forbidden(Action::ManageCredentials));
+            return Err(visitor.forbidden(Action::ManageCredentials));
         }
         let credential = CredentialRequest {
             prefix: without_secrets(url),

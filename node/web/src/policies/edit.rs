@@ -1,0 +1,212 @@
+//! The page that edits the policies, checks a draft, and restores an earlier version.
+
+use std::collections::BTreeMap;
+
+use aeterna_access::policy::{DEFAULT_DOCUMENT, Finding, PolicyError, PolicyEvaluator, Resource};
+use aeterna_access::{Action, SignInMethod};
+use aeterna_node_api::access::{PermissionChange, PolicyChanged, PolicyRequest};
+use aeterna_node_request::extract::Parameters;
+use aeterna_node_request::problem::{Problem, invalid_policies};
+use askama::Template;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Redirect, Response};
+
+use super::trial::{self, Trial};
+use super::{POLICIES, PolicyParameters, read};
+use crate::frame::{Fields, page_with_status};
+use crate::person::PersonForm;
+use crate::visitor::Visitor;
+
+/// Precedes a document's name in the name of its field.
+const DOCUMENT_FIELD: &str = "document:";
+
+#[derive(Template)]
+#[template(path = "policies_edit.html")]
+struct Editor {
+    documents: BTreeMap<String, String>,
+    /// The newest version at the time when the editor was opened.
+    replaces: u64,
+    comment: String,
+    person: PersonForm,
+    repository: String,
+    refusal: Option<Problem>,
+    /// The first error in the documents.
+    finding: Option<Finding>,
+    warnings: Vec<String>,
+    /// `None` until the draft is checked.
+    changes: Option<Vec<Change>>,
+    trial: Option<Trial>,
+}
+
+/// The actions of a role or group that change in the same way.
+struct Change {
+    about: PermissionChange,
+    actions: Vec<String>,
+}
+
+fn grouped(permissions: Vec<PermissionChange>) -> Vec<Change> {
+    let mut groups = BTreeMap::new();
+    for about in permissions {
+        let PermissionChange { kind, name, action, before, after, example } = about.clone();
+        let group = groups.entry((kind, name, before, after, example));
+        group.or_insert_with(|| Change { about, actions: Vec::new() }).actions.push(action);
+    }
+    groups.into_values().collect()
+}
+
+async fn require_permission(visitor: &Visitor, operation: &str) -> Result<(), Problem> {
+    match visitor.may(Action::ChangePolicies) {
+        // The API records the change itself.
+        true => Ok(()),
+        false => visitor.check(Action::ChangePolicies, operation, "policies").await,
+    }
+}
+
+async fn require_editable(visitor: &Visitor) -> Result<(), Problem> {
+    match visitor.state.access.policies_read_only().await? {
+        Some(reason) => Err(Problem::new(StatusCode::CONFLICT, "policies-not-stored", reason)),
+        None => Ok(()),
+    }
+}
+
+/// Refuses policies under which the visitor could not take the change back.
+fn refuse_lockout(visitor: &Visitor, policies: &PolicyEvaluator) -> Result<(), Problem> {
+    if visitor.caller.sign_in == SignInMethod::AdministratorToken {
+        return Ok(());
+    }
+    for action in [Action::ChangePolicies, Action::ViewPolicies] {
+        let decision = policies.decide(&visitor.caller, action, &Resource::Cluster);
+        if !decision.allowed {
+            let detail =
+                format!("These policies would lock you out of this page. {}", decision.explain());
+            return Err(Problem::new(StatusCode::BAD_REQUEST, "invalid-policies", detail));
+        }
+    }
+    Ok(())
+}
+
+impl Editor {
+    fn new(visitor: &Visitor, mut documents: BTreeMap<String, String>, replaces: u64) -> Self {
+        if documents.is_empty() {
+            documents.insert(DEFAULT_DOCUMENT.to_owned(), String::new());
+        }
+        Self {
+            documents,
+            replaces,
+            comment: String::new(),
+            person: PersonForm::new(visitor),
+            repository: String::new(),
+            refusal: None,
+            finding: None,
+            warnings: Vec::new(),
+            changes: None,
+            trial: None,
+        }
+    }
+
+    fn finding_in(&self, document: &str) -> Option<&Finding> {
+        self.finding.as_ref().filter(|finding| finding.document == document)
+    }
+
+    /// Returns the text of the line with the first error.
+    fn wrong_line(&self) -> Option<&str> {
+        let finding = self.finding.as_ref()?;
+        self.documents.get(&finding.document)?.lines().nth(finding.line.checked_sub(1)?)
+    }
+
+    async fn parse(&mut self, visitor: &Visitor) -> Result<PolicyEvaluator, Problem> {
+        let (access, documents) = (&visitor.state.access, self.documents.clone());
+        let parsed = tokio::task::spawn_blocking(move || PolicyEvaluator::new(&documents)).await;
+        let parsed = parsed.map_err(|_| Problem::internal())?;
+        let checked = parsed.and_then(|policies| access.check_values(&policies).map(|()| policies));
+        if let Err(PolicyError::Invalid { first, .. }) = &checked {
+            self.finding = Some(first.clone());
+        }
+        Ok(access.with_sets(checked.map_err(invalid_policies)?).await?)
+    }
+
+    /// Saves the draft and returns its version, or else checks it.
+    async fn apply(&mut self, visitor: &Visitor, button: &str) -> Result<Option<u64>, Problem> {
+        let saves = button == "save";
+        require_editable(visitor).await?;
+        let policies = self.parse(visitor).await?;
+        self.person.other_roles.extend(policies.roles().into_iter().map(str::to_owned));
+        refuse_lockout(visitor, &policies)?;
+        let request = PolicyRequest {
+            documents: self.documents.clone(),
+            comment: self.comment.clone(),
+            replaces: Some(self.replaces),
+            dry_run: !saves,
+        };
+        let changed: PolicyChanged = visitor.put(POLICIES, &request).await?;
+        if saves {
+            return Ok(Some(changed.version));
+        }
+        if changed.version > self.replaces {
+            let detail = format!("the policies have version {} now", changed.version);
+            return Err(Problem::new(StatusCode::CONFLICT, "policy-conflict", detail));
+        }
+        self.warnings = changed.warnings;
+        // The preview's past decisions are left out, because they depend on repositories that the visitor may not find.
+        self.changes = changed.preview.map(|preview| grouped(preview.permissions));
+        if button == "try" || !self.person.is_empty() || !self.repository.is_empty() {
+            self.trial =
+                Some(trial::run(visitor, &self.person, &self.repository, Some(policies)).await?);
+        }
+        Ok(None)
+    }
+
+    fn send(&self, visitor: &Visitor) -> Result<Response, Problem> {
+        let status = self.refusal.as_ref().map_or(StatusCode::OK, Problem::status);
+        page_with_status(status, &visitor.frame("Edit the policies").at("/policies"), self)
+    }
+}
+
+pub async fn show(
+    visitor: Visitor,
+    Parameters(wanted): Parameters<PolicyParameters>,
+) -> Result<Response, Problem> {
+    require_permission(&visitor, "read").await?;
+    require_editable(&visitor).await?;
+    let newest = read(&visitor, None).await?;
+    let replaces = newest.version.version;
+    let Some(version) = wanted.version.filter(|version| *version != replaces) else {
+        return Editor::new(&visitor, newest.documents, replaces).send(&visitor);
+    };
+    let earlier = read(&visitor, Some(version)).await?;
+    let comment = match version {
+        0 => "back to the built-in policies".to_owned(),
+        version => format!("back to version {version}"),
+    };
+    Editor { comment, ..Editor::new(&visitor, earlier.documents, replaces) }.send(&visitor)
+}
+
+pub async fn submit(visitor: Visitor, fields: Fields) -> Result<Response, Problem> {
+    require_permission(&visitor, "replace").await?;
+    let replaces = fields.text("replaces").parse::<u64>();
+    let replaces = replaces.map_err(|_| {
+        Problem::parameter("replaces", "the form lacks the version that it replaces")
+    })?;
+    let documents: BTreeMap<String, String> = fields
+        .0
+        .iter()
+        .filter_map(|(name, text)| {
+            Some((name.strip_prefix(DOCUMENT_FIELD)?.to_owned(), text.clone()))
+        })
+        .collect();
+    let mut editor = Editor {
+        comment: fields.text("comment").to_owned(),
+        person: PersonForm::read(&visitor, &fields),
+        repository: fields.text("repository").to_owned(),
+        ..Editor::new(&visitor, documents, replaces)
+    };
+    match editor.apply(&visitor, fields.text("do")).await {
+        Ok(Some(version)) => {
+            return Ok(Redirect::to(&format!("/policies?saved={version}")).into_response());
+        }
+        Ok(None) => {}
+        // Every failure shows the form again, so that the draft is not lost.
+        Err(problem) => editor.refusal = Some(problem),
+    }
+    editor.send(&visitor)
+}
