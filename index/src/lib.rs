@@ -134,7 +134,11 @@ pub use options::{NoProgress, ProgressSink, ShardOptions, yield_to_searches};
 pub use owners::{CodeOwners, OwnersFile};
 pub use remote::{RemoteFile, RemoteFiles};
 #[doc(hidden)]
+pub use shard::known_commits::KnownCommits;
+#[doc(hidden)]
 pub use shard::pull_requests::{PullRequest, PullRequests};
+#[doc(hidden)]
+pub use shard::tally::RepositoryTally;
 pub use shard::{
     Applied, Changed, CommitNode, CommitUpdate, Coverage, Damage, ExclusionRules, Exclusions,
     Exported, ExportedFile, History, HistoryCut, HistoryGaps, HistoryUpdate, LastChange,

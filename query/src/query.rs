@@ -39,6 +39,7 @@ struct Shared {
     tree: OnceLock<Result<Tree, QueryError>>,
     /// The changes that led from the typed text to this one, in order.
     changes: Vec<Change>,
+    is_oldest_first: bool,
 }
 
 // The names of languages are constant, and a `OnceLock` stays empty after a panic.
@@ -54,13 +55,37 @@ impl Query {
             created: SystemTime::now(),
             tree: OnceLock::new(),
             changes: Vec::new(),
+            is_oldest_first: false,
         }))
     }
 
-    /// Returns this query if it has exactly this text, and a new query otherwise.
+    /// Returns this query if it has exactly this text, and otherwise a new query with the same order.
     #[must_use]
     pub fn for_text(&self, text: &str) -> Self {
-        if self.text() == text { self.clone() } else { Self::new(text, self.0.languages) }
+        if self.text() == text {
+            return self.clone();
+        }
+        Self::new(text, self.0.languages).with_oldest_first(self.0.is_oldest_first)
+    }
+
+    /// Sets the order of a search of the history. Changes of the query keep it, but it is no part of the text.
+    #[must_use]
+    pub fn with_oldest_first(self, is_oldest_first: bool) -> Self {
+        if self.0.is_oldest_first == is_oldest_first {
+            return self;
+        }
+        Self(Arc::new(Shared {
+            source: Source::new(self.text().to_owned()),
+            tree: OnceLock::new(),
+            changes: self.0.changes.clone(),
+            is_oldest_first,
+            ..*self.0
+        }))
+    }
+
+    /// Returns whether the query searches the history, and its oldest results come first.
+    pub fn is_oldest_first(&self) -> bool {
+        self.0.is_oldest_first && self.history_kind().is_some()
     }
 
     /// Returns the query that results from more changes.
@@ -71,6 +96,7 @@ impl Query {
             created: self.0.created,
             tree: OnceLock::new(),
             changes: self.0.changes.iter().cloned().chain(changes).collect(),
+            is_oldest_first: self.0.is_oldest_first,
         }))
     }
 

@@ -3,7 +3,7 @@
 mod binary_names;
 pub(crate) mod block;
 pub(crate) mod build;
-mod classify;
+pub(crate) mod classify;
 mod codec;
 pub(crate) mod commits;
 pub(crate) mod compression;
@@ -95,6 +95,7 @@ pub(crate) struct Segment {
     path_sets: OnceLock<path_sets::PathSets>,
     /// Replaces the sets of the summary if the flags follow earlier rules.
     corrected_flags: OnceLock<summary::ByFlags>,
+    derived_omitted: OnceLock<[Bits; 2]>,
     document_hashes: OnceLock<Vec<u32>>,
     sketch: OnceLock<Sketch>,
     tickets: OnceLock<Tickets>,
@@ -140,6 +141,7 @@ impl Segment {
             language_sets: OnceLock::new(),
             path_sets: OnceLock::new(),
             corrected_flags: OnceLock::new(),
+            derived_omitted: OnceLock::new(),
             document_hashes: OnceLock::new(),
             sketch: OnceLock::new(),
             tickets: OnceLock::new(),

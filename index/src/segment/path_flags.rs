@@ -43,6 +43,37 @@ impl View<'_> {
         }
     }
 
+    /// Returns the vendored and the generated documents among those whose text is omitted.
+    pub(crate) fn derived_omitted(&self) -> Result<&[Bits; 2], IndexError> {
+        let find = || {
+            let mut omitted = Bits::none(self.documents.len());
+            for (_, set) in self.summary.omitted.iter().filter(|(reason, _)| reason.may_hide_text())
+            {
+                omitted.or(set);
+            }
+            let among = |flag| self.with_flag_among(flag, &omitted);
+            let sets = [among(flag::VENDORED)?, among(flag::GENERATED)?];
+            self.check().map(|()| sets)
+        };
+        super::once(&self.segment.derived_omitted, find)
+    }
+
+    /// Like [`Self::documents_with_flag`], among a few documents. It reads no other paths.
+    fn with_flag_among(&self, flag: u8, documents: &Bits) -> Result<Bits, IndexError> {
+        if self.segment.meta.path_rules == PATH_RULES {
+            let mut found = self.documents_with_flag(flag)?;
+            found.and(documents);
+            return Ok(found);
+        }
+        let mut found = Bits::none(documents.len());
+        for number in documents.iter() {
+            if self.flags_of(&self.documents.get(number), self.path(number)) & flag != 0 {
+                found.insert(number);
+            }
+        }
+        Ok(found)
+    }
+
     /// Returns the documents that have a [`flag`].
     pub(crate) fn documents_with_flag(&self, flag: u8) -> Result<Bits, IndexError> {
         let segment = self.segment;

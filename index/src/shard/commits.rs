@@ -87,6 +87,9 @@ pub struct Coverage {
     pub limit: u64,
     /// Time of the newest commit that is still to be read.
     pub unread: Option<i64>,
+    /// Number of commits that are still to be read; 0 if an earlier version listed them.
+    #[serde(default)]
+    pub unread_commits: u64,
     /// Where the history ends, if older commits exist.
     pub cut: Option<HistoryCut>,
     /// Whether all indexed commits were read by the rules of this version. The others must be read again.
@@ -571,12 +574,14 @@ fn coverage_of(
         alive.get(segment).is_some_and(|set| set.contains(documents.start))
     };
     let unread = update.graph.iter().map(|node| node.key).filter(|key| !places.contains_key(key));
+    let unread_commits = unread.clone().count() as u64;
     let unread = unread.map(|key| i64::from(key.seconds())).max();
     let kept = kept.unwrap_or_default();
     Coverage {
         commits: places.values().filter(is_alive).count() as u64,
         limit: update.limit,
         unread: unread.max(kept.unread),
+        unread_commits: unread_commits + kept.unread_commits,
         cut: update.cut.or(kept.cut),
         is_current: places.values().filter(is_alive).all(|place| place.is_current),
     }

@@ -25,6 +25,7 @@ mod gate;
 mod history;
 mod history_archive;
 mod history_records;
+pub(crate) mod known_commits;
 mod live;
 mod maintain;
 pub(crate) mod manifest;
@@ -41,6 +42,7 @@ mod set;
 mod sharing;
 pub(crate) mod snapshot;
 mod stored_file;
+pub(crate) mod tally;
 mod text_only;
 mod update;
 

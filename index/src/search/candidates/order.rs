@@ -20,7 +20,7 @@ use crate::IndexError;
 use crate::bits::Bits;
 use crate::rounds;
 use crate::search::compile::query::Compiled;
-use crate::search::history::NewestFirst;
+use crate::search::history::ByTime;
 use crate::search::paging::position::FilePosition;
 use crate::search::running::workers::Workers;
 use crate::segment::symbols::folded_name;
@@ -87,7 +87,7 @@ pub(crate) struct Order {
     waiting: Vec<UnreadSegment>,
     taken: usize,
     /// Used instead of the other fields in a history search.
-    by_time: Option<NewestFirst>,
+    by_time: Option<ByTime>,
     /// Used instead of the other fields in a search in file order.
     by_file: Option<ByFile>,
 }
@@ -128,7 +128,7 @@ impl Order {
         workers: &Workers,
     ) -> Result<Self, IndexError> {
         if query.history.is_some() {
-            return Ok(Self { by_time: Some(NewestFirst::new(segments)), ..Self::default() });
+            return Ok(Self { by_time: Some(ByTime::new(query, segments)), ..Self::default() });
         }
         let found =
             workers.in_rounds(segments, |segment| priors(query, segment)).into_iter().zip(0..);

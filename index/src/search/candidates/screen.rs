@@ -6,7 +6,7 @@
 //! Only segments without candidates are ruled out: [`super::units`] applies every condition that is tested here. So
 //! results and cursors are the same without this step, and a search skips it for pages that may be cold.
 
-use aeterna_query::{About, Field};
+use aeterna_query::{About, Field, HistoryKind};
 
 use super::units::Lookup;
 use crate::IndexError;
@@ -21,7 +21,8 @@ use crate::shard::snapshot::Loaded;
 /// Returns false for queries whose answers also depend on documents that are not candidates.
 pub(super) fn applies_to(query: &Compiled) -> bool {
     query.about == About::Code
-        && query.history.is_none()
+        // A word also finds a commit by its id, which is in no list.
+        && query.history != Some(HistoryKind::Commit)
         && query.question.is_none()
         && !query.asks_for_changes()
 }

@@ -19,8 +19,8 @@ use crate::rounds;
 use crate::search::compile::query::Compiled;
 use crate::search::dependencies::Manifests;
 use crate::search::gaps::files_left_out::FilesLeftOut;
-use crate::search::history::ScannedUnits;
-use crate::search::results::response::{SKIPPED_ITEMS, SearchFailure, Visible};
+use crate::search::history::{OmittedKind, ScannedUnits};
+use crate::search::results::response::{SearchFailure, Visible};
 use crate::search::running::pace::Pace;
 use crate::search::running::workers::Workers;
 use crate::search::submodules::mounted::Mounted;
@@ -45,8 +45,8 @@ pub(crate) struct SegmentCandidates<'a> {
     pub(crate) filters: Vec<Bits>,
     /// Number of documents that may match but have no content in the index, by reason.
     pub(crate) omitted: Vec<(OmitReason, u64)>,
-    /// The first few omitted documents. Only a history search sets this; it names them instead of counting them.
-    pub(crate) unsearched: Vec<u32>,
+    /// Replaces `omitted` in a search of the history, whose answer names the documents.
+    pub(crate) unsearched: Vec<(OmittedKind, Bits)>,
     pub(crate) left_out: FilesLeftOut,
     pub(crate) scanned: ScannedUnits,
     /// The verified documents whose structure is not known.
@@ -268,7 +268,7 @@ pub(crate) async fn candidates<'a>(
             None if query.dependencies => manifests.add_omitted(&finder, reason, &documents),
             None => omitted.push((reason, u64::from(documents.count()))),
             Some(_) if reason.may_hide_text() => {
-                unsearched.extend(documents.iter().take(SKIPPED_ITEMS));
+                unsearched.extend(OmittedKind::split(&view, documents)?);
             }
             Some(_) => {}
         }

@@ -186,6 +186,7 @@ pub(crate) struct Compiled {
     pub(crate) options: QueryOptions,
     pub(crate) about: About,
     pub(crate) history: Option<HistoryKind>,
+    pub(crate) is_oldest_first: bool,
     /// Whether the query has `pr:`.
     pub(crate) pull_requests: bool,
     /// Whether the query has `type:dependency`.
@@ -255,6 +256,7 @@ pub(crate) fn compile(query: &Query) -> Result<Compiled, SearchFailure> {
         options: parsed.options.clone(),
         about: query.about(),
         history: parsed.mode.history,
+        is_oldest_first: query.is_oldest_first(),
         pull_requests: parsed.mode.pull_requests,
         dependencies: parsed.mode.dependencies,
         alerts: parsed.alerts.iter().cloned().map(Alert::from).collect(),

@@ -4,6 +4,7 @@ use aeterna_query::past::is_commit_id;
 use aeterna_query::tree::Matcher;
 use aeterna_query::{Field, HistoryKind};
 
+use super::order::{place_in_second, precedence};
 use crate::bits::Bits;
 use crate::commit::{LATEST, StoredDiff};
 use crate::document::{ContentId, RepositoryId};
@@ -24,10 +25,12 @@ impl Compiled {
         if self.history.is_some() { commit::file_path(path) } else { Some(path) }
     }
 
-    /// Returns a byte that sorts a commit before its parents of the same second; `None` for searches of code.
+    /// Returns a byte that orders a commit and its parents of the same second; `None` for searches of code.
     pub(crate) fn place_in_second(&self, view: &View, document: u32) -> Option<u8> {
         self.history?;
-        view.commits().of(document).map(|commit| u8::MAX - commit.depth(view))
+        view.commits()
+            .of(document)
+            .map(|commit| place_in_second(commit, view, self.is_oldest_first))
     }
 
     /// Adds the changes that moved a file away from a path that an atom matches. A negated atom of `type:diff` tests only
@@ -162,11 +165,12 @@ impl Verifier<'_> {
         Ok(found)
     }
 
-    /// Returns a score that grows with each second of the commit's time.
+    /// Returns a score that differs for each second of the commit's time.
     pub(crate) fn score_of_commit(&self, verified: &Verified) -> Result<f32, Interrupted> {
         let commit = self.segments[verified.segment as usize].commit_of(verified.document)?;
         // Converting the time to `f32` would round it to minutes. Finite floats sort like their bits, so use it as bits.
-        let from_middle = i64::from(commit.seconds) - i64::from(LATEST / 2);
+        let from_middle =
+            i64::from(precedence(commit, self.query.is_oldest_first)) - i64::from(LATEST / 2);
         let size = f32::from_bits(from_middle.unsigned_abs() as u32);
         Ok(if from_middle < 0 { -size } else { size })
     }

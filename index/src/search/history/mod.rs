@@ -6,7 +6,8 @@ mod order;
 mod result;
 mod scanned;
 
+pub use gaps::OmittedKind;
 pub(super) use gaps::reasons;
-pub(super) use order::NewestFirst;
+pub(super) use order::ByTime;
 pub use result::{FoundChange, FoundHunk, FoundLine};
 pub(super) use scanned::ScannedUnits;

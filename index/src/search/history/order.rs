@@ -1,10 +1,14 @@
-//! Lists the candidates of all segments from the newest to the oldest, only as far as needed.
+//! Lists the candidates of all segments by the time of their commits, only as far as needed.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
+use crate::commit::LATEST;
 use crate::search::candidates::order::Candidate;
 use crate::search::candidates::segment::SegmentCandidates;
+use crate::search::compile::query::Compiled;
+use crate::segment::View;
+use crate::segment::commits::Commit;
 use crate::sort::SharedSort;
 
 /// Minimum number of candidates that are listed at a time.
@@ -12,19 +16,30 @@ const STEP: usize = 256;
 /// With fewer than one candidate per `SPARSE` commits, sorting the candidates is faster than visiting all commits.
 const SPARSE: usize = 8;
 
+/// Returns a number that is greater for the commits that come first.
+pub(super) fn precedence(commit: &Commit, is_oldest_first: bool) -> u32 {
+    if is_oldest_first { LATEST.saturating_sub(commit.seconds) } else { commit.seconds }
+}
+
+/// Returns a number that is smaller for the commits that come first within one second.
+pub(super) fn place_in_second(commit: &Commit, view: &View, is_oldest_first: bool) -> u8 {
+    if is_oldest_first { commit.depth(view) } else { u8::MAX - commit.depth(view) }
+}
+
 #[derive(Default)]
-pub(crate) struct NewestFirst {
+pub(crate) struct ByTime {
+    is_oldest_first: bool,
     /// The candidates so far, in the order of results.
     pub(crate) listed: Vec<Candidate>,
     /// For each segment with few candidates, the indexes of their commits, newest first.
     sparse: Vec<Option<Vec<u32>>>,
-    /// The next commit of each segment: its time, the segment, and its place in the segment's order.
+    /// The next commit of each segment: its [`precedence`], the segment, and its place in the segment's order.
     next: BinaryHeap<(u32, u32, usize)>,
 }
 
-impl NewestFirst {
+impl ByTime {
     /// The lists of all segments must have been read.
-    pub(crate) fn new(segments: &[SegmentCandidates]) -> Self {
+    pub(crate) fn new(query: &Compiled, segments: &[SegmentCandidates]) -> Self {
         let sparse = |segment: &SegmentCandidates| {
             let Some(read) = segment.read() else { return Some(Vec::new()) };
             let commits = segment.view.commits();
@@ -36,26 +51,38 @@ impl NewestFirst {
                 rows
             })
         };
-        let mut order = Self { sparse: segments.iter().map(sparse).collect(), ..Self::default() };
+        let mut order = Self {
+            is_oldest_first: query.is_oldest_first,
+            sparse: segments.iter().map(sparse).collect(),
+            ..Self::default()
+        };
         (0..segments.len() as u32).for_each(|segment| order.queue(segments, segment, 0));
         order
     }
 
-    fn rows<'a>(&'a self, segments: &'a [SegmentCandidates], segment: u32) -> &'a [u32] {
-        let all = &segments[segment as usize].view.commits().newest_first;
-        self.sparse[segment as usize].as_ref().unwrap_or(all)
+    /// Returns the commit at a place in a segment's order.
+    fn commit<'a>(
+        &self,
+        segments: &'a [SegmentCandidates],
+        segment: u32,
+        place: usize,
+    ) -> Option<&'a Commit> {
+        let commits = segments[segment as usize].view.commits();
+        let rows = self.sparse[segment as usize].as_ref().unwrap_or(&commits.newest_first);
+        let at = if self.is_oldest_first { rows.len().checked_sub(place + 1)? } else { place };
+        commits.rows.get(*rows.get(at)? as usize)
     }
 
     /// Queues the segment's next commit with candidates, starting at index `from`.
     fn queue(&mut self, segments: &[SegmentCandidates], segment: u32, from: usize) {
         let candidates = &segments[segment as usize];
         let Some(read) = candidates.read() else { return };
-        let commits = &candidates.view.commits().rows;
-        let rows = self.rows(segments, segment).iter().enumerate().skip(from);
-        let next = rows
-            .map(|(place, row)| (place, &commits[*row as usize]))
+        let next = (from..usize::MAX)
+            .map_while(|place| Some((place, self.commit(segments, segment, place)?)))
             .find(|(_, commit)| read.may.any_in(commit.documents.start, commit.documents.end));
-        self.next.extend(next.map(|(place, commit)| (commit.seconds, segment, place)));
+        if let Some((place, commit)) = next {
+            self.next.push((precedence(commit, self.is_oldest_first), segment, place));
+        }
     }
 
     /// Lists further candidates. Commits with the same timestamp are always listed together. Returns whether any
@@ -69,17 +96,16 @@ impl NewestFirst {
             self.next.pop();
             last = Some(seconds);
             let candidates = &segments[segment as usize];
-            let row = self.rows(segments, segment)[place];
-            let commit = &candidates.view.commits().rows[row as usize];
-            let (documents, depth) = (commit.documents.clone(), commit.depth(&candidates.view));
+            let Some(commit) = self.commit(segments, segment, place) else { continue };
+            let documents = commit.documents.clone();
+            let within = place_in_second(commit, &candidates.view, self.is_oldest_first);
             let repository = candidates.view.documents.get(documents.start).repository;
             let id = candidates.loaded.segment.meta.repositories[repository as usize];
             let name = candidates.snapshot.infos.get(&id).map(|info| &info.name);
             let is_candidate =
                 |one: &u32| candidates.read().is_some_and(|read| read.may.contains(*one));
             found.extend(documents.filter(is_candidate).map(|document| {
-                let key =
-                    (Reverse(seconds), name, id, Reverse(depth), candidates.view.path(document));
+                let key = (Reverse(seconds), name, id, within, candidates.view.path(document));
                 (key, Candidate { segment, document })
             }));
             self.queue(segments, segment, place + 1);

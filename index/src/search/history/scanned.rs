@@ -1,6 +1,6 @@
 //! Avoids decompressing a unit again for each of its changes.
 //!
-//! A unit holds the changes of one file over months, and candidates are verified newest first. So a search returns to a
+//! A unit holds the changes of one file over months, and candidates are verified in the order of time. So a search returns to a
 //! unit many times. On the first visit, it scans all pieces of the unit and remembers those with a match.
 
 use std::collections::HashMap;
@@ -32,11 +32,15 @@ impl Verifier<'_> {
         let may_span_pieces = blob.pieces > 1 && (blob.cut_line || atom.plan.crosses_lines);
         for piece in blob.piece_range() {
             let unit = candidates.view.pieces.get(piece).unit;
-            if candidates.may_hold(number, unit)
-                && (!is_literal
-                    || may_span_pieces
-                    || self.has_match(number, segment, unit, piece)?)
-            {
+            if !candidates.may_hold(number, unit) {
+                continue;
+            }
+            if is_literal && may_span_pieces {
+                // As in code, this reads a long line only near its possible matches.
+                let content = candidates.view.documents.get(document).blob;
+                return Ok(self.content(number, segment, content)?.count > 0);
+            }
+            if !is_literal || self.has_match(number, segment, unit, piece)? {
                 return Ok(true);
             }
         }
