@@ -167,6 +167,10 @@ impl World {
         assert_eq!(added.code, 0, "{added:?}\n{}", self.guarded.server.log());
         let get = |target: &str| self.send("GET", target, "", ADMINISTRATOR);
         wait_until_whole(&escape(name), get);
+        soon("the history is read", || {
+            let status = get("/api/v1/indexing").json();
+            status["history"]["pending"] == status["text"]["pending"]
+        });
     }
 
     fn send(&self, method: &str, target: &str, body: &str, token: &str) -> Reply {

@@ -2,6 +2,8 @@
 
 mod generated;
 mod merged;
+mod oldest;
+mod overview;
 mod people;
 mod reports;
 
@@ -134,10 +136,14 @@ fn matched_lines(answer: &Value, word: &str) -> BTreeSet<String> {
 }
 
 fn pages(search: impl Fn(&str) -> Reply) -> Vec<String> {
+    pages_of(97, search)
+}
+
+fn pages_of(size: usize, search: impl Fn(&str) -> Reply) -> Vec<String> {
     eventually(|| {
         let (mut listed, mut cursor) = (Vec::new(), String::new());
         loop {
-            let page = complete(&search(&format!("&pageSize=97&chunks=false{cursor}")))?;
+            let page = complete(&search(&format!("&pageSize={size}&chunks=false{cursor}")))?;
             listed.extend(found(&page));
             let Some(next) = page["nextCursor"].as_str() else { return Some(listed) };
             cursor = format!("&cursor={}", escape(next));
@@ -412,6 +418,13 @@ fn the_history_of_a_hidden_repository_stays_hidden() {
     guarded.add(ADMINISTRATOR, &plans.url());
     assert_eq!(found(&when_read(|| search(ADMINISTRATOR, "type:diff qzxvv path:a.txt"))).len(), 1);
     assert_eq!(answers(), before);
+
+    let get = |token: &str, target: &str| signed("GET", target, token).send(guarded.server.address);
+    assert_eq!(answer(&get(&ann, "/api/v1/indexing"))["history"]["done"], 1);
+    assert_eq!(answer(&get(ADMINISTRATOR, "/api/v1/indexing"))["history"]["done"], 2);
+    assert_eq!(get(&ann, "/api/v1/disk").status, 403);
+    let operator = guarded.token("default", "olga", "operator");
+    assert_eq!(answer(&get(&operator, "/api/v1/disk"))["largest"], json!([]));
 }
 
 #[test]
@@ -432,6 +445,13 @@ fn a_cluster_merges_histories_and_reads_them_again_after_a_move() {
         }));
         assert!(diffs.len() > 200);
         assert_eq!(pages(|page| cluster.search(node, "type:diff added:let", page)), diffs);
+        let oldest =
+            pages(|page| cluster.search(node, "type:commit", &format!("{page}&order=oldest")));
+        assert_eq!(oldest, Vec::from_iter(wanted.iter().rev().copied()));
+        let status = when_read(|| cluster.get(node, "/api/v1/indexing"));
+        assert_eq!(status["history"]["done"], wanted.len(), "{status}");
+        let disk = when_read(|| cluster.get(node, "/api/v1/disk"));
+        assert_eq!(disk["largest"].as_array().unwrap().len(), 3, "{disk}");
     };
     compare(0);
     let other = 1 - cluster.owner_of(0, "owner/one");

@@ -45,10 +45,14 @@ pub mod facets;
 pub mod frames;
 mod gaps;
 pub mod history;
+#[doc(hidden)]
+pub mod indexing;
 pub mod limits;
 pub mod lines;
 pub mod links;
 pub mod navigation;
+#[doc(hidden)]
+pub mod order;
 pub mod origin;
 pub mod pasted;
 pub mod problem;

@@ -15,11 +15,11 @@ use crate::navigation_args::{PositionArgs, ScipArgs};
 use crate::repo_args::RepoArgs;
 use crate::request_args::RequestArgs;
 use crate::saved_args::{SavedArgs, SetsArgs};
-use crate::search_args::SearchArgs;
+use crate::search_args::{SearchArgs, SearchOptions};
 use crate::usage_args::UsageArgs;
 use crate::{
     CommandError, Exit, access, alerts, block_on, git_credentials, login, navigation, repos,
-    requests, saved, scip, search, shards, usage,
+    requests, saved, scip, shards, usage,
 };
 
 #[derive(Debug, Subcommand)]
@@ -75,7 +75,7 @@ pub enum Command {
 impl Command {
     pub fn run(self) -> Result<Exit, CommandError> {
         match self {
-            Self::Search(args) => block_on(search::run(&args)),
+            Self::Search(args) => SearchOptions::default().run(&args),
             Self::Trend(args) => block_on(counts::trend(&args)),
             Self::Open(args) => block_on(local::open(&args)),
             Self::Saved(args) => block_on(saved::searches(&args)),

@@ -74,6 +74,9 @@ pub async fn run(args: &ConnectArgs, options: &ConnectOptions) -> Result<Exit, C
     let connection = &report.connection;
     let has_waited =
         args.add.wait || matches!(args.command, Some(ConnectCommand::Sync { wait: true, .. }));
+    if has_waited {
+        crate::repos::note_pending(&client).await;
+    }
     if has_waited && connection.added == 0 {
         let url = printable(connection.url.as_bytes());
         if connection.failed > 0 {

@@ -73,12 +73,19 @@ impl ProgressDisplay {
         let activity = describe(repository);
         match &self.bar {
             Some(bar) => draw(bar, &name, &activity, repository.progress.as_ref()),
+            None => self.show(format!("{name}: {activity}")),
+        }
+    }
+
+    /// Shows a text in place of a repository's progress.
+    #[doc(hidden)]
+    pub fn show(&mut self, line: String) {
+        match &self.bar {
+            Some(bar) => bar.set_message(line),
+            None if line == self.last_line => {}
             None => {
-                let line = format!("{name}: {activity}");
-                if line != self.last_line {
-                    eprintln!("{line}");
-                    self.last_line = line;
-                }
+                eprintln!("{line}");
+                self.last_line = line;
             }
         }
     }

@@ -4,6 +4,7 @@ use clap::{Args, ValueEnum};
 
 use super::grep_args::GrepArgs;
 use crate::server_args::ServerArgs;
+use crate::{CommandError, Exit, block_on, search};
 
 /// Heading of the flags for questions in the help.
 pub const QUESTIONS: &str = "Questions";
@@ -19,6 +20,7 @@ Examples:
   aeterna search --local 'sym:parse path:src/**'
   aeterna search '/TODO\\(\\w+\\)/ -is:vendored' --limit 200
   aeterna search 'type:diff removed:parse_config after:2024'
+  aeterna search --oldest-first -n 1 'type:diff added:parse_config'
   aeterna search --question 'how does the timer wheel track sleep deadlines'
   aeterna search --count-by 1 'file:go.mod /^go (\\S+)/'
   aeterna search main -lang:rust -file:vendor
@@ -94,6 +96,22 @@ pub struct SearchArgs {
     /// Server.
     #[command(flatten)]
     pub server: ServerArgs,
+}
+
+// The released `SearchArgs` cannot get fields, so the program adds these flags to the command. A doc comment here would
+// replace the command's description.
+#[derive(Debug, Default, Args)]
+pub struct SearchOptions {
+    /// With `type:diff` or `type:commit`, print the oldest commit first, to find when something was introduced.
+    #[arg(long, conflicts_with_all = ["count_by", "question"], display_order = 10)]
+    pub(crate) oldest_first: bool,
+}
+
+impl SearchOptions {
+    /// Runs `search` with these options.
+    pub fn run(&self, args: &SearchArgs) -> Result<Exit, CommandError> {
+        block_on(search::run(args, self))
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

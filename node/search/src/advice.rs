@@ -6,6 +6,7 @@ mod filters;
 mod flags;
 mod modules;
 mod offers;
+pub(crate) mod omitted;
 mod owners;
 mod unindexed;
 

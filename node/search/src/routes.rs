@@ -9,6 +9,7 @@ use aeterna_node_api::copies::FOLD_COPIES;
 use aeterna_node_api::facets::{FacetCounts, FacetParameters};
 use aeterna_node_api::json;
 use aeterna_node_api::lines::LINES_TYPE;
+use aeterna_node_api::order::{Order, OrderParameter, OrderedSearch};
 use aeterna_node_api::report::Report;
 use aeterna_node_api::search::{LISTED_ITEMS, SearchParameters};
 use aeterna_node_request::access::Authorized;
@@ -16,6 +17,7 @@ use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::in_process::WithoutDefaultSet;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::{Flag, Purpose};
+use aeterna_query::Query;
 use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderMap, HeaderValue};
@@ -42,7 +44,7 @@ pub fn routes(state: &Arc<ServerState>) -> OpenApiRouter {
 }
 
 /// Searches the repositories that the caller may find.
-#[utoipa::path(get, path = "/api/v1/search", tag = "search", params(SearchParameters), responses(
+#[utoipa::path(get, path = "/api/v1/search", tag = "search", params(SearchParameters, OrderParameter), responses(
     (status = 200, content((Report = "application/json"), (String = "application/vnd.aeterna.lines"))),
     (status = 400, description = "The query or a parameter is wrong"),
     (status = 410, description = "The cursor has expired"),
@@ -53,13 +55,13 @@ async fn get_search(
     State(state): State<Arc<ServerState>>,
     Authorized { caller, .. }: Authorized,
     headers: HeaderMap,
-    Parameters(parameters): Parameters<SearchParameters>,
+    Parameters(asked): Parameters<OrderedSearch>,
 ) -> Result<Response, Problem> {
-    answer(&state, caller, &headers, parameters, &[]).await
+    answer(&state, caller, &headers, asked, &[]).await
 }
 
 /// Searches with the parameters in a body, which suits long queries.
-#[utoipa::path(post, path = "/api/v1/search", tag = "search", request_body = SearchParameters, responses(
+#[utoipa::path(post, path = "/api/v1/search", tag = "search", request_body = OrderedSearch, responses(
     (status = 200, content((Report = "application/json"), (String = "application/vnd.aeterna.lines"))),
     (status = 400, description = "The query or a parameter is wrong"),
     (status = 410, description = "The cursor has expired"),
@@ -73,26 +75,38 @@ async fn post_search(
     Authorized { caller, .. }: Authorized,
     everywhere: Option<Extension<WithoutDefaultSet>>,
     headers: HeaderMap,
-    JsonBody(parameters): JsonBody<SearchParameters>,
+    JsonBody(asked): JsonBody<OrderedSearch>,
 ) -> Result<Response, Problem> {
     let flags = [
         (Flag::Everywhere, everywhere.is_some()),
-        (Flag::WithoutDefinitions, crate::compat::may_be_earlier_agent(&headers, &parameters)),
+        (
+            Flag::WithoutDefinitions,
+            crate::compat::may_be_earlier_agent(&headers, &asked.parameters),
+        ),
     ];
-    answer(&state, caller, &headers, parameters, &flags).await
+    answer(&state, caller, &headers, asked, &flags).await
+}
+
+/// Refuses an order that would have no effect. An invalid query gets its own error later.
+pub(crate) fn ordered_query(asked: &OrderedSearch) -> Result<Query, Problem> {
+    let query = asked.order.applied_to(new_query(&asked.parameters.q));
+    if Order::of(&query) != asked.order && query.tree().is_ok() {
+        let message = "only the history has an oldest result; add `type:diff` or `type:commit`";
+        return Err(Problem::parameter("order", message));
+    }
+    Ok(query)
 }
 
 async fn answer(
     state: &Arc<ServerState>,
     caller: Arc<Actor>,
     headers: &HeaderMap,
-    mut parameters: SearchParameters,
+    asked: OrderedSearch,
     flags: &[(Flag, bool)],
 ) -> Result<Response, Problem> {
     let is_framed = lines::is_preferred(headers);
     let purpose = if is_framed { Purpose::Pipe } else { Purpose::Page };
-    let query = new_query(std::mem::take(&mut parameters.q));
-    let request = state.request(&caller, purpose, query, parameters)?;
+    let request = state.request(&caller, purpose, ordered_query(&asked)?, asked.parameters)?;
     let request = flags.iter().fold(request, |request, &(flag, is_set)| request.with(flag, is_set));
     let request = request.with(Flag::FoldsCopies, file_order::prefers(headers, FOLD_COPIES));
     let request = file_order::if_preferred(headers, request);

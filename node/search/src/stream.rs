@@ -5,8 +5,9 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_index::search::{Progress, Ranked, new_query};
+use aeterna_index::search::{Progress, Ranked};
 use aeterna_node_api::json as written;
+use aeterna_node_api::order::{OrderParameter, OrderedSearch};
 use aeterna_node_api::report::Report;
 use aeterna_node_api::search::SearchParameters;
 use aeterna_node_request::access::Authorized;
@@ -20,6 +21,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::body::{self, Sender};
+use crate::routes::ordered_query;
 use crate::run::Search;
 use crate::sink::Sink;
 use crate::state::ServerState;
@@ -32,7 +34,7 @@ const BATCH_BYTES: usize = 128 << 10;
 /// (`{"verified","candidates"}`), `matches` (a list of results), `related` (a list of related
 /// results), `facets`, `alert` (one each), and always last `done`, with the other fields of
 /// `/search`. A stream that ends without `done` was aborted.
-#[utoipa::path(get, path = "/api/v1/search/stream", tag = "search", params(SearchParameters), responses(
+#[utoipa::path(get, path = "/api/v1/search/stream", tag = "search", params(SearchParameters, OrderParameter), responses(
     (status = 200, description = "Server-sent events", body = String, content_type = "text/event-stream"),
     (status = 400, description = "A parameter is wrong"),
     (status = 410, description = "The cursor has expired"),
@@ -42,9 +44,10 @@ const BATCH_BYTES: usize = 128 << 10;
 pub async fn stream(
     State(state): State<Arc<ServerState>>,
     Authorized { caller, .. }: Authorized,
-    Parameters(parameters): Parameters<SearchParameters>,
+    Parameters(asked): Parameters<OrderedSearch>,
 ) -> Result<Sse<impl Stream<Item = Result<Event, io::Error>>>, Problem> {
-    let request = state.request(&caller, Purpose::Page, new_query(&parameters.q), parameters)?;
+    let request =
+        state.request(&caller, Purpose::Page, ordered_query(&asked)?, asked.parameters)?;
     let (sender, parts) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
     // With `requireComplete`, the search may still be refused, so progress events must not start the response.
     let mut events = Events { sender, has_begun: !request.require_complete };

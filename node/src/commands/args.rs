@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use aeterna_node_cli::connect_args::ConnectOptions;
+use aeterna_node_cli::search_args::SearchOptions;
 use aeterna_node_service::config::FlagValue;
 use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 
@@ -63,6 +64,7 @@ fn help_template(program: &clap::Command) -> String {
 pub struct Cli {
     pub command: Command,
     pub connect_options: ConnectOptions,
+    pub search_options: SearchOptions,
 }
 
 impl Parser for Cli {}
@@ -74,7 +76,8 @@ impl CommandFactory for Cli {
         let is_prefixed = |command: &clap::Command| PREFIXED_COMMANDS.contains(&command.get_name());
         let program =
             Command::augment_subcommands(group("aeterna").subcommand(aeterna_node_grep::command()))
-                .mut_subcommand("connect", ConnectOptions::augment_args);
+                .mut_subcommand("connect", ConnectOptions::augment_args)
+                .mut_subcommand("search", SearchOptions::augment_args);
         let long_forms = program.get_subcommands().filter(|command| is_prefixed(command));
         let long_forms =
             long_forms.enumerate().map(|(index, command)| command.clone().display_order(index));
@@ -103,7 +106,11 @@ impl FromArgMatches for Cli {
             Some(("connect", flags)) => ConnectOptions::from_arg_matches(flags)?,
             _ => ConnectOptions::default(),
         };
-        Ok(Self { command: Command::from_arg_matches(matches)?, connect_options })
+        let search_options = match matches.subcommand() {
+            Some(("search", flags)) => SearchOptions::from_arg_matches(flags)?,
+            _ => SearchOptions::default(),
+        };
+        Ok(Self { command: Command::from_arg_matches(matches)?, connect_options, search_options })
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {

@@ -1,11 +1,12 @@
 //! `serve --index`: adds or syncs repositories at the start, shows their progress, and prints an example search.
 
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
 use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_access::Actor;
 use aeterna_index::search::{Limits, SearchRequest};
+use aeterna_node_api::indexing::IndexingStatus;
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::time_of;
 use aeterna_node_cli::progress::{Outcome, ProgressDisplay, outcome};
@@ -16,6 +17,8 @@ use aeterna_query::Qualifier;
 use aeterna_repo::git::GitError;
 use aeterna_repo::{ManagerError, NewUrl, RepoManager, mask_password};
 use tokio::sync::watch::Receiver;
+
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// For each language, a query that matches in most of its repositories.
 const EXAMPLES: &[(&str, &str)] = &[
@@ -54,6 +57,32 @@ pub async fn run(manager: Arc<RepoManager>, urls: Vec<String>, server: String) {
     };
     // The parent process may have closed the output.
     let _ = writeln!(io::stdout(), "{}", command(&example, &server));
+    if io::stderr().is_terminal() {
+        follow_background(&manager).await;
+    }
+}
+
+/// Shows the progress of definitions and history, unless they are searchable at once.
+async fn follow_background(manager: &Arc<RepoManager>) {
+    let mut display: Option<ProgressDisplay> = None;
+    loop {
+        tokio::time::sleep(PROGRESS_INTERVAL).await;
+        let manager = Arc::clone(manager);
+        let measured = tokio::task::spawn_blocking(move || {
+            let visible = manager.for_caller(&Actor::local()).visible();
+            IndexingStatus::from(manager.indexing_totals(&manager.owned_shards(), &visible))
+        });
+        let Ok(status) = measured.await else { return };
+        if !status.is_pending() {
+            if let Some(display) = display {
+                let rows =
+                    status.rows().into_iter().map(|row| format!("{}: {}", row.name, row.state));
+                display.finish(&rows.collect::<Vec<_>>().join(", "));
+            }
+            return;
+        }
+        display.get_or_insert_default().show(format!("indexing {}", status.line()));
+    }
 }
 
 /// Indexes one repository, and returns its name once it is searchable.

@@ -64,6 +64,7 @@ let isCompleting = false;
 let isKept = true;
 
 const queryOfAddress = () => (new URLSearchParams(location.search).get('q') ?? '').trim();
+const orderIn = (address) => new URLSearchParams(address.search).get('order');
 
 function show(part) {
   const [facets, results] = [$('#facets'), $('.results', part)];
@@ -112,10 +113,10 @@ async function load() {
 }
 
 /** Loads the first page for the query in the box, unless that page is already shown or requested. */
-function ask() {
+function ask(order = orderIn(location)) {
   const query = queryInBox();
-  if (query !== queryOfAddress() || new URLSearchParams(location.search).has('cursor')) {
-    history[isKept ? 'pushState' : 'replaceState'](null, '', pageOf(query));
+  if (query !== queryOfAddress() || order !== orderIn(location) || new URLSearchParams(location.search).has('cursor')) {
+    history[isKept ? 'pushState' : 'replaceState'](null, '', pageOf(query) + (query && order ? `&order=${order}` : ''));
     isKept = false;
     scrollTo(0, 0);
   }
@@ -168,7 +169,7 @@ addEventListener('click', (event) => {
   link.closest('#facets')?.setAttribute('aria-busy', 'true');
   putInBox(new URL(link.href).searchParams.get('q'));
   [isKept, isTyping] = [true, false];
-  ask();
+  ask(orderIn(link.closest('.switches') ? link : location));
   isKept = true;
 });
 

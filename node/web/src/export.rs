@@ -4,6 +4,7 @@ use std::ops::ControlFlow;
 
 use aeterna_index::search::{Ranked, new_query};
 use aeterna_node_api::changes::{Change, LineChange};
+use aeterna_node_api::order::Order;
 use aeterna_node_api::origin::FoundResult;
 use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::search::{Chunk, ResultType, SearchAnswer, SearchParameters, Skipped};
@@ -39,20 +40,22 @@ pub const BYTE_ORDER_MARK: char = '\u{feff}';
 #[derive(Debug, Deserialize)]
 pub struct ExportParameters {
     q: String,
+    #[serde(default)]
+    order: Order,
 }
 
 pub async fn csv(
     visitor: Visitor,
     uri: Uri,
     mut headers: HeaderMap,
-    Parameters(ExportParameters { q }): Parameters<ExportParameters>,
+    Parameters(ExportParameters { q, order }): Parameters<ExportParameters>,
 ) -> Result<Response, Problem> {
     // HTTP/2 has the host in the URI.
     if let Some(host) = uri.authority().and_then(|host| host.as_str().parse().ok()) {
         headers.insert(header::HOST, host);
     }
     let server = public_url(&visitor.state, &headers, "/")?;
-    let query = new_query(q);
+    let query = order.applied_to(new_query(q));
     let columns: &[&str] = match query.history_kind() {
         Some(_) => &COLUMNS_OF_HISTORY,
         None if query.searches_dependencies() => &COLUMNS_OF_DEPENDENCIES,

@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use aeterna_index::search::{CountMethod, Intent, Ranked, new_query, reads_as_sentence};
+use aeterna_node_api::order::Order;
 use aeterna_node_api::origin::FoundResult;
 use aeterna_node_api::pasted::PastedKind;
 use aeterna_node_api::qualified::take_definitions;
@@ -67,6 +68,8 @@ pub struct Search {
     #[serde(default)]
     q: String,
     cursor: Option<String>,
+    #[serde(default)]
+    order: Order,
     part: Option<Fragment>,
     /// An option of the box to turn on or off.
     toggle: Option<Toggle>,
@@ -176,7 +179,8 @@ pub async fn search(
     if let (Some(repository), Some(text)) = (&search.repository, &search.changed) {
         return Ok(Redirect::to(&links::search(&changing(repository, text))).into_response());
     }
-    let (query, cursor) = (new_query(search_box::read(&search.q)), search.cursor.as_deref());
+    let (query, cursor) =
+        (search.order.applied_to(new_query(search_box::read(&search.q))), search.cursor.as_deref());
     if let Some(toggle) = search.toggle {
         let toggled = toggle.toggled(&query);
         return Ok(match search.part {
@@ -383,14 +387,14 @@ async fn shown(
     let has_submodules = query.submodules() == Some(true)
         || results.iter().any(|one| one.origin.submodule.is_some());
     let counted = has_matches.then(|| query.clone());
-    let export = has_matches.then(|| links::export(query.text()));
+    let export = has_matches.then(|| links::in_order(links::export(query.text()), &query));
     let bytes = if has_matches && (files > 0 || !definitions.is_empty()) {
         PAGE_BYTES / 2
     } else {
         PAGE_BYTES
     };
     let related = Related::new(visitor, typed, answer.related, bytes).await?;
-    let list = links::search(query.text());
+    let list = links::in_order(links::search(query.text()), &query);
     // A sentence stays a question when a filter changes, and only its typed form has switches.
     let filtered = if exactly.is_some() { typed } else { &query };
     let places = Listing::new(visitor.is_local, query.clone(), Kind::Places);
@@ -498,7 +502,8 @@ impl Results {
             rewrite: body.rewrite.clone(),
             position: body.position,
         };
-        let restart = (problem.status() == StatusCode::GONE).then(|| links::search(query.text()));
+        let restart = (problem.status() == StatusCode::GONE)
+            .then(|| links::in_order(links::search(query.text()), query));
         Self {
             error: Some(Advice::new(query, about)),
             filters: linked(query),

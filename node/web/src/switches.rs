@@ -1,4 +1,4 @@
-//! Links above the results that toggle common qualifiers in the query.
+//! Links above the results that toggle common qualifiers in the query, or its order.
 
 use aeterna_index::search::Intent;
 use aeterna_query::{About, Qualifier, Query};
@@ -21,7 +21,8 @@ impl Switch {
         on: impl FnOnce() -> Option<Query>,
     ) -> Option<Self> {
         let is_on = off.is_some();
-        Some(Self { name, link: links::search(off.or_else(on)?.text()), is_on })
+        let query = off.or_else(on)?;
+        Some(Self { name, link: links::in_order(links::search(query.text()), &query), is_on })
     }
 }
 
@@ -34,5 +35,10 @@ pub fn switches(query: &Query) -> Vec<Switch> {
     });
     let name = if query.searches_pull_requests() { "Diff" } else { "History" };
     let history = Switch::new(name, query.without(Qualifier::Type, "diff"), || in_history(query));
-    [tests, history].into_iter().flatten().collect()
+    let newest = query.is_oldest_first().then(|| query.clone().with_oldest_first(false));
+    let oldest = Switch::new("Oldest first", newest, || {
+        let lists_commits = query.history_kind().is_some() && !query.has(Qualifier::Select);
+        lists_commits.then(|| query.clone().with_oldest_first(true))
+    });
+    [tests, history, oldest].into_iter().flatten().collect()
 }

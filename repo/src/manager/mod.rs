@@ -29,7 +29,9 @@ use aeterna_repo_boxed::boxed;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
-use self::background::{commit_index, history, maintenance, polling, upkeep, usage, watermark};
+use self::background::{
+    commit_index, history, maintenance, polling, progress, upkeep, usage, watermark,
+};
 use self::jobs::scheduler;
 use self::reading::past;
 use self::reconcile::{changes, comparison, content_check, rewind, takeover};
@@ -42,6 +44,8 @@ use crate::config::ManagerConfig;
 use crate::repository::State;
 use crate::{ManagerError, blocking};
 pub use background::commit_index::HistoryTotals;
+#[doc(hidden)]
+pub use background::progress::IndexingTotals;
 pub use folders::working_folder::{Candidates, GrepCaller, NoCandidates, WorkingFolder};
 pub use model::document_source::{
     ACCOUNT_BRANCHES, DocumentSink, DocumentSource, Documents, ISSUE_BRANCHES,
@@ -64,6 +68,8 @@ pub use requests::namesakes::{Relatives, ShardChoice};
 pub use requests::operations::{ForgeFacts, NewUrl, Operations};
 pub use state::counters::RestoredMirrors;
 pub use state::handle::RepoManager;
+#[doc(hidden)]
+pub use state::rates::StageTotals;
 #[doc(hidden)]
 pub use state::supervisor::WatchedTasks;
 
@@ -140,7 +146,9 @@ impl RepoManager {
             start_thread("maintenance", maintenance::run)?,
             start_thread("upkeep", upkeep::run)?,
             start_thread("history", history::run)?,
-            start_thread("commits", commit_index::read)?,
+            start_thread("commits", commit_index::lanes::read_pushes)?,
+            start_thread("first-commits", commit_index::lanes::read_first)?,
+            start_thread("older-commits", commit_index::lanes::read_older)?,
             start_thread("commit-merges", commit_index::merge)?,
             start_thread("mirrors", mirrors::run)?,
         ];
@@ -158,6 +166,7 @@ impl RepoManager {
             supervisor.start_task("publicity", publicity::run(inner.clone())),
             supervisor.start_task("url-checks", url_checks::run(inner.clone())),
             supervisor.start_task("watermark", watermark::run(inner.clone())),
+            supervisor.start_task("progress", progress::run(inner.clone())),
             supervisor.start_task("usage", usage::run(inner.clone())),
         ];
         Ok(Arc::new(Self {

@@ -12,6 +12,7 @@ use super::{Flag, Output, Position, Purpose, Request};
 impl Request {
     /// Returns the same search for a query with the same meaning, such as one without sets.
     pub fn resolved(&self, parsed: Query) -> Self {
+        let parsed = parsed.with_oldest_first(self.parsed.is_oldest_first());
         let engine = SearchRequest { query: parsed.text().to_owned(), ..self.engine.clone() };
         let (position, submodules) = (self.position.clone(), self.submodules.clone());
         Self { engine, parsed, position, submodules, ..*self }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use aeterna_access::{Actor, SignInMethod};
 use aeterna_index::search::{
     CountMethod, FilePosition, Limits, Place, Progress, RankKey, Ranked, SearchRequest, SourceEnd,
-    SubmoduleScope, SubmoduleStep, Visible,
+    SubmoduleScope, SubmoduleStep, Visible, new_query,
 };
 use aeterna_node_api::json;
 use aeterna_node_api::problem::Refusal;
@@ -50,6 +50,8 @@ const BYTES_METADATA: &str = "aeterna-max-bytes";
 /// Metadata of a search call with the number of a caller who has not signed in, which the encoded caller does not
 /// determine. Such callers of earlier releases count as one.
 const CALLER_METADATA: &str = "aeterna-caller";
+/// Metadata of a search of the history whose oldest results come first. Earlier releases ignore it, which their cursor reveals.
+const OLDEST_METADATA: &str = "aeterna-oldest-first";
 
 /// Options for which the message has no fields are sent as metadata. A call that has a [`proto::SubmoduleScope`] among its
 /// extensions is one of the service `Submodules`.
@@ -99,6 +101,9 @@ pub(super) fn encode_request(
     }
     if request.output() == Output::Lines {
         metadata.insert(LINES_METADATA, 1_u64.into());
+    }
+    if request.query().is_oldest_first() {
+        metadata.insert(OLDEST_METADATA, 1_u64.into());
     }
     if request.has(Flag::MayDecline) {
         metadata.insert(DECLINE_METADATA, 1_u64.into());
@@ -163,7 +168,8 @@ pub(super) fn decode_request(
         // `part::start` replaces this set, once it has determined which shards are searched.
         ..SearchRequest::new(message.query, Visible::Only(Arc::default()))
     };
-    let mut request = Request::from(engine);
+    let query = new_query(&engine.query).with_oldest_first(metadata.contains_key(OLDEST_METADATA));
+    let mut request = Request::with_parse(engine, query);
     if let Some(SubmoduleScope { step, mounts }) = scope {
         request = request.with_submodules(step, mounts);
     }

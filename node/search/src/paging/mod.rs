@@ -77,7 +77,8 @@ struct Beginning<'a> {
 impl<'a> Beginning<'a> {
     fn read(Search { state, caller, request, .. }: Search<'a>) -> Result<Self, Problem> {
         let owner = format!("{:?} {:?}", caller.tenant, caller.principal);
-        let hash = xxh3_64_with_seed(request.query.as_bytes(), u64::from(request.facets));
+        let options = u64::from(request.facets) + 2 * u64::from(request.query().is_oldest_first());
+        let hash = xxh3_64_with_seed(request.query.as_bytes(), options);
         let Position::Page(cursor) = request.position() else {
             let cursor = PageCursor { request: hash, id: 0, listed: Some(Vec::new()) };
             return Ok(Self { state, owner, cursor, entry: Entry::default(), is_first: true });

@@ -5,10 +5,17 @@ use aeterna_node_api::bytes_of;
 use aeterna_node_api::links::SEPARATOR;
 pub use aeterna_node_api::links::{api, api_path, commit, path, repository, value};
 use aeterna_node_api::origin::FoundResult;
+use aeterna_query::Query;
 use percent_encoding::percent_decode_str;
 
 pub fn search(query: &str) -> String {
     format!("/search?q={}", value(query))
+}
+
+/// Adds the order of a query to a link to its search or export.
+#[doc(hidden)]
+pub fn in_order(link: String, query: &Query) -> String {
+    if query.is_oldest_first() { with(&link, "order=oldest") } else { link }
 }
 
 /// Links to the search for the repositories that a filter selects.

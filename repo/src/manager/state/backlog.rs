@@ -1,6 +1,6 @@
 //! Work that waits for the manager's background threads.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
@@ -9,6 +9,7 @@ use parking_lot::{Condvar, Mutex};
 use tokio::sync::Notify;
 
 use super::bulk::Bulk;
+use super::rates::Rate;
 
 /// One queue per background thread.
 #[derive(Default)]
@@ -19,8 +20,12 @@ pub(crate) struct Backlog {
     pub(crate) history: WorkQueue<()>,
     /// Repositories whose commit index may be behind the indexed revisions.
     pub(crate) commits: WorkQueue<()>,
-    /// Repositories without indexed commits, which are read in batches. [`Self::commits`] wakes their thread.
+    /// Repositories without indexed commits, which are read in batches.
     pub(crate) first_commits: WorkQueue<()>,
+    /// Repositories with commits that a step has left unread.
+    pub(crate) older_commits: WorkQueue<()>,
+    /// Repositories whose commits a thread is reading or storing.
+    pub(crate) reading_commits: Mutex<BTreeSet<RepositoryId>>,
     /// Has no thread; lists the repositories whose job waits for their commits.
     pub(crate) awaited_commits: WorkQueue<()>,
     /// Notifies all waiters after each step that reads commits.
@@ -30,6 +35,8 @@ pub(crate) struct Backlog {
     /// Holds no items; only wakes the thread of the upkeep.
     pub(crate) upkeep: WorkQueue<()>,
     pub(crate) bulk: Bulk,
+    /// The rates of text, definitions and history.
+    pub(crate) rates: Mutex<[Rate; 3]>,
     /// Tells the scheduler that jobs in its list are no longer due.
     pub(crate) has_postponed_jobs: AtomicBool,
 }
@@ -38,9 +45,20 @@ impl Backlog {
     pub(crate) fn wake_all(&self) {
         self.maintenance.wake();
         self.history.wake();
-        self.commits.wake();
+        self.wake_commits();
         self.commit_merges.wake();
         self.upkeep.wake();
+    }
+
+    pub(crate) fn wake_commits(&self) {
+        self.commits.wake();
+        self.first_commits.wake();
+        self.older_commits.wake();
+    }
+
+    /// Whether a repository has changed since its last step began to read commits.
+    pub(crate) fn has_new_commits(&self, id: RepositoryId) -> bool {
+        self.commits.contains(id) || self.first_commits.contains(id)
     }
 
     pub(crate) fn forget_shard(&self, in_shard: impl Fn(&RepositoryId) -> bool) {
@@ -48,6 +66,7 @@ impl Backlog {
         self.history.pending.lock().retain(|id, _| !in_shard(id));
         self.commits.pending.lock().retain(|id, _| !in_shard(id));
         self.first_commits.pending.lock().retain(|id, _| !in_shard(id));
+        self.older_commits.pending.lock().retain(|id, _| !in_shard(id));
         self.awaited_commits.pending.lock().retain(|id, _| !in_shard(id));
     }
 }

@@ -1,0 +1,97 @@
+//! `repo status` and `repo disk`, which describe all repositories together.
+
+use std::io::{self, IsTerminal, Write};
+use std::time::{Duration, Instant};
+
+use aeterna_node_api::indexing::{DiskBytes, DiskUsage, IndexingStatus, LACKS_SHARDS};
+use indicatif::DecimalBytes;
+use reqwest::Method;
+use serde::de::DeserializeOwned;
+
+use super::{RepoCommands, print_json};
+use crate::client::{Client, ClientError};
+use crate::progress::ProgressDisplay;
+use crate::terminal::{aligned, print_headed_table, printable};
+use crate::{CommandError, Exit};
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// How long `--wait` waits for missing nodes once all others have finished.
+const MISSING_TIMEOUT: Duration = Duration::from_secs(30);
+
+async fn read<T: DeserializeOwned>(client: &Client, route: &str) -> Result<T, CommandError> {
+    match client.json(client.request(Method::GET, &["api", "v1", route])).await {
+        Err(ClientError::Problem(problem)) if problem.status == 404 => {
+            Err(CommandError::other("this command needs a server of version 0.5 or later"))
+        }
+        answer => Ok(answer?),
+    }
+}
+
+/// Tells a person that repositories which are `ready` still lack definitions or commits.
+pub(crate) async fn note_pending(client: &Client) {
+    if io::stderr().is_terminal()
+        && let Ok(status) = read::<IndexingStatus>(client, "indexing").await
+        && status.is_pending()
+    {
+        eprintln!("note: still indexing {}; see `aeterna repo status`", status.line());
+    }
+}
+
+fn exit_of(is_complete: bool) -> Exit {
+    if is_complete {
+        return Exit::Success;
+    }
+    eprintln!("aeterna: {LACKS_SHARDS}");
+    Exit::Error
+}
+
+impl RepoCommands {
+    pub(super) async fn status(&self, wait: bool) -> Result<Exit, CommandError> {
+        let mut status: IndexingStatus = read(&self.client, "indexing").await?;
+        if wait {
+            let (mut display, mut worked) = (ProgressDisplay::new(), Instant::now());
+            while status.is_pending() || !status.complete && worked.elapsed() < MISSING_TIMEOUT {
+                if status.is_pending() {
+                    worked = Instant::now();
+                }
+                display.show(if status.complete { status.line() } else { LACKS_SHARDS.to_owned() });
+                tokio::time::sleep(POLL_INTERVAL).await;
+                status = read(&self.client, "indexing").await?;
+            }
+        }
+        if self.json {
+            print_json(&status)?;
+        } else {
+            let rows = status.rows().into_iter();
+            let rows =
+                rows.map(|row| [row.name.to_owned(), row.repositories, row.units, row.state]);
+            io::stdout().write_all(aligned(&rows.collect::<Vec<_>>()).as_bytes())?;
+        }
+        if status.has_failures() {
+            eprintln!("note: `aeterna repo list --state error` lists the failed repositories");
+        }
+        let exit = exit_of(status.complete);
+        Ok(if wait && status.has_failures() { Exit::Error } else { exit })
+    }
+
+    pub(super) async fn disk(&self) -> Result<Exit, CommandError> {
+        let usage: DiskUsage = read(&self.client, "disk").await?;
+        if self.json {
+            print_json(&usage)?;
+            return Ok(exit_of(usage.complete));
+        }
+        let row = |name: &str, bytes: &DiskBytes| {
+            let sizes = [bytes.on_disk(), bytes.index, bytes.history, bytes.mirrors, bytes.text];
+            let [all, index, history, mirrors, text] =
+                sizes.map(|size| DecimalBytes(size).to_string());
+            [printable(name.as_bytes()), all, index, history, mirrors, text]
+        };
+        let mut rows = vec![row("all repositories", &usage.total)];
+        rows.extend(usage.largest.iter().map(|one| row(&one.name, &one.bytes)));
+        print_headed_table(
+            ["NAME", "ON DISK", "INDEX", "HISTORY", "MIRROR", "INDEXED TEXT"],
+            rows,
+        )?;
+        Ok(exit_of(usage.complete))
+    }
+}
