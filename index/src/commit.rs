@@ -117,11 +117,11 @@ impl FileStatus {
 /// The lines that a commit changed in one file.
 #[derive(Clone, Debug)]
 pub struct FileDiff {
-    path: Vec<u8>,
-    status: FileStatus,
-    language: Option<Language>,
-    flags: u8,
-    content: Result<Vec<u8>, OmitReason>,
+    pub(crate) path: Vec<u8>,
+    pub(crate) status: FileStatus,
+    pub(crate) language: Option<Language>,
+    pub(crate) flags: u8,
+    pub(crate) content: Result<Vec<u8>, OmitReason>,
 }
 
 impl FileDiff {

@@ -61,14 +61,16 @@ impl ProgressSink for NoProgress {
 }
 
 /// Sets the calling thread's `nice` value, so that searches come first. If the system refuses, the thread keeps its
-/// priority.
+/// priority. A positive value never raises the priority, even for root.
 pub fn yield_to_searches(nice: i32) {
     #[cfg(target_os = "linux")]
     if nice != 0 {
         // SAFETY: plain system calls without pointers; on Linux PRIO_PROCESS takes a thread's id.
         unsafe {
             let thread = libc::syscall(libc::SYS_gettid) as libc::id_t;
-            libc::setpriority(libc::PRIO_PROCESS, thread, nice);
+            if nice < 0 || libc::getpriority(libc::PRIO_PROCESS, thread) < nice {
+                libc::setpriority(libc::PRIO_PROCESS, thread, nice);
+            }
         }
     }
     #[cfg(not(target_os = "linux"))]

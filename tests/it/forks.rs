@@ -65,6 +65,38 @@ fn forks_share_a_segment() {
 }
 
 #[test]
+fn a_fork_finds_the_changes_of_its_own_objects_and_paths() {
+    let (git, server) = (Git::new("project"), Server::start());
+    for name in ["a.txt", "b.txt", "c.md"] {
+        git.write(name, format!("former {name}\n").as_bytes());
+        git.commit(name);
+        git.write(name, b"present\n");
+        git.commit(name);
+    }
+    let found = |owner: &str, options: &[&str]| {
+        let (name, url) = (format!("{owner}/project"), git.path().with_file_name(owner));
+        let url = url.to_str().unwrap();
+        git.git(&["clone", "-q", "--bare", ".", url]);
+        if owner == "lacking" {
+            let id = git.git(&["rev-parse", "HEAD~5:a.txt"]);
+            fs::remove_file(format!("{url}/objects/{}/{}", &id[..2], &id[2..40])).unwrap();
+        }
+        let added =
+            server.cli(&[&["repo", "add", url, "--name", &name, "--wait"], options].concat());
+        assert_eq!(added.code, 0, "{added:?}");
+        let commits = format!("type:commit repo:{name}");
+        wait_until(|| server.search(&commits, "").json()["results"].get(5).is_some());
+        let paths = server.paths(&format!("type:diff added:former repo:{name}"));
+        ["a.txt", "b.txt", "c.md"].map(|file| paths.contains(&format!("{name}:{file}")))
+    };
+    assert_eq!(found("first", &["--exclude-path", "*.md"]), [true, true, false]);
+    assert_eq!(found("whole", &[]), [true; 3]);
+    assert_eq!(found("lacking", &[]), [false, true, true]);
+    assert_eq!(found("narrow", &["--exclude-path", "b.txt"]), [true, false, true]);
+    assert_eq!(found("last", &[]), [true; 3]);
+}
+
+#[test]
 fn private_forks_share_contents_only_if_the_setting_allows_it() {
     let forks = [project(), project()];
     for (settings, expected) in [(&[][..], 2), (&["indexing.share_private_files=true"][..], 1)] {

@@ -12,10 +12,9 @@ use super::Shard;
 use super::live::Live;
 use super::manifest::Manifest;
 use super::renumbering::Renumbering;
-use super::sharing::{MAX_DOCUMENTS, Sharing, needed_saving};
+use super::sharing::{MAX_DOCUMENTS, needed_saving};
 use super::snapshot::{Loaded, Snapshot};
 use crate::IndexError;
-use crate::commit::CommitKey;
 use crate::document::RepositoryId;
 use crate::segment::build::{Builder, Built, NewDocument};
 use crate::segment::extend::{Extended, Origin};
@@ -165,7 +164,10 @@ impl Shard {
     }
 
     /// Damage to the segment of another repository must not fail an update.
-    fn unless_damaged<T: Default>(&self, result: Result<T, IndexError>) -> Result<T, IndexError> {
+    pub(super) fn unless_damaged<T: Default>(
+        &self,
+        result: Result<T, IndexError>,
+    ) -> Result<T, IndexError> {
         match result {
             Err(error @ IndexError::Damaged { .. }) => {
                 self.report(&error);
@@ -206,44 +208,6 @@ impl Shard {
             manifest.segments.push(self.entry_of(built, &live)?);
         }
         self.write_live(manifest, lives)
-    }
-
-    /// Returns the commits that a segment has of another repository together with this one, if the two repositories may
-    /// share contents. Their texts are recognised only in an update that has all of them.
-    ///
-    /// # Errors
-    /// When the index cannot be read.
-    #[doc(hidden)]
-    pub fn commits_stored_with(
-        &self,
-        id: RepositoryId,
-        key: CommitKey,
-        sharing: Sharing,
-    ) -> Result<HashSet<CommitKey>, IndexError> {
-        let groups = self.groups.get(sharing, &self.snapshot());
-        let Some(group) = groups.get(&id) else { return Ok(HashSet::new()) };
-        let snapshot = self.commit_shard().snapshot();
-        for Loaded { segment, .. } in &snapshot.segments {
-            let repositories = &segment.meta.repositories;
-            if repositories.contains(&id) {
-                continue;
-            }
-            let view = segment.paged_view().inspect_err(|error| self.report(error))?;
-            let mut related = repositories.iter().filter(|other| groups.get(*other) == Some(group));
-            let found = related.find_map(|other| {
-                let commits = view.commits().within(view.documents_in(*other));
-                let key_of = |message: u32| CommitKey::of_path(view.path(message));
-                let mut same_time = commits.iter().filter(|one| one.seconds == key.seconds());
-                let is_stored = same_time.any(|one| key_of(one.documents.start) == Some(key));
-                is_stored
-                    .then(|| commits.iter().filter_map(|one| key_of(one.documents.start)).collect())
-            });
-            view.check().inspect_err(|error| self.report(error))?;
-            if let Some(keys) = found {
-                return Ok(keys);
-            }
-        }
-        Ok(HashSet::new())
     }
 }
 

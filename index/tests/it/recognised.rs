@@ -153,6 +153,68 @@ fn simultaneous_forks_all_join_the_segment() {
     assert_eq!(holders(&set, "content:file_100"), [1, 2, 3, 4, 5]);
 }
 
+fn store_commit(set: &ShardSet, repository: RepositoryInfo, files: Vec<FileDiff>) {
+    let (shard, id) = (&set.shards()[0], id_of(b"commit"));
+    let key = CommitKey::new(id.as_bytes(), 7);
+    let commit = NewCommit {
+        id,
+        author: "Ann <a@x>".to_owned(),
+        authored: 7,
+        committer: "Ann <a@x>".to_owned(),
+        committed: 7,
+        message: "Import".to_owned(),
+        files,
+    };
+    let update = CommitUpdate {
+        repository,
+        tips: BTreeMap::from([("main".to_owned(), ("1".to_owned(), Some(0)))]),
+        graph: vec![CommitNode { key, parents: Vec::new() }],
+        keep: false,
+        commits: vec![commit],
+        limit: 10,
+        cut: None,
+    };
+    assert_eq!(shard.apply_commits(&update).unwrap().commits, 1);
+}
+
+#[test]
+fn changes_are_known_only_to_repositories_that_may_share_them_and_want_no_further_files() {
+    let ((_folder, set), id) = (open(), id_of(b"commit"));
+    let (shard, keys) =
+        (&set.shards()[0], [9, 7, 5].map(|time| CommitKey::new(id.as_bytes(), time)));
+    let foreign = RepositoryInfo { tenant: "other".to_owned(), ..public(4) };
+    for repository in [public(1), public(2), private(3), foreign] {
+        add(&set, &repository, Sharing::Public);
+    }
+    let files = vec![
+        FileDiff::omitted(b"a.png", FileStatus::Deleted, OmitReason::Binary),
+        FileDiff::new(
+            (b"b.rs", b"vendor/b.rs"),
+            FileStatus::Renamed,
+            ("a\n", "b\n"),
+            &[(0..1, 0..1)],
+        ),
+    ];
+    store_commit(&set, public(1), files.clone());
+    let known =
+        |number, sharing| shard.known_commits(repository_id(number), &keys, sharing).unwrap();
+    let counts = |sharing| [1, 2, 3, 4].map(|number| known(number, sharing).len());
+    assert_eq!([counts(Sharing::Public), counts(Sharing::All)], [[0, 1, 0, 0], [0, 1, 1, 0]]);
+    let found = known(2, Sharing::Public).remove(0);
+    assert_eq!(found.positions, [1]);
+    assert_eq!(format!("{:?}", shard.known_changes(&found, 1).unwrap()[&id]), format!("{files:?}"));
+    assert!(shard.known_changes(&found, 0).unwrap().is_empty());
+
+    shard.set_repository(private(1)).unwrap();
+    assert_eq!(counts(Sharing::Public), [0; 4]);
+    for id in [1, 3].map(repository_id) {
+        shard.change_exclusions(id, |one| one.rules.patterns.push("*.md".to_owned())).unwrap();
+    }
+    assert_eq!(counts(Sharing::All), [0, 0, 1, 0]);
+    shard.change_exclusions(repository_id(1), |one| one.commits_pending = true).unwrap();
+    assert_eq!(counts(Sharing::All), [0; 4]);
+}
+
 #[test]
 fn a_commit_is_shared_whole_or_not_at_all() {
     let (_folder, set) = open();
@@ -160,8 +222,14 @@ fn a_commit_is_shared_whole_or_not_at_all() {
     let key = CommitKey::new(id.as_bytes(), 7);
     let add_commit = |number: u128, readable: u64| {
         add(&set, &public(number), Sharing::Public);
-        let related = shard.commits_stored_with(repository_id(number), key, Sharing::Public);
-        assert_eq!(related.unwrap().contains(&key), number > 1);
+        let known = shard.known_commits(repository_id(number), &[key], Sharing::Public).unwrap();
+        assert_eq!(known.len(), usize::from(number > 1));
+        for known in &known {
+            assert!(
+                shard.known_changes(known, usize::MAX).unwrap().is_empty(),
+                "files are missing"
+            );
+        }
         let change = |seed: u64| {
             let (path, status) = (format!("{seed}.rs").into_bytes(), FileStatus::Added);
             match seed < readable {
@@ -169,25 +237,7 @@ fn a_commit_is_shared_whole_or_not_at_all() {
                 false => FileDiff::omitted(&path, status, OmitReason::Missing),
             }
         };
-        let commit = NewCommit {
-            id,
-            author: "Ann <a@x>".to_owned(),
-            authored: 7,
-            committer: "Ann <a@x>".to_owned(),
-            committed: 7,
-            message: "Import".to_owned(),
-            files: (0..FILES).map(change).collect(),
-        };
-        let update = CommitUpdate {
-            repository: public(number),
-            tips: BTreeMap::from([("main".to_owned(), ("1".to_owned(), Some(0)))]),
-            graph: vec![CommitNode { key, parents: Vec::new() }],
-            keep: false,
-            commits: vec![commit],
-            limit: 10,
-            cut: None,
-        };
-        assert_eq!(shard.apply_commits(&update).unwrap().commits, 1);
+        store_commit(&set, public(number), (0..FILES).map(change).collect());
         shard.commit_totals().1
     };
     let (one, two, three) = (add_commit(1, 190), add_commit(2, 190), add_commit(3, 189));

@@ -40,10 +40,21 @@ pub fn changed_files(
     old: Option<ObjectId>,
     new: ObjectId,
 ) -> Result<(Vec<Change>, bool), GitError> {
+    changed_files_visiting(trees, old, new, &mut |_| ())
+}
+
+/// Like [`changed_files`], and calls `visit` with each tree that it reads.
+pub(super) fn changed_files_visiting(
+    trees: &mut Trees<'_, '_>,
+    old: Option<ObjectId>,
+    new: ObjectId,
+    visit: &mut dyn FnMut(ObjectId),
+) -> Result<(Vec<Change>, bool), GitError> {
     let (mut changes, mut is_complete) = (Vec::new(), true);
     let (mut compared, mut path_bytes) = (0, 0);
     let mut folders = vec![(Vec::new(), old, Some(new))];
     'folders: while let Some((folder, old, new)) = folders.pop() {
+        old.into_iter().chain(new).for_each(&mut *visit);
         let Some((old, new, count)) = entries(trees, old, new)? else {
             is_complete = false;
             continue;

@@ -9,6 +9,7 @@ use super::GitError;
 use super::tree::Trees;
 
 const MAX_MESSAGE_BYTES: usize = 1 << 20;
+const MAX_RECENT_NODES: usize = 7_000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommitSummary {
@@ -33,6 +34,7 @@ pub struct CommitDetails {
     pub parents: Vec<String>,
 }
 
+#[derive(Clone)]
 pub struct Node {
     pub seconds: i64,
     pub parents: Vec<ObjectId>,
@@ -53,6 +55,22 @@ pub fn node(trees: &mut Trees<'_, '_>, id: ObjectId) -> Result<Option<Node>, Git
         seconds: seconds_of(commit),
         parents: commit.parents().collect(),
     })
+}
+
+/// Like [`node`], with a cache. The searches for the bases of successive merges pass mostly the same commits.
+pub(super) fn recent_node(
+    trees: &mut Trees<'_, '_>,
+    id: ObjectId,
+) -> Result<Option<Node>, GitError> {
+    if let Some(known) = trees.nodes.get(&id) {
+        return Ok(Some(known.clone()));
+    }
+    if trees.nodes.len() >= MAX_RECENT_NODES {
+        trees.nodes.clear();
+    }
+    let read = node(trees, id)?;
+    trees.nodes.extend(read.clone().map(|read| (id, read)));
+    Ok(read)
 }
 
 pub fn details(trees: &mut Trees<'_, '_>, id: ObjectId) -> Result<Option<CommitDetails>, GitError> {

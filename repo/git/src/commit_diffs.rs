@@ -39,13 +39,42 @@ pub fn read_commit(
     trees: &mut Trees<'_, '_>,
     id: ObjectId,
 ) -> Result<(NewCommit, usize), GitError> {
+    let (commit, parents) = without_changes(trees, id)?;
+    let (files, bytes) = changes_of(trees, id, &parents, commit.message.len())?;
+    Ok((NewCommit { files, ..commit }, bytes))
+}
+
+/// Returns the commit and its parents.
+pub(super) fn without_changes(
+    trees: &mut Trees<'_, '_>,
+    id: ObjectId,
+) -> Result<(NewCommit, Vec<ObjectId>), GitError> {
     let unreadable =
         || GitError::Object { id: id.to_string(), detail: "it is missing or damaged".to_owned() };
     let commit = details(trees, id)?.ok_or_else(unreadable)?;
     let parents = commit.parents.iter().map(|parent| ObjectId::from_hex(parent.as_bytes()));
     let parents: Vec<ObjectId> = parents.collect::<Result<_, _>>().map_err(|_| unreadable())?;
+    let commit = NewCommit {
+        id: ContentId::from_bytes(id.as_bytes()).ok_or_else(unreadable)?,
+        author: commit.about.author,
+        authored: commit.authored,
+        committer: commit.committer,
+        committed: commit.about.seconds,
+        message: commit.message,
+        files: Vec::new(),
+    };
+    Ok((commit, parents))
+}
+
+/// Returns the changes of a commit, and its size. `bytes` is the size of its message.
+pub(super) fn changes_of(
+    trees: &mut Trees<'_, '_>,
+    id: ObjectId,
+    parents: &[ObjectId],
+    mut bytes: usize,
+) -> Result<(Vec<FileDiff>, usize), GitError> {
     let tree = trees.tree_of(&id)?;
-    let mut changes = match parents.as_slice() {
+    let mut changes = match parents {
         [] | [_] => {
             let old = parents.first().map(|parent| trees.tree_of(parent)).transpose()?;
             let (files, is_complete) = changed_files(trees, old, tree)?;
@@ -54,7 +83,7 @@ pub fn read_commit(
         [first, others @ ..] => resolution(trees, tree, (*first, others))?,
     };
     find_renames(trees, &mut changes.files)?;
-    let (mut files, mut bytes) = (Vec::new(), commit.message.len());
+    let mut files = Vec::new();
     for change in &changes.files {
         let merged = change.old.as_ref().and_then(|old| changes.merged.remove(&old.path));
         let file = file_diff(trees, (change, merged), bytes < COMMIT_BYTES)?;
@@ -71,16 +100,7 @@ pub fn read_commit(
     if !changes.is_complete {
         files.push(FileDiff::omitted(b"", FileStatus::Modified, OmitReason::Missing));
     }
-    let commit = NewCommit {
-        id: ContentId::from_bytes(id.as_bytes()).ok_or_else(unreadable)?,
-        author: commit.about.author,
-        authored: commit.authored,
-        committer: commit.committer,
-        committed: commit.about.seconds,
-        message: commit.message,
-        files,
-    };
-    Ok((commit, bytes))
+    Ok((files, bytes))
 }
 
 /// `merged` replaces the old text.
@@ -104,9 +124,12 @@ fn file_diff(
         return omitted(OmitReason::TooLarge);
     }
     let old = merged.map_or_else(|| text(trees, old), Ok)?;
+    if old == Err(Patch::Binary) {
+        return omitted(OmitReason::Binary);
+    }
     let (old, new) = match (old, text(trees, new)?) {
         (Ok(old), Ok(new)) => (old, new),
-        (Err(Patch::Binary), _) | (_, Err(Patch::Binary)) => return omitted(OmitReason::Binary),
+        (_, Err(Patch::Binary)) => return omitted(OmitReason::Binary),
         (Err(Patch::TooLarge), _) | (_, Err(Patch::TooLarge)) => {
             return omitted(OmitReason::TooLarge);
         }

@@ -143,11 +143,19 @@ impl CommitGraph {
 
     /// Returns the commits that are not stored, newest first.
     pub fn unread(&self, is_stored: impl Fn(&CommitKey) -> bool) -> Vec<ObjectId> {
+        self.unread_with_keys(&is_stored).1
+    }
+
+    /// Like [`Self::unread`], and also returns the commits' keys.
+    pub fn unread_with_keys(
+        &self,
+        is_stored: &dyn Fn(&CommitKey) -> bool,
+    ) -> (Vec<CommitKey>, Vec<ObjectId>) {
         let keyed = self.commits.iter().map(|(id, commit)| (key(id, commit), *id));
         let mut unread: Vec<_> = keyed.filter(|(key, _)| !is_stored(key)).collect();
         unread.sort_unstable();
         unread.dedup_by_key(|(key, _)| *key);
-        unread.into_iter().map(|(_, id)| id).collect()
+        unread.into_iter().unzip()
     }
 }
 

@@ -9,7 +9,7 @@ use gix::hash::ObjectId;
 
 use super::GitError;
 use super::ancestry::COMMITS_PER_CHECK;
-use super::commit::{CommitSummary, Node, node, summary_of, with_commit};
+use super::commit::{CommitSummary, Node, node, recent_node, summary_of, with_commit};
 use super::tree::Trees;
 
 const MAX_WALKED: usize = 500_000;
@@ -150,7 +150,7 @@ impl Marks {
     fn add(&mut self, trees: &mut Trees<'_, '_>, id: ObjectId, new: u8) -> Result<(), GitError> {
         let (commit, marks) = match self.commits.entry(id) {
             Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(unknown) => match node(trees, id)? {
+            Entry::Vacant(unknown) => match recent_node(trees, id)? {
                 Some(commit) => unknown.insert((commit, 0)),
                 None => {
                     self.is_cut_off |= new & BELOW_COMMON == 0;

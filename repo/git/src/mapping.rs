@@ -15,7 +15,7 @@ use super::GitError;
 const FAULT_AROUND_BYTES: u64 = 64 << 10;
 /// Mapped bytes after which the pages of a pack are released. They stay in the page cache, so
 /// reading them again costs a page fault, but no disk access.
-const RELEASE_AFTER_BYTES: u64 = 64 << 20;
+const RELEASE_AFTER_BYTES: u64 = 32 << 20;
 
 /// Read-only memory map of a pack. Clones share the map.
 ///
@@ -28,7 +28,8 @@ struct Mapped {
     map: Mmap,
     /// Approximate total of bytes that reads have paged in.
     read: AtomicU64,
-    end: AtomicU64,
+    /// A bit for each [`FAULT_AROUND_BYTES`] that were read since the last release.
+    touched: Vec<AtomicU64>,
 }
 
 impl Mapping {
@@ -36,20 +37,22 @@ impl Mapping {
         let file = File::open(path).map_err(GitError::io("cannot open", path))?;
         // SAFETY: the file is immutable, see the type.
         let map = unsafe { Mmap::map(&file) }.map_err(GitError::io("cannot map", path))?;
-        Ok(Self(Arc::new(Mapped { map, read: AtomicU64::new(0), end: AtomicU64::new(0) })))
+        let words = 0..=map.len() as u64 / FAULT_AROUND_BYTES / 64;
+        let touched = words.map(|_| AtomicU64::new(0)).collect();
+        Ok(Self(Arc::new(Mapped { map, read: AtomicU64::new(0), touched })))
     }
 
     /// Counts a read, and releases all pages after [`RELEASE_AFTER_BYTES`] bytes.
     pub(crate) fn count(&self, offset: u64, bytes: u64) {
-        // Sequential reads share pages with the previous read; a jump maps new ones.
-        let last = self.0.end.swap(offset + bytes, Ordering::Relaxed);
-        let bytes = if offset.abs_diff(last) < FAULT_AROUND_BYTES {
-            bytes
-        } else {
-            bytes.max(FAULT_AROUND_BYTES)
+        let is_new = |block: &u64| {
+            let (word, bit) = (self.0.touched.get((block / 64) as usize), 1 << (block % 64));
+            word.is_some_and(|word| word.fetch_or(bit, Ordering::Relaxed) & bit == 0)
         };
+        let blocks = offset / FAULT_AROUND_BYTES..=(offset + bytes) / FAULT_AROUND_BYTES;
+        let bytes = blocks.filter(is_new).count() as u64 * FAULT_AROUND_BYTES;
         let before = self.0.read.fetch_add(bytes, Ordering::Relaxed);
         if before / RELEASE_AFTER_BYTES != (before + bytes) / RELEASE_AFTER_BYTES {
+            self.0.touched.iter().for_each(|word| word.store(0, Ordering::Relaxed));
             // SAFETY: the mapping is shared and read-only, so its pages come back from the file
             // with the same bytes. A failure costs memory and nothing else.
             let _ = unsafe { self.0.map.unchecked_advise(UncheckedAdvice::DontNeed) };

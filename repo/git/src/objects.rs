@@ -4,21 +4,23 @@
 //! size before inflating it, and continues after damaged packs and objects. The index needs this to
 //! read whole repositories.
 
+mod cache;
+mod comparison;
+mod deltas;
+
 use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use aeterna_index::{ContentId, ReadError};
 use gix::hash::{Kind as HashKind, ObjectId, Prefix, oid};
 use gix::objs::Kind;
 use gix::odb::loose;
-use gix::odb::pack::cache::DecodeEntry;
-use gix::odb::pack::cache::lru::MemoryCappedHashmap;
-use gix::odb::pack::data::decode::entry::ResolvedBase;
-use gix::odb::pack::data::entry::Header;
 use gix::odb::pack::{data, index};
 use gix::zlib::Inflate;
 
+use self::cache::Cache;
+pub(crate) use self::comparison::Comparison;
 use super::GitError;
 use super::mapping::Mapping;
 use super::mirror::files_in;
@@ -28,8 +30,6 @@ use super::pushed::is_of_loose;
 const ALLOCATION_LIMIT: usize = 3 << 30;
 /// Bits of [`ObjectDb::locality`] that hold the offset in a pack, enough for 1 TiB.
 const OFFSET_BITS: u32 = 40;
-/// Maximum number of packs in a chain of deltas. In an intact mirror, each pack contains its own bases.
-const MAX_PACK_HOPS: u32 = 8;
 /// Maximum number of times that the pack folder is listed, as packs may be added and removed while they are opened.
 const MAX_LISTINGS: u32 = 5;
 
@@ -40,6 +40,8 @@ struct Pack {
     index: index::File,
     data: data::File<Mapping>,
     mapping: Mapping,
+    /// The sorted offsets of all entries, for a [`Comparison`].
+    offsets: OnceLock<Vec<u64>>,
 }
 
 pub struct ObjectDb {
@@ -49,6 +51,8 @@ pub struct ObjectDb {
     loose: Vec<loose::Store>,
     damaged: Vec<(PathBuf, String)>,
     cache_bytes: usize,
+    /// See [`ObjectDb::for_history`].
+    history_cache: Option<Arc<Cache>>,
     /// The indexes that existed when this was opened.
     listed: BTreeSet<PathBuf>,
     /// The objects folder, unless the caller is its only writer.
@@ -57,7 +61,7 @@ pub struct ObjectDb {
     repacked: OnceLock<Box<ObjectDb>>,
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 struct PackPosition {
     pack: usize,
     offset: u64,
@@ -122,12 +126,13 @@ impl ObjectDb {
             loose: objects.iter().map(|folder| loose::Store::at(folder, hash)).collect(),
             damaged: Vec::new(),
             cache_bytes: cache_bytes.max(1),
+            history_cache: None,
             listed: indexes.clone(),
             shared_folder: None,
             repacked: OnceLock::new(),
         };
         for path in indexes {
-            match open_pack(path, hash, db.packs.len()) {
+            match open_pack(path, hash) {
                 Ok(pack) => db.packs.push(pack),
                 // The pack was deleted after its objects moved to a new pack.
                 Err(_) if !path.exists() => {}
@@ -151,6 +156,13 @@ impl ObjectDb {
         self.packs.len()
     }
 
+    /// Gives all readers one cache, which also keeps the versions of files that were only decoded on the way to others.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_history(self) -> Self {
+        Self { history_cache: Some(Cache::new(self.cache_bytes)), ..self }
+    }
+
     pub fn reader(&self) -> ObjectReader<'_> {
         self.reader_with_cache(self.cache_bytes)
     }
@@ -160,7 +172,7 @@ impl ObjectDb {
         ObjectReader {
             db: self,
             inflate: Inflate::default(),
-            cache: MemoryCappedHashmap::new(cache_bytes),
+            cache: self.history_cache.clone().unwrap_or_else(|| Cache::new(cache_bytes)),
             last: 0,
             hops: 0,
         }
@@ -236,21 +248,20 @@ pub(super) fn indexes(objects: &Path) -> Result<BTreeSet<PathBuf>, GitError> {
     Ok(files)
 }
 
-fn open_pack(index_path: &Path, hash: HashKind, number: usize) -> Result<Pack, String> {
+fn open_pack(index_path: &Path, hash: HashKind) -> Result<Pack, String> {
     let pack_path = index_path.with_extension("pack");
     let index = index::File::at(index_path, hash).map_err(|error| error.to_string())?;
     let mapping = Mapping::open(&pack_path).map_err(|error| error.to_string())?;
-    let mut data = data::File::from_data(mapping.clone(), pack_path, hash)
+    let data = data::File::from_data(mapping.clone(), pack_path, hash)
         .map_err(|error| error.to_string())?
         .with_alloc_limit_bytes(Some(ALLOCATION_LIMIT));
-    data.id = number as u32;
-    Ok(Pack { index, data, mapping })
+    Ok(Pack { index, data, mapping, offsets: OnceLock::new() })
 }
 
 pub struct ObjectReader<'a> {
     db: &'a ObjectDb,
     inflate: Inflate,
-    cache: MemoryCappedHashmap,
+    cache: Arc<Cache>,
     last: usize,
     hops: u32,
 }
@@ -259,7 +270,7 @@ impl ObjectReader<'_> {
     /// Replaces `into` with the object's bytes and returns its kind.
     ///
     /// # Errors
-    /// Fails with [`ReadError::TooLarge`] before anything is inflated.
+    /// Fails with [`ReadError::TooLarge`] before the object is decoded.
     pub fn read(&mut self, id: &oid, limit: u64, into: &mut Vec<u8>) -> Result<Kind, ReadError> {
         into.clear();
         match self.db.find(id, self.last) {
@@ -288,50 +299,6 @@ impl ObjectReader<'_> {
         Ok((header.kind, header.object_size))
     }
 
-    fn read_packed(
-        &mut self,
-        place: PackPosition,
-        limit: u64,
-        into: &mut Vec<u8>,
-    ) -> Result<Kind, ReadError> {
-        let db = self.db;
-        let pack = &db.packs[place.pack];
-        let entry = pack.data.entry(place.offset).map_err(corrupt)?;
-        let size = match entry.header {
-            Header::OfsDelta { .. } | Header::RefDelta { .. } => self.delta_result(pack, &entry)?,
-            _ => entry.decompressed_size,
-        };
-        if size > limit {
-            return Err(ReadError::TooLarge(size));
-        }
-        let hops = self.hops + 1;
-        let resolve = |id: &oid, out: &mut Vec<u8>| Ok(db.resolve_base(pack, id, hops, out));
-        let cache: &mut dyn DecodeEntry = &mut self.cache;
-        let outcome = pack
-            .data
-            .decode_entry(entry, into, &mut self.inflate, &resolve, cache)
-            .map_err(corrupt)?;
-        // Do not use the size in `outcome`: if the object was cached, that is the size of its delta.
-        into.truncate(usize::try_from(size).unwrap_or(usize::MAX));
-        pack.mapping.count(place.offset, outcome.compressed_size as u64);
-        Ok(outcome.kind)
-    }
-
-    /// Returns the size of the object that a delta creates: the second number at the delta's start.
-    fn delta_result(&mut self, pack: &Pack, entry: &data::Entry) -> Result<u64, ReadError> {
-        let mut start = [0; 32];
-        let wanted = start.len().min(usize::try_from(entry.decompressed_size).unwrap_or(32));
-        let end = pack.data.pack_end() as u64;
-        let packed = pack.data.entry_slice(entry.data_offset..end);
-        let packed = packed.ok_or_else(|| ReadError::Corrupt("it is cut off".to_owned()))?;
-        self.inflate.reset();
-        let (_, _, written) = self.inflate.prefix(packed, &mut start[..wanted]).map_err(corrupt)?;
-        let mut bytes = start[..written].iter();
-        let base = delta_number(&mut bytes);
-        base.and_then(|_| delta_number(&mut bytes))
-            .ok_or_else(|| ReadError::Corrupt("its delta has no size".to_owned()))
-    }
-
     fn read_loose(&mut self, id: &oid, limit: u64, into: &mut Vec<u8>) -> Result<Kind, ReadError> {
         let (store, _, size) = self.db.find_loose(id)?;
         if size > limit {
@@ -345,49 +312,9 @@ impl ObjectReader<'_> {
     }
 }
 
-impl ObjectDb {
-    /// Finds the base of a delta by its id: in the same pack, or anywhere if the source's packs are thin.
-    fn resolve_base(
-        &self,
-        pack: &Pack,
-        id: &oid,
-        hops: u32,
-        out: &mut Vec<u8>,
-    ) -> Option<ResolvedBase> {
-        if let Some(entry) = pack.index.lookup(id) {
-            let offset = pack.index.pack_offset_at_index(entry);
-            return pack.data.entry(offset).ok().map(ResolvedBase::InPack);
-        }
-        if hops > MAX_PACK_HOPS {
-            return None;
-        }
-        let mut object = Vec::new();
-        let mut reader = self.reader();
-        reader.hops = hops;
-        let kind = reader.read(id, ALLOCATION_LIMIT as u64, &mut object).ok()?;
-        out.clear();
-        out.extend_from_slice(&object);
-        Some(ResolvedBase::OutOfPack { kind, end: out.len() })
-    }
-}
-
 fn in_pack_header(pack: &Pack, id: &oid) -> Option<data::decode::header::ResolvedBase> {
     let offset = pack.index.pack_offset_at_index(pack.index.lookup(id)?);
     pack.data.entry(offset).ok().map(data::decode::header::ResolvedBase::InPack)
-}
-
-/// Parses a number in a delta's header: seven bits per byte, lowest first. The high bit is set if
-/// more bytes follow.
-fn delta_number<'a>(bytes: &mut impl Iterator<Item = &'a u8>) -> Option<u64> {
-    let mut number = 0u64;
-    for shift in (0..64).step_by(7) {
-        let byte = bytes.next()?;
-        number |= u64::from(byte & 0x7f) << shift;
-        if byte & 0x80 == 0 {
-            return Some(number);
-        }
-    }
-    None
 }
 
 fn corrupt(error: impl std::fmt::Display) -> ReadError {

@@ -74,12 +74,18 @@ pub(super) fn text(
         let is_large = trees.size(&side.id).is_some_and(|size| size > MAX_COMPARED_BYTES);
         return Ok(Err(if is_large { Patch::TooLarge } else { Patch::Unreadable }));
     };
-    let text = match decode(bytes, None) {
-        Some((text, _)) => text,
-        None => std::str::from_utf8(bytes)
-            .map_or_else(|_| String::from_utf8_lossy(bytes).into_owned(), str::to_owned),
-    };
-    Ok(if text.contains('\0') { Err(Patch::Binary) } else { Ok(text) })
+    let has_nul = memchr::memchr(0, bytes).is_some();
+    if !has_nul
+        && let Ok(text) = std::str::from_utf8(bytes)
+        && !text.starts_with('\u{feff}')
+    {
+        return Ok(Ok(text.to_owned()));
+    }
+    Ok(match decode(bytes, None) {
+        Some((text, _)) if !text.contains('\0') => Ok(text),
+        None if !has_nul => Ok(String::from_utf8_lossy(bytes).into_owned()),
+        _ => Err(Patch::Binary),
+    })
 }
 
 fn unified(old: &str, new: &str, differences: &[Hunk]) -> Vec<PatchHunk> {

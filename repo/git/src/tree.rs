@@ -1,6 +1,6 @@
 //! Lists the files of a commit, and the differences between two commits.
 
-use std::collections::HashSet;
+use std::collections::HashMap;
 
 use aeterna_index::languages::Attributes;
 use aeterna_index::{ContentId, FileEntry, FileKind, PathAttributes, ReadError};
@@ -9,13 +9,14 @@ use gix::objs::tree::{EntryKind, EntryRef};
 use gix::objs::{CommitRefIter, Kind, TagRefIter, TreeRefIter};
 
 use super::GitError;
+use super::commit::Node;
 use super::objects::{ObjectReader, content_id};
 
 const MAX_STRUCTURE_BYTES: u64 = 1 << 30;
 const MAX_ATTRIBUTES_BYTES: u64 = 1 << 20;
 const MAX_TAG_DEPTH: usize = 16;
 /// Maximum length of a path, in bytes. A hostile repository can nest folders without end.
-const MAX_PATH: usize = 1 << 16;
+pub(super) const MAX_PATH: usize = 1 << 16;
 
 #[derive(Debug, Default)]
 pub struct Listing {
@@ -55,6 +56,8 @@ pub struct Trees<'r, 'a> {
     max_files: usize,
     stop: &'r dyn Fn() -> bool,
     unusable: u64,
+    /// See [`recent_node`](super::commit::recent_node).
+    pub(super) nodes: HashMap<ObjectId, Node>,
 }
 
 impl<'r, 'a> Trees<'r, 'a> {
@@ -64,7 +67,7 @@ impl<'r, 'a> Trees<'r, 'a> {
         max_files: usize,
         stop: &'r dyn Fn() -> bool,
     ) -> Self {
-        Self { reader, buffer: Vec::new(), max_files, stop, unusable: 0 }
+        Self { reader, buffer: Vec::new(), max_files, stop, unusable: 0, nodes: HashMap::new() }
     }
 
     /// Follows tags to a commit. Returns `None` if they lead to a tree or blob.
@@ -300,25 +303,11 @@ impl<'r, 'a> Trees<'r, 'a> {
         if !self.read_tree(new_id)? {
             return Ok(None);
         }
-        let (Some(old), Some(new)) = (parsed(&old, old_id), parsed(&self.buffer, new_id)) else {
+        let Some((removed, added, count)) = differing(&old, &self.buffer, new_id) else {
             return Ok(None);
         };
-        let (mut removed, mut added) = (Vec::<EntryRef<'_>>::new(), Vec::<EntryRef<'_>>::new());
-        let (mut old_rest, mut new_rest) = (old.iter().peekable(), new.iter().peekable());
-        while let (Some(&before), Some(&after)) = (old_rest.peek(), new_rest.peek()) {
-            if before == after {
-                old_rest.next();
-                new_rest.next();
-            } else if before < after {
-                removed.extend(old_rest.next());
-            } else {
-                added.extend(new_rest.next());
-            }
-        }
-        removed.extend(old_rest);
-        added.extend(new_rest);
         let unusable = &mut self.unusable;
-        Ok(Some((by_name(&removed, unusable), by_name(&added, unusable), old.len() + new.len())))
+        Ok(Some((by_name(&removed, unusable), by_name(&added, unusable), count)))
     }
 
     /// Reads a tree into the buffer; returns `false` if it is missing or damaged.
@@ -390,6 +379,39 @@ fn parsed<'t>(tree: &'t [u8], id: &oid) -> Option<Vec<EntryRef<'t>>> {
     TreeRefIter::from_bytes(tree, id.kind()).map(Result::ok).collect()
 }
 
+/// Returns the entries that only the old and only the new tree has, and the number of all. Only these are parsed.
+fn differing<'t>(
+    mut old: &'t [u8],
+    mut new: &'t [u8],
+    id: &oid,
+) -> Option<(Vec<EntryRef<'t>>, Vec<EntryRef<'t>>, usize)> {
+    let id_bytes = id.as_bytes().len();
+    let split = |tree: &'t [u8]| tree.split_at_checked(memchr::memchr(0, tree)? + 1 + id_bytes);
+    let first = |tree: &'t [u8]| TreeRefIter::from_bytes(tree, id.kind()).next()?.ok();
+    let (mut removed, mut added, mut common) = (Vec::new(), Vec::new(), 0);
+    while !old.is_empty() && !new.is_empty() {
+        let (entry, old_rest) = split(old)?;
+        if let Some(new_rest) = new.strip_prefix(entry) {
+            (old, new, common) = (old_rest, new_rest, common + 2);
+            continue;
+        }
+        let (before, after) = (first(old)?, first(new)?);
+        let order = before.cmp(&after);
+        if order.is_le() {
+            removed.push(before);
+            old = old_rest;
+        }
+        if order.is_ge() {
+            added.push(after);
+            new = split(new)?.1;
+        }
+    }
+    removed.extend(parsed(old, id)?);
+    added.extend(parsed(new, id)?);
+    let count = common + removed.len() + added.len();
+    Some((removed, added, count))
+}
+
 /// Sorts entries by name. Entries with invalid names are dropped and counted in `unusable`.
 fn by_name(all: &[EntryRef<'_>], unusable: &mut u64) -> Entries {
     let mut entries = Entries::with_capacity(all.len());
@@ -442,7 +464,7 @@ pub(super) fn join(folder: &[u8], name: &[u8]) -> Vec<u8> {
     path
 }
 
-fn is_attributes(file: &FileEntry) -> bool {
+pub(super) fn is_attributes(file: &FileEntry) -> bool {
     file.kind == FileKind::File && ends_in_attributes(&file.path)
 }
 
@@ -469,10 +491,9 @@ pub(super) fn merged<'e>(
 ) -> impl Iterator<Item = (&'e [u8], Option<&'e Entry>, Option<&'e Entry>)> {
     let before =
         old.iter().map(|(name, entry)| (name.as_slice(), Some(entry), find_entry(new, name)));
-    let known: HashSet<&[u8]> = old.iter().map(|(name, _)| name.as_slice()).collect();
     let after = new
         .iter()
-        .filter(move |(name, _)| !known.contains(name.as_slice()))
+        .filter(move |(name, _)| find_entry(old, name).is_none())
         .map(|(name, entry)| (name.as_slice(), None, Some(entry)));
     before.chain(after)
 }
