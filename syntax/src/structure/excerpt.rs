@@ -1,9 +1,11 @@
-//! Cuts a file down to the declarations that may match, as parsing takes most of a structural search's time.
+//! Cuts a file down to the statements or declarations that may match, as parsing takes most of a structural search's time.
 
 use std::ops::Range;
 
 use super::regions::Region;
 use super::scanner;
+use super::shape::{ShapeMatch, ShapeMatches};
+use super::statements::Statement;
 use crate::grammar::Grammar;
 
 /// The grammars in which a file is a list of declarations that parse independently.
@@ -38,8 +40,33 @@ impl Excerpt {
         excerpt
     }
 
+    pub(super) fn of_statements(file: &[u8], statements: &[Statement]) -> Self {
+        let mut excerpt = Self::default();
+        let is_joined = |a: &Statement, b: &Statement| a.may_be_followed && a.wrapper == b.wrapper;
+        for joined in statements.chunk_by(is_joined) {
+            let [before, after] = joined[0].wrapper;
+            excerpt.text.extend_from_slice(before.as_bytes());
+            for Statement { range, .. } in joined {
+                excerpt.starts.push((excerpt.text.len(), range.start));
+                excerpt.text.extend_from_slice(&file[range.clone()]);
+            }
+            excerpt.text.extend_from_slice(after.as_bytes());
+        }
+        excerpt
+    }
+
+    /// Converts matches in [`Self::text`] to those in the file.
+    pub(super) fn locate(&self, mut found: ShapeMatches) -> ShapeMatches {
+        for ShapeMatch { range, variables } in &mut found.matches {
+            for range in variables.iter_mut().chain([range]) {
+                *range = self.in_file(range.clone());
+            }
+        }
+        found
+    }
+
     /// Converts a range of [`Self::text`] to one of the file.
-    pub(super) fn in_file(&self, range: Range<usize>) -> Range<usize> {
+    fn in_file(&self, range: Range<usize>) -> Range<usize> {
         let in_file = |at: usize| {
             let after = self.starts.partition_point(|(start, _)| *start <= at);
             self.starts[..after].last().map_or(at, |(start, in_file)| at - start + in_file)

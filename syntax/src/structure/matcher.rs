@@ -19,6 +19,7 @@ use super::scanner::is_word;
 use super::shape::{ShapeError, ShapeMatch, ShapeMatches};
 use super::shape_pattern::{Reading, Syntax, is_signature};
 use super::spelling::Spelling;
+use super::statements;
 use super::tokens::Tokens;
 use super::variables::PatternText;
 use crate::grammar::Grammar;
@@ -27,6 +28,28 @@ use crate::grammar::Grammar;
 const MAX_COMPARED_DEPTH: usize = 400;
 /// Number of nodes between two calls of `stop`.
 const NODES_PER_CHECK: usize = 256;
+/// The kinds of statements that parse alike in any block.
+const STATEMENTS: [&str; 10] = [
+    "assignment_statement",
+    "defer_statement",
+    "expression_statement",
+    "for_statement",
+    "go_statement",
+    "if_statement",
+    "let_declaration",
+    "return_statement",
+    "short_var_declaration",
+    "throw_statement",
+];
+const WITHIN_PYTHON_LINE: [&str; 7] = [
+    "assignment",
+    "attribute",
+    "call",
+    "comparison_operator",
+    "raise_statement",
+    "return_statement",
+    "subscript",
+];
 
 pub(super) struct Matcher {
     pub(super) grammar: &'static Grammar,
@@ -109,6 +132,9 @@ impl Matcher {
                 .readings
                 .iter()
                 .any(|it| matches!(it.pattern.node, PatternNode::MetaVar { .. }));
+        if !is_whole && let Some(found) = self.find_in_statements(text, variables, stop)? {
+            return Ok(found);
+        }
         let excerpt = match is_whole {
             true => Excerpt::whole(text),
             false => Excerpt::of(self.grammar, text, |part| self.tokens.may_match(part)),
@@ -121,29 +147,76 @@ impl Matcher {
         {
             found = self.find_in(&plain, found.matches, variables, stop)?;
         }
-        for ShapeMatch { range, variables } in &mut found.matches {
-            for range in variables.iter_mut().chain([range]) {
-                *range = excerpt.in_file(range.clone());
+        Ok(excerpt.locate(found))
+    }
+
+    /// Returns the longest literal before the first brace, if every match lies within one statement.
+    fn anchor(&self) -> Option<&str> {
+        let is_within_statement = |one: &Reading| {
+            let kind = one.kind.map_or("", |(_, name)| name);
+            match self.grammar.name() {
+                "Python" => WITHIN_PYTHON_LINE.contains(&kind),
+                _ => one.is_call() || kind.ends_with("_expression") || STATEMENTS.contains(&kind),
             }
+        };
+        if self.is_incomplete() || !self.readings.iter().any(is_within_statement) {
+            return None;
         }
-        Ok(found)
+        let head = self.text.code.split('{').next()?;
+        let is_fixed = |at: usize| !self.text.variables.iter().any(|one| one.range.contains(&at));
+        let mut literals = self.literals.iter().map(String::as_str);
+        literals.find(|literal| head.match_indices(*literal).any(|(at, _)| is_fixed(at)))
+    }
+
+    /// Parses only the statements that may match. Returns `None` unless they are valid code on their own.
+    fn find_in_statements(
+        &self,
+        text: &[u8],
+        variables: &[&str],
+        stop: &dyn Fn() -> bool,
+    ) -> Result<Option<ShapeMatches>, Unparsed> {
+        let with = |anchor| statements::with_anchor(self.grammar.name(), text, anchor);
+        let Some(mut statements) = self.anchor().and_then(with) else { return Ok(None) };
+        statements.retain(|one| self.tokens.may_match(&text[one.range.clone()]));
+        let excerpt = Excerpt::of_statements(text, &statements);
+        let document = self.parse(&excerpt.text, stop)?;
+        if document.tree.root_node().has_error() {
+            return Ok(None);
+        }
+        let found = self.find_in_tree(document, &excerpt.text, Vec::new(), variables, stop)?;
+        Ok(Some(excerpt.locate(found)))
+    }
+
+    fn parse(&self, text: &[u8], stop: &dyn Fn() -> bool) -> Result<StrDoc<Syntax>, Unparsed> {
+        let src = with_same_offsets(text);
+        let tree = parse(self.grammar, src.as_bytes(), stop)?;
+        if self.repeats_variable && is_deeper(&tree, MAX_COMPARED_DEPTH) {
+            return Err(Unparsed::TooComplex);
+        }
+        Ok(StrDoc { src, lang: Syntax(self.grammar), tree })
     }
 
     /// `matches` are those in another parse of the text.
     pub(super) fn find_in(
         &self,
         text: &[u8],
+        matches: Vec<ShapeMatch>,
+        variables: &[&str],
+        stop: &dyn Fn() -> bool,
+    ) -> Result<ShapeMatches, Unparsed> {
+        self.find_in_tree(self.parse(text, stop)?, text, matches, variables, stop)
+    }
+
+    fn find_in_tree(
+        &self,
+        document: StrDoc<Syntax>,
+        text: &[u8],
         mut matches: Vec<ShapeMatch>,
         variables: &[&str],
         stop: &dyn Fn() -> bool,
     ) -> Result<ShapeMatches, Unparsed> {
-        let src = with_same_offsets(text);
-        let tree = parse(self.grammar, src.as_bytes(), stop)?;
-        if self.repeats_variable && is_deeper(&tree, MAX_COMPARED_DEPTH) {
-            return Err(Unparsed::TooComplex);
-        }
-        let damages = damage::find_all(&tree);
-        let parsed = AstGrep::doc(StrDoc { src, lang: Syntax(self.grammar), tree });
+        let damages = damage::find_all(&document.tree);
+        let parsed = AstGrep::doc(document);
         let known = BTreeSet::from_iter(matches.iter().map(|one| one.range.start));
         let new = self.search(parsed.root(), text, variables, stop)?;
         matches.extend(new.into_iter().filter(|one| !known.contains(&one.range.start)));

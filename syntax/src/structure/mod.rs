@@ -19,6 +19,7 @@ mod scanner;
 mod shape;
 mod shape_pattern;
 mod spelling;
+mod statements;
 mod templates;
 mod tokens;
 mod variables;

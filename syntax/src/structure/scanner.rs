@@ -1,6 +1,6 @@
 //! Finds the comments and strings of the most common languages by their lexical rules, in one pass.
 
-use memchr::{memchr, memchr3, memmem};
+use memchr::{memchr, memchr2, memchr3, memmem};
 
 use super::regions::{Region, Regions};
 
@@ -50,17 +50,45 @@ pub(super) fn scan(grammar: &str, text: &[u8], until: usize) -> Option<Regions> 
         "Go" => Dialect::Go,
         "Java" => Dialect::Java,
         "Python" => Dialect::Python,
-        "TypeScript" => Dialect::JavaScript,
-        // In the text of JSX, quotes and slashes are ordinary characters.
-        "JavaScript" | "TSX" if !has(b"</") && !has(b"/>") => Dialect::JavaScript,
+        "TypeScript" | "JavaScript" | "TSX" => Dialect::JavaScript,
         _ => return None,
     };
-    let regions = Regions::default();
-    let mut scanner =
-        Scanner { dialect, text, until, at: 0, regions, comment: (0, 0), no_regex_before: 0 };
+    let mut scanner = Scanner {
+        dialect,
+        text,
+        until,
+        at: 0,
+        regions: Regions::default(),
+        comment: (0, 0),
+        no_regex_before: 0,
+        may_have_jsx: matches!(grammar, "JavaScript" | "TSX") && (has(b"</") || has(b"/>")),
+        needs_parser: false,
+    };
     scanner.code(0);
-    Some(scanner.regions)
+    (!scanner.needs_parser).then_some(scanner.regions)
 }
+
+/// A set of bytes.
+struct Bytes([bool; 256]);
+
+impl Bytes {
+    const fn of(mut bytes: &[u8]) -> Self {
+        let mut set = [false; 256];
+        while let [first, rest @ ..] = bytes {
+            set[*first as usize] = true;
+            bytes = rest;
+        }
+        Self(set)
+    }
+
+    fn find_in(&self, text: &[u8]) -> Option<usize> {
+        text.iter().position(|byte| self.0[usize::from(*byte)])
+    }
+}
+
+static IN_INTERPOLATION: Bytes = Bytes::of(b"/\"'`#<{}()[]:");
+static IN_STRING: Bytes = Bytes::of(b"\"'`\n\\{$");
+static IN_ELEMENT: Bytes = Bytes::of(b"<>{}");
 
 /// The closing delimiter and the escapes of a string.
 struct Quote<'t> {
@@ -81,6 +109,8 @@ struct Scanner<'t> {
     comment: (usize, usize),
     /// End of the line of a `/` that closes no regular expression. Looking again would take quadratic time.
     no_regex_before: usize,
+    may_have_jsx: bool,
+    needs_parser: bool,
 }
 
 pub(super) fn is_word(byte: u8) -> bool {
@@ -101,18 +131,26 @@ impl<'t> Scanner<'t> {
     /// Consumes code: all of it at depth 0, and otherwise that of one interpolation.
     fn code(&mut self, depth: usize) {
         let (mut brackets, is_python) = (0_usize, self.dialect == Dialect::Python);
-        let is_special = |byte: &u8| {
-            matches!(byte, b'/' | b'"' | b'\'' | b'`')
-                || is_python && *byte == b'#'
-                || depth > 0 && matches!(byte, b'{' | b'}' | b'(' | b')' | b'[' | b']' | b':')
-        };
+        // The next `/`, `"` or `'`, and the next backtick or `<`. Each is searched again only when it has been passed.
+        let (mut usual, mut rare) = (0, 0);
+        let tag = if self.may_have_jsx { b'<' } else { b'`' };
         while depth > 0 || self.at <= self.until {
             let skipped = match self.dialect {
                 Dialect::C | Dialect::Rust | Dialect::Java => {
                     memchr3(b'/', b'"', b'\'', self.rest())
                 }
                 Dialect::Python if depth == 0 => memchr3(b'#', b'"', b'\'', self.rest()),
-                _ => self.rest().iter().position(is_special),
+                Dialect::Go | Dialect::JavaScript if depth == 0 => {
+                    let rest = self.rest();
+                    if usual <= self.at {
+                        usual = self.at + memchr3(b'/', b'"', b'\'', rest).unwrap_or(rest.len());
+                    }
+                    if rare <= self.at {
+                        rare = self.at + memchr2(b'`', tag, rest).unwrap_or(rest.len());
+                    }
+                    Some(usual.min(rare) - self.at)
+                }
+                _ => IN_INTERPOLATION.find_in(self.rest()),
             };
             let Some(skipped) = skipped else {
                 self.at = self.text.len();
@@ -120,7 +158,12 @@ impl<'t> Scanner<'t> {
             };
             self.at += skipped;
             match self.rest() {
-                [b'#', ..] => self.line_comment(),
+                [b'#', ..] if is_python => self.line_comment(),
+                [b'<', ..] if self.may_have_jsx => {
+                    if self.angle_bracket(depth).is_none() {
+                        (self.needs_parser, self.at) = (true, self.text.len());
+                    }
+                }
                 [b'/', b'/', ..] if !is_python => self.line_comment(),
                 [b'/', b'*', ..] if !is_python => self.block_comment(),
                 [b'/', ..] if self.dialect == Dialect::JavaScript => self.regex(),
@@ -139,6 +182,58 @@ impl<'t> Scanner<'t> {
                 [] => return,
             }
         }
+    }
+
+    /// Consumes an operator with `<`, or an element of JSX, in whose text quotes and slashes are ordinary characters.
+    /// Returns `None` for anything else, such as the type parameters in `<T>(a: T) => a`.
+    fn angle_bracket(&mut self, depth: usize) -> Option<()> {
+        match self.rest() {
+            [_, b'/', ..] => return None,
+            [_, b'<' | b'=', ..] => self.at += 2,
+            _ if self.ends_with_value(self.end_of_code(), self.at) => self.at += 1,
+            _ if depth >= MAX_DEPTH => return None,
+            _ => {
+                let mut open = self.tag(depth)?;
+                while open > 0 {
+                    self.at += IN_ELEMENT.find_in(self.rest())?;
+                    match self.rest() {
+                        [b'<', ..] => open += self.tag(depth)?,
+                        [b'{', ..] => self.braces(depth),
+                        _ => return None,
+                    }
+                }
+            }
+        }
+        Some(())
+    }
+
+    /// Consumes a tag of JSX, and returns the change in the number of open elements.
+    fn tag(&mut self, depth: usize) -> Option<isize> {
+        let is_closing = self.rest().starts_with(b"</");
+        self.at += 1 + usize::from(is_closing);
+        loop {
+            match self.rest() {
+                [b'>', ..] => {
+                    self.at += 1;
+                    return Some(if is_closing { -1 } else { 1 });
+                }
+                [b'/', b'>', ..] => {
+                    self.at += 2;
+                    return Some(0);
+                }
+                [b'/', b'/', ..] => self.line_comment(),
+                [b'/', b'*', ..] => self.block_comment(),
+                [b'{', ..] => self.braces(depth),
+                [quote @ (b'"' | b'\''), ..] => self.raw_string(self.at, 1, &[*quote]),
+                [byte, ..] if is_word(*byte) || b" \t\r\n=-.:$".contains(byte) => self.at += 1,
+                _ => return None,
+            }
+        }
+    }
+
+    fn braces(&mut self, depth: usize) {
+        self.at += 1;
+        self.code(depth + 1);
     }
 
     /// Returns the end of the last code before the position, without white space and comments.
@@ -340,7 +435,7 @@ impl<'t> Scanner<'t> {
                     self.regions.begin(self.at, Region::String);
                     0
                 }
-                _ => 1,
+                [_, after @ ..] => 1 + IN_STRING.find_in(after).unwrap_or(after.len()),
             };
             self.at += length;
         }

@@ -133,6 +133,22 @@ fn the_scanner_agrees_with_the_grammar_on_the_sources_of_this_crate() {
 }
 
 #[test]
+fn the_scanner_agrees_with_the_grammar_on_jsx_or_leaves_it_to_the_parser() {
+    let grammar = grammars::for_language(Language::from_name("TSX").unwrap()).unwrap();
+    for (text, is_scanned) in [
+        ("a = '</p>' + (b << c) + (d < e); // f", true),
+        ("a = <><b c='d' /* e */ {...f} g={<h/>}>it's // {`${<i>'</i>}`}</b></>; 'j'", true),
+        ("a = b<C>(() => <d.e f-g=\"'\" />) // h", true),
+        ("a = <T,>(b: T) => <p>'</p>", false),
+        ("type A = <T>(b: T) => '</p>'", false),
+    ] {
+        let parsed = Regions::of_tree(grammar, text.as_bytes(), &|| false).unwrap();
+        let scanned = scanner::scan("TSX", text.as_bytes(), text.len());
+        assert_eq!(scanned.map(|one| one.starts), is_scanned.then_some(parsed.starts), "{text}");
+    }
+}
+
+#[test]
 fn tags_without_an_end_have_a_limit() {
     assert_eq!(regions("Svelte", &b"{".repeat(1 << 20)).unwrap_err(), Unparsed::TooComplex);
     let nested = "\"${".repeat(100_000) + "a";
@@ -140,6 +156,12 @@ fn tags_without_an_end_have_a_limit() {
 }
 
 proptest! {
+    #[test]
+    fn any_jsx_has_ascending_regions(text in "(<a|</a>|/>|[<>{}'`/*=$\n a]){0,40}") {
+        let found = scanner::scan("JavaScript", text.as_bytes(), text.len()).unwrap_or_default();
+        prop_assert!(found.starts.is_sorted_by(|a, b| a.0 < b.0));
+    }
+
     #[test]
     fn any_text_with_interpolations_has_ascending_regions(
         text in "(\"|'|''|\\$|#|\\{|\\}|\\(|\\)|<<a\n|<|>|%|@|=|\\\\|\\.|\n| |a|é|`){0,40}",

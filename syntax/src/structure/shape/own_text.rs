@@ -95,6 +95,11 @@ fn code_is_found_by_its_own_text() {
                         && text[one.range.clone()].trim_ascii() == own.trim().as_bytes()
                 });
                 let is_found = answer.has_gaps || answer.matches.iter().any(is_own);
+                let matcher = shape.matchers.iter().find(|one| one.grammar == grammar).unwrap();
+                let whole = matcher.find_in(text, Vec::new(), &[], &|| false).unwrap();
+                if !whole.has_gaps && whole.matches.len() != answer.matches.len() {
+                    wrong.push(format!("{path}: the whole file has other matches of {own:?}"));
+                }
                 match is_candidate && is_found && at_start.count() <= 1 {
                     true => found += 1,
                     false => wrong.push(format!("{path}: {kind} {own:?}")),
