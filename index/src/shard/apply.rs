@@ -92,6 +92,53 @@ impl Open<'_> {
     }
 }
 
+/// Finds the files of one repository in the segments of a snapshot.
+pub(super) struct Locator<'a> {
+    segments: Vec<Open<'a>>,
+}
+
+impl<'a> Locator<'a> {
+    pub(super) fn new(
+        snapshot: &'a Snapshot,
+        repository: RepositoryId,
+        limit: u64,
+    ) -> Result<Self, IndexError> {
+        let mut segments = Vec::new();
+        for loaded in &snapshot.segments {
+            let view = loaded.segment.view()?;
+            let documents = view.documents_in(repository);
+            if !documents.is_empty() {
+                segments.push(Open { loaded, view, documents, limit });
+            }
+        }
+        Ok(Self { segments })
+    }
+
+    /// Returns the numbers of the segment and the document with a file.
+    pub(super) fn find(&self, file: &FileEntry) -> Result<Option<(u64, u32)>, IndexError> {
+        for open in &self.segments {
+            if let Some(document) = open.find_as_read(file)? {
+                return Ok(Some((open.loaded.entry.id, document)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns the languages of the live documents with a path, in the segments whose numbers are below `end`.
+    pub(super) fn languages_at(&self, path: &[u8], end: u64) -> Vec<Option<Language>> {
+        let mut all = Vec::new();
+        for open in self.segments.iter().filter(|open| open.loaded.entry.id < end) {
+            for number in open.view.documents_at(open.documents.clone(), path) {
+                if open.loaded.alive.contains(number) {
+                    let language = usize::from(open.view.documents.get(number).language);
+                    all.push(open.loaded.segment.languages.get(language).copied().flatten());
+                }
+            }
+        }
+        all
+    }
+}
+
 impl Changes {
     /// Computes the changes of one repository. `limit` is the size limit for contents.
     pub(crate) fn plan(
@@ -110,14 +157,7 @@ impl Changes {
         (repository, revisions): (RepositoryId, &[RevisionChange]),
         limit: u64,
     ) -> Result<Self, IndexError> {
-        let mut segments = Vec::new();
-        for loaded in &snapshot.segments {
-            let view = loaded.segment.view()?;
-            let documents = view.documents_in(repository);
-            if !documents.is_empty() {
-                segments.push(Open { loaded, view, documents, limit });
-            }
-        }
+        let Locator { segments } = Locator::new(snapshot, repository, limit)?;
         let changes = Self { live, ..Self::default() };
         let mut planner = Planner { repository, segments, missing: HashMap::new(), changes };
         for change in revisions {

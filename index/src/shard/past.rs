@@ -5,9 +5,12 @@
 //! they are never uploaded and do not outlive the process. In the history, such a revision holds the indexed commits
 //! that it reaches.
 
+mod versions;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::fs;
 use std::io::ErrorKind;
+use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -18,15 +21,14 @@ use parking_lot::Mutex;
 use roaring::RoaringBitmap;
 use uuid::Uuid;
 
-use super::apply::Changes;
+pub(crate) use self::versions::{Facts, FileFilter};
+use self::versions::{Filtering, Sets, Verdicts, Version};
+use super::apply::Locator;
 use super::commits::reached_documents;
-use super::live::Live;
 use super::manifest::{RevisionState, SegmentEntry};
 use super::snapshot::{Loaded, Snapshot};
 use super::{now_ms, shard_number};
-use crate::document::{
-    ContentSource, FileEntry, RepositoryId, RepositoryInfo, RevisionChange, RevisionName,
-};
+use crate::document::{ContentSource, FileEntry, RepositoryId, RepositoryInfo, RevisionName};
 use crate::options::{ProgressSink, ShardOptions};
 use crate::search::Cancel;
 use crate::segment::Segment;
@@ -44,6 +46,8 @@ pub(crate) const MAX_SEARCH_BYTES: u64 = 1 << 30;
 const MAX_CACHED_BYTES: u64 = 2 * MAX_SEARCH_BYTES;
 const MAX_CACHED_SEGMENTS: usize = 1_024;
 const MAX_CACHED_SNAPSHOTS: usize = 256;
+const MAX_CACHED_VERDICTS: usize = 1 << 20;
+const MAX_CACHED_FILTERS: usize = 1_024;
 /// Time after which an unused segment or snapshot is dropped. Cursors expire with their snapshots.
 const MAX_IDLE: Duration = Duration::from_secs(600);
 /// Files per segment. A search that runs out of time leaves its finished segments to the next one.
@@ -85,6 +89,20 @@ pub trait CommitSource {
     /// # Errors
     /// When the commit cannot be read.
     fn list(&self, commit: &str, stop: &dyn Fn() -> bool) -> Result<Vec<FileEntry>, String>;
+
+    /// Lists the files of several commits, each with the positions of consecutive commits that have it.
+    #[doc(hidden)]
+    fn list_versions(
+        &self,
+        commits: &[&str],
+        stop: &dyn Fn() -> bool,
+    ) -> Result<Vec<(FileEntry, Range<usize>)>, String> {
+        let mut all = Vec::new();
+        for (place, commit) in commits.iter().enumerate() {
+            all.extend(self.list(commit, stop)?.into_iter().map(|file| (file, place..place + 1)));
+        }
+        Ok(all)
+    }
 
     /// Lists a commit and its ancestors. The walk ends at commits that are older than `since`, in seconds since 1970.
     ///
@@ -190,14 +208,17 @@ struct Key {
     shard: u32,
     base: u64,
     needs: Needs,
+    filter: Option<String>,
     commits: Vec<(RepositoryId, BTreeMap<RevisionName, String>)>,
 }
 
-/// Each entry has the time of its last use. Both lists are sorted by this time, oldest first.
+/// Each entry has the time of its last use. The lists are sorted by this time, oldest first.
 #[derive(Default)]
 struct Cache {
     segments: VecDeque<(Instant, Arc<Temporary>)>,
     snapshots: VecDeque<(Instant, Key, Arc<Snapshot>)>,
+    /// With the key of their filter. A search that runs out of time leaves them to the next one.
+    verdicts: VecDeque<(Instant, RepositoryId, String, Verdicts)>,
 }
 
 impl Cache {
@@ -218,6 +239,21 @@ impl Cache {
         {
             self.snapshots.pop_front();
         }
+        let mut verdicts: usize = self.verdicts.iter().map(|(.., some)| some.len()).sum();
+        while let Some((used, .., oldest)) = self.verdicts.front()
+            && (verdicts > MAX_CACHED_VERDICTS
+                || self.verdicts.len() > MAX_CACHED_FILTERS
+                || used.elapsed() > MAX_IDLE)
+        {
+            verdicts -= oldest.len();
+            self.verdicts.pop_front();
+        }
+    }
+
+    fn take_verdicts(&mut self, repository: RepositoryId, filter: &str) -> Verdicts {
+        let at =
+            self.verdicts.iter().position(|(_, id, key, _)| *id == repository && key == filter);
+        at.and_then(|at| self.verdicts.remove(at)).map(|(.., some)| some).unwrap_or_default()
     }
 
     /// Adds a snapshot, and marks its temporary segments as used.
@@ -286,16 +322,18 @@ impl PastRevisions {
     }
 
     /// Returns a copy of `base` with the wanted commits as revisions. Calls `refuse` for each repository whose commits
-    /// cannot be added.
+    /// cannot be added. The revisions may lack the files that `filter` rules out.
     pub(crate) fn extend(
         &self,
         (shard, base): (u32, &Snapshot),
         wanted: &[Wanted],
         (allowance, needs): (&Allowance, Needs),
+        filter: Option<&dyn FileFilter>,
         refuse: &mut dyn FnMut(&RepositoryInfo, Refusal),
     ) -> Arc<Snapshot> {
         let commits = wanted.iter().map(|one| (one.repository.id, one.commits.clone())).collect();
-        let mut key = Key { shard, base: base.state(), needs, commits };
+        let filter_key = filter.map(|filter| filter.key().to_owned());
+        let mut key = Key { shard, base: base.state(), needs, filter: filter_key, commits };
         if let Some(known) = self.cache.lock().reuse(&key) {
             return known;
         }
@@ -303,8 +341,8 @@ impl PastRevisions {
         snapshot.manifest.stamp = Uuid::new_v4().as_u64_pair().0;
         for one in wanted {
             let added = match needs {
-                Needs::Files => self.add_files(&mut snapshot, one, allowance, false),
-                Needs::Definitions => self.add_files(&mut snapshot, one, allowance, true),
+                Needs::Files => self.add_files(&mut snapshot, one, allowance, filter, false),
+                Needs::Definitions => self.add_files(&mut snapshot, one, allowance, filter, true),
                 Needs::Ancestors => add_ancestors(&mut snapshot, one, allowance),
             };
             match added {
@@ -333,7 +371,7 @@ impl PastRevisions {
         let id = wanted.repository.id;
         let mut snapshot = base.clone();
         snapshot.manifest.stamp = Uuid::new_v4().as_u64_pair().0;
-        self.add_files(&mut snapshot, wanted, allowance, with_symbols)?;
+        self.add_files(&mut snapshot, wanted, allowance, None, with_symbols)?;
         add_names(&mut snapshot, wanted);
         // The revisions keep their names in results.
         snapshot.past.remove(&id);
@@ -356,11 +394,12 @@ impl PastRevisions {
         snapshot: &mut Snapshot,
         wanted: &Wanted,
         allowance: &Allowance,
+        filter: Option<&dyn FileFilter>,
         with_symbols: bool,
     ) -> Result<(), Refusal> {
         let id = wanted.repository.id;
         let failed = |error: IndexError| allowance.failure(&error);
-        let listings = listings(wanted, allowance)?;
+        let mut versions = versions::list(wanted, allowance)?;
         let lock = &self.building[shard_number(id, BUILD_LOCKS as u32) as usize];
         let _building = lock.try_lock_until(allowance.until).ok_or(Refusal::Late)?;
         let cache = self.cache.lock();
@@ -373,13 +412,26 @@ impl PastRevisions {
         let lacking: Vec<Loaded> = lacking.map(unused).collect();
         snapshot.segments.extend(lacking);
 
-        let Changes { mut live, mut missing, .. } =
-            Changes::plan(snapshot, id, &listings, self.options.content_limit()).map_err(failed)?;
+        let mut filtering = filter.map(|filter| {
+            let verdicts = self.cache.lock().take_verdicts(id, filter.key());
+            Filtering { filter, wanted, allowance, options: &self.options, verdicts }
+        });
+        let locator = Locator::new(snapshot, id, self.options.content_limit());
+        let live =
+            locator.and_then(|all| versions::take_indexed(&mut versions, &all, filtering.as_mut()));
+        if let Some(Filtering { filter, verdicts, .. }) = filtering {
+            self.cache.lock().verdicts.push_back((
+                Instant::now(),
+                id,
+                filter.key().to_owned(),
+                verdicts,
+            ));
+        }
+        let mut live = live.map_err(failed)?;
         temporary.retain(|one| live.contains_key(&one.entry.id));
         let reused = temporary.iter().map(|one| one.entry.content_bytes).sum();
         allowance.used.fetch_add(reused, Ordering::Relaxed);
-        missing.order_by(|(a, _), (b, _)| a.path.cmp(&b.path));
-        for files in missing.chunks(SEGMENT_FILES) {
+        for files in versions.chunks(SEGMENT_FILES) {
             for (one, its_live) in self.build(wanted, files, allowance).map_err(failed)? {
                 snapshot.segments.push(unused(&one));
                 live.insert(one.entry.id, its_live);
@@ -393,9 +445,14 @@ impl PastRevisions {
         }
 
         for loaded in &mut snapshot.segments {
-            if let Some(live) = live.remove(&loaded.entry.id) {
+            let mut sets = live.remove(&loaded.entry.id).unwrap_or_default();
+            let is_replaced =
+                |name: &String| loaded.live.of(id).is_some_and(|all| all.contains_key(name));
+            if !sets.is_empty() || wanted.commits.keys().any(is_replaced) {
+                sets.resize(wanted.commits.len(), RoaringBitmap::new());
+                let live = Arc::make_mut(&mut loaded.live);
+                wanted.commits.keys().zip(sets).for_each(|(name, set)| live.set(id, name, set));
                 loaded.alive = Arc::new(live.union(loaded.segment.meta.documents));
-                loaded.live = Arc::new(live);
             }
             if let Some(symbols) = symbols.remove(&loaded.entry.id) {
                 loaded.symbols = Some(symbols);
@@ -404,13 +461,13 @@ impl PastRevisions {
         Ok(())
     }
 
-    /// Builds and caches segments for files. Each file comes with the names of the revisions that contain it.
+    /// Builds and caches segments for files.
     fn build(
         &self,
         wanted: &Wanted,
-        files: &[(FileEntry, Vec<RevisionName>)],
+        files: &[Version],
         allowance: &Allowance,
-    ) -> Result<Vec<(Arc<Temporary>, Live)>, IndexError> {
+    ) -> Result<Vec<(Arc<Temporary>, Sets)>, IndexError> {
         let (folder, repository) = (&self.folder, wanted.repository.id);
         if allowance.cancelled() {
             return Err(IndexError::Cancelled);
@@ -418,7 +475,7 @@ impl PastRevisions {
         fs::create_dir_all(folder).map_err(IndexError::io("cannot create", folder))?;
         let document =
             |entry: &FileEntry| NewDocument { repository, entry: entry.clone(), known: None };
-        let documents: Vec<_> = files.iter().map(|(entry, _)| document(entry)).collect();
+        let documents: Vec<_> = files.iter().map(|one| document(&one.file)).collect();
         let contents = wanted.source.contents();
         let builder = Builder {
             folder,
@@ -438,14 +495,10 @@ impl PastRevisions {
         let mut all = Vec::new();
         for (built, segment) in built.iter().zip(opened?) {
             allowance.used.fetch_add(built.content_bytes, Ordering::Relaxed);
-            let mut sets: BTreeMap<&str, RoaringBitmap> = BTreeMap::new();
+            let mut live = Sets::new();
             for (number, file) in (0..).zip(&built.order) {
-                for name in &files[*file as usize].1 {
-                    sets.entry(name).or_default().insert(number);
-                }
+                files[*file as usize].add_to(&mut live, number);
             }
-            let mut live = Live::default();
-            sets.into_iter().for_each(|(name, set)| live.set(repository, name, set));
             let (entry, segment) = (SegmentEntry::of(built, built.id), Arc::new(segment));
             let one = Arc::new(Temporary { repository, entry, segment, symbols: OnceLock::new() });
             cache.segments.push_back((Instant::now(), Arc::clone(&one)));
@@ -500,25 +553,4 @@ fn add_names(snapshot: &mut Snapshot, wanted: &Wanted) {
         }
     }
     snapshot.past.insert(id, wanted.commits.keys().cloned().collect());
-}
-
-/// Lists the files of the wanted commits, each once. For a part of a repository, it lists only that part's files.
-fn listings(wanted: &Wanted, allowance: &Allowance) -> Result<Vec<RevisionChange>, Refusal> {
-    let mut names: BTreeMap<&String, Vec<&RevisionName>> = BTreeMap::new();
-    for (name, commit) in &wanted.commits {
-        names.entry(commit).or_default().push(name);
-    }
-    let mut all = Vec::new();
-    for (commit, names) in names {
-        let files = wanted.source.list(commit, &|| allowance.is_late());
-        let mut files = files.map_err(|why| allowance.refusal(|| why))?;
-        files.retain(|file| wanted.repository.part.is_none_or(|part| part.has(&file.path)));
-        let copies = std::iter::repeat_n(files, names.len());
-        all.extend(names.into_iter().zip(copies).map(|(name, files)| RevisionChange::Replace {
-            name: name.clone(),
-            commit: commit.clone(),
-            files,
-        }));
-    }
-    Ok(all)
 }

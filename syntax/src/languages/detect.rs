@@ -1,7 +1,7 @@
 //! Detects the language of a file by linguist's strategies, in linguist's order.
 
 use super::table::TABLE;
-use super::{Language, base_name, heuristics, modeline, shebang};
+use super::{Language, base_name, further_languages, heuristics, modeline, shebang};
 
 /// Common languages, the most common first. They win over others with the same extension if no rule decides.
 const COMMON: [&str; 30] = [
@@ -69,6 +69,19 @@ pub fn detect(path: &[u8], content: &[u8]) -> Option<Language> {
         [language] => Some(*language),
         several => Some(disambiguate(&extension, several, content)),
     }
+}
+
+/// Returns whether a search for a language may find a file that has no modeline and no `#!`, or `None` if its name
+/// indicates no language.
+#[must_use]
+pub fn name_allows(path: &[u8], wanted: Language) -> Option<bool> {
+    let name = base_name(path);
+    let (named, (extension, extended)) = (by_file_name(name), by_extension(name));
+    let is_allowed = named.iter().chain(extended).any(|one| wanted.includes(*one))
+        || further_languages(None, Some(path)).contains(&wanted);
+    let is_known =
+        is_allowed || !named.is_empty() || !extended.is_empty() && !is_generic(&extension);
+    is_known.then_some(is_allowed)
 }
 
 /// Languages that are still possible; empty until a strategy has found any.

@@ -15,6 +15,8 @@ mod table;
 mod vendored;
 
 pub use detect::detect;
+#[doc(hidden)]
+pub use detect::name_allows;
 pub use generated::is_generated;
 #[doc(hidden)]
 pub use overlap::further_languages;

@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
@@ -17,7 +18,8 @@ use tokio::runtime::Handle;
 use super::revisions::{Indexed, Revisions};
 use crate::ManagerError;
 use crate::git::{
-    GitError, MAX_LISTED_TAGS, Mirror, MirrorSource, ObjectDb, Trees, ancestor_keys, node,
+    GitError, MAX_LISTED_TAGS, Mirror, MirrorSource, ObjectDb, Trees, ancestor_keys, file_versions,
+    node,
 };
 use crate::manager::folders::working_folder::WorkingFolder;
 use crate::manager::state::inner::Inner;
@@ -25,6 +27,8 @@ use crate::repository::Revision;
 
 const NO_MIRROR: &str = "the node that searched them lacks the last pushes in its git mirror; try again, or name an \
     earlier commit by its id";
+const ONLY_PINNED: &str = "the commit was fetched for a submodule, and its history is not indexed; add its branch \
+    with `aeterna repo set --branch`";
 const SHALLOW: &str = "the server lacks commits that old, as in a shallow clone";
 /// How long a search waits for the refs of an archived history.
 const REFS_TIMEOUT: Duration = Duration::from_secs(2);
@@ -76,6 +80,7 @@ impl RevisionSource for Mirrors {
             objects,
             is_archived,
             of_folders,
+            walks: RefCell::default(),
         }))
     }
 }
@@ -90,9 +95,61 @@ struct Commits {
     is_archived: bool,
     /// The commits that stand for a folder at a date. They have only the files that are searched in the folder.
     of_folders: RefCell<BTreeMap<ObjectId, Arc<WorkingFolder>>>,
+    /// By their first commit. All dates of a trend share one walk.
+    walks: RefCell<BTreeMap<ObjectId, FirstParents>>,
+}
+
+/// A walk along first parents.
+struct FirstParents {
+    /// The commits that are older than all before them, with their times.
+    passed: Vec<(i64, ObjectId)>,
+    next: Option<ObjectId>,
 }
 
 impl Commits {
+    /// Follows first parents to a commit that is older than `second`, as `git log --first-parent --before`.
+    fn last_before(
+        &self,
+        start: ObjectId,
+        second: i64,
+        stop: &dyn Fn() -> bool,
+    ) -> Result<Option<ObjectId>, String> {
+        let mut walks = self.walks.borrow_mut();
+        let FirstParents { passed, next } =
+            walks.entry(start).or_insert(FirstParents { passed: Vec::new(), next: Some(start) });
+        if let Some((_, id)) = passed.get(passed.partition_point(|(time, _)| *time >= second)) {
+            return Ok(Some(*id));
+        }
+        let mut reader = self.objects.reader();
+        let mut trees = Trees::new(&mut reader, usize::MAX, stop);
+        while let Some(id) = *next {
+            let commit = node(&mut trees, id).map_err(explain)?.ok_or(SHALLOW)?;
+            *next = commit.parents.first().copied();
+            if passed.last().is_none_or(|(time, _)| commit.seconds < *time) {
+                passed.push((commit.seconds, id));
+            }
+            if commit.seconds < second {
+                return Ok(Some(id));
+            }
+        }
+        Ok(None)
+    }
+
+    fn revisions(&self) -> Revisions<'_> {
+        Revisions {
+            repository: Indexed {
+                id: self.repository.id,
+                name: &self.repository.name,
+                default_branch: self.repository.default_branch.as_deref(),
+                revisions: &self.revisions,
+            },
+            mirror: &self.mirror,
+            objects: &self.objects,
+            ancestries: &self.inner.ancestries,
+            is_cluster: self.inner.cluster.is_some(),
+        }
+    }
+
     /// Fails unless the refs alone show that an archived history lacks a revision.
     fn check_absent_from_refs(&self, wanted: &PastRevision) -> Result<(), String> {
         let refs = self.mirror.refs().map_err(explain)?.refs;
@@ -118,9 +175,7 @@ impl Commits {
                 Ok(_) if wanted.start.contains('^') => return Ok(()),
                 Ok(start) => {
                     // The first parents end before the ancestor: at the first commit, or where the mirror ends.
-                    let mut reader = self.objects.reader();
-                    let mut trees = Trees::new(&mut reader, usize::MAX, stop);
-                    return last_before(&mut trees, start.commit, i64::MIN).map(drop);
+                    return self.last_before(start.commit, i64::MIN, stop).map(drop);
                 }
                 Err(ManagerError::RevisionNotIndexed { .. }) => {}
                 Err(error) => return Err(explain(error)),
@@ -151,18 +206,7 @@ impl CommitSource for Commits {
         if self.is_archived {
             return self.check_absent_from_refs(wanted).map(|()| None);
         }
-        let revisions = Revisions {
-            repository: Indexed {
-                id: self.repository.id,
-                name: &self.repository.name,
-                default_branch: self.repository.default_branch.as_deref(),
-                revisions: &self.revisions,
-            },
-            mirror: &self.mirror,
-            objects: &self.objects,
-            ancestries: &self.inner.ancestries,
-            is_cluster: self.inner.cluster.is_some(),
-        };
+        let revisions = self.revisions();
         let (branch, start) = match revisions.resolve(Some(&wanted.start)) {
             Ok(start) => (start.name, start.commit),
             Err(ManagerError::RevisionNotIndexed { .. }) => {
@@ -171,27 +215,41 @@ impl CommitSource for Commits {
             Err(error) => return Err(explain(error)),
         };
         let Some(second) = wanted.before else { return Ok(Some(start.to_string())) };
-        let mut reader = self.objects.reader();
-        let found = last_before(&mut Trees::new(&mut reader, usize::MAX, stop), start, second)?;
+        let found = self.last_before(start, second, stop)?;
         let folder = self.inner.folders.of_branch(self.repository.id, &branch);
         self.of_folders.borrow_mut().extend(found.zip(folder));
         Ok(found.map(|commit| commit.to_string()))
     }
 
     fn list(&self, commit: &str, stop: &dyn Fn() -> bool) -> Result<Vec<FileEntry>, String> {
-        let commit = ObjectId::from_hex(commit.as_bytes()).map_err(|error| error.to_string())?;
-        let mut reader = self.objects.reader();
-        let mut trees = Trees::new(&mut reader, self.inner.config.git.max_files, stop);
-        let listed = trees.list(&commit).map_err(ManagerError::from);
-        let listed =
-            listed.inspect_err(|error| self.inner.mirrors.report(self.repository.id, error));
-        let (mut files, excluded) =
-            (listed.map_err(explain)?.files, self.inner.excluded(self.repository.id));
-        files.retain(|file| !excluded.has(&file.path));
-        if let Some(folder) = self.of_folders.borrow().get(&commit) {
-            folder.retain_searched(&mut files);
+        Ok(self.list_versions(&[commit], stop)?.into_iter().map(|(file, _)| file).collect())
+    }
+
+    fn list_versions(
+        &self,
+        commits: &[&str],
+        stop: &dyn Fn() -> bool,
+    ) -> Result<Vec<(FileEntry, Range<usize>)>, String> {
+        let commits = commits.iter().map(|hex| ObjectId::from_hex(hex.as_bytes()));
+        let commits = commits.collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string())?;
+        let (of_folders, excluded) =
+            (self.of_folders.borrow(), self.inner.excluded(self.repository.id));
+        let folder_of = |commit: &ObjectId| of_folders.get(commit).map(Arc::as_ptr);
+        let (mut all, mut done, mut reader) = (Vec::new(), 0, self.objects.reader());
+        for commits in commits.chunk_by(|a, b| folder_of(a) == folder_of(b)) {
+            let listed = file_versions(&mut reader, commits, self.inner.config.git.max_files, stop)
+                .map_err(ManagerError::from)
+                .inspect_err(|error| self.inner.mirrors.report(self.repository.id, error));
+            let mut is_searched = of_folders.get(&commits[0]).map(|folder| folder.searched_files());
+            for (file, places) in listed.map_err(explain)? {
+                if !excluded.has(&file.path) && is_searched.as_mut().is_none_or(|test| test(&file))
+                {
+                    all.push((file, done + places.start..done + places.end));
+                }
+            }
+            done += commits.len();
         }
-        Ok(files)
+        Ok(all)
     }
 
     fn ancestors(
@@ -201,6 +259,9 @@ impl CommitSource for Commits {
         stop: &dyn Fn() -> bool,
     ) -> Result<Vec<CommitKey>, String> {
         let commit = ObjectId::from_hex(commit.as_bytes()).map_err(|error| error.to_string())?;
+        if self.revisions().in_indexed_history(&[commit]).map_err(explain)?.is_empty() {
+            return Err(ONLY_PINNED.to_owned());
+        }
         let mut reader = self.objects.reader();
         ancestor_keys(&mut Trees::new(&mut reader, usize::MAX, stop), commit, since)
             .map_err(explain)
@@ -209,23 +270,6 @@ impl CommitSource for Commits {
     fn contents(&self) -> Box<dyn ContentSource + '_> {
         Box::new(MirrorSource::new(&self.objects))
     }
-}
-
-/// Follows first parents to a commit that is older than `second`, as `git log --first-parent --before`.
-fn last_before(
-    trees: &mut Trees<'_, '_>,
-    start: ObjectId,
-    second: i64,
-) -> Result<Option<ObjectId>, String> {
-    let mut next = Some(start);
-    while let Some(id) = next {
-        let commit = node(trees, id).map_err(explain)?.ok_or(SHALLOW)?;
-        if commit.seconds < second {
-            return Ok(Some(id));
-        }
-        next = commit.parents.first().copied();
-    }
-    Ok(None)
 }
 
 /// Returns a message for the caller of a search. It must not contain paths of the server.
