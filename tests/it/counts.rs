@@ -1,5 +1,6 @@
 //! Tests of counts by value and of trends.
 
+mod history;
 mod owners;
 mod property;
 mod trends;

@@ -1,6 +1,7 @@
 //! The parameters and responses of counts and trends.
 
 mod compat;
+mod progress;
 mod trend;
 
 use std::fmt;
@@ -11,6 +12,8 @@ use utoipa::{IntoParams, ToSchema};
 
 #[allow(deprecated)]
 pub use self::compat::{CountAnswer, TrendAnswer, TrendParameters};
+#[doc(hidden)]
+pub use self::progress::{CountEvent, CountProgress, CountReader, PREFER_PROGRESS};
 pub use self::trend::{FIRST_CURSOR, Trend, TrendProgress, TrendRequest};
 use super::search::{Relation, SearchNotice, Skipped};
 

@@ -10,6 +10,7 @@ use aeterna_access::http_client::{self, Route, Trust};
 use aeterna_access::network::is_loopback;
 use aeterna_access::token::Secret;
 use aeterna_node_api::access::{Credential, LoginSession};
+use aeterna_node_api::counts::{CountProgress, CountReader, Counts, PREFER_PROGRESS};
 use aeterna_node_api::problem::{PROBLEM_TYPE, ProblemBody};
 use aeterna_node_control::{Needs, SocketPath};
 use parking_lot::Mutex;
@@ -192,6 +193,25 @@ impl Client {
         let response = self.answer(request).await?;
         let bytes = response.bytes().await.map_err(|error| self.failed(&error))?;
         Ok(bytes.to_vec())
+    }
+
+    /// Sends the request of a count, and reports its progress until the answer arrives.
+    pub(crate) async fn counts(
+        &self,
+        request: RequestBuilder,
+        report: &(dyn Fn(CountProgress) + Sync),
+    ) -> Result<Counts, ClientError> {
+        let once = |request| async move {
+            let (mut response, mut reader) = (self.answer(request).await?, CountReader::default());
+            while let Some(part) = response.chunk().await.map_err(|error| self.failed(&error))? {
+                if let Some(progress) = reader.read(&part) {
+                    report(progress);
+                }
+            }
+            let answer = reader.finish().ok_or_else(|| self.unexpected("no counts".to_owned()))?;
+            answer.map_err(ClientError::Problem)
+        };
+        with_retry(request.header("prefer", PREFER_PROGRESS), once, self.reopen()).await
     }
 
     /// Sends a request, and retries once after renewing an expired sign-in. An error status becomes an error.

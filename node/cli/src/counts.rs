@@ -2,12 +2,16 @@
 
 use std::io::{self, IsTerminal, Write};
 use std::path::Path;
+use std::pin::pin;
+use std::time::{Duration, Instant};
 
-use aeterna_node_api::counts::{Counts, FIRST_CURSOR, Figure, Row, Trend};
+use aeterna_node_api::counts::{CountProgress, FIRST_CURSOR, Figure, Row, Trend};
 use aeterna_node_api::report::Completeness;
 use aeterna_node_api::search::{SearchNotice, Skipped};
 use aeterna_query::Query;
 use clap::Args;
+use parking_lot::Mutex;
+use reqwest::Method;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
 use super::access::{get, print_json};
@@ -26,6 +30,7 @@ const SHOWN_VALUES: u64 = 50;
 const MAX_VALUES: u64 = 100_000;
 /// Characters of the longest bar.
 const BAR_LENGTH: u64 = 30;
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Args)]
 #[command(
@@ -72,8 +77,8 @@ pub async fn trend(args: &TrendArgs) -> Result<Exit, CommandError> {
     let optional = optional.into_iter().filter_map(|(name, value)| Some((name, value.as_deref()?)));
     let parameters = Vec::from_iter(optional.chain([("step", &*args.step)]));
     let query = counted(&client, &typed, args.json).await;
-    let in_parts = add_up_parts(&client, query.text(), &parameters).await;
-    show_progress("");
+    let line = ProgressLine::default();
+    let in_parts = line.show_during(add_up_parts(&client, query.text(), &parameters, &line)).await;
     let answer: Trend = match in_parts {
         // A server of an earlier release has no cursors.
         Err(CommandError::Search { problem, .. })
@@ -96,15 +101,13 @@ async fn add_up_parts(
     client: &Client,
     query: &str,
     parameters: &[(&str, &str)],
+    line: &ProgressLine,
 ) -> Result<Trend, CommandError> {
     let first = [parameters, &[("cursor", FIRST_CURSOR)]].concat();
     let mut trend: Trend = ask(client, &["search", "trend"], query, &first).await?;
     while let Some(cursor) = trend.next_cursor().map(str::to_owned) {
         if let Some(progress) = &trend.progress {
-            show_progress(&format!(
-                "counted {} of {} repositories",
-                progress.counted, progress.total
-            ));
+            line.set(format!("counted {} of {} repositories", progress.counted, progress.total));
         }
         let next = [parameters, &[("cursor", cursor.as_str())]].concat();
         trend.add(ask(client, &["search", "trend"], query, &next).await?);
@@ -112,10 +115,33 @@ async fn add_up_parts(
     Ok(trend)
 }
 
-/// Replaces the last line of a terminal.
-fn show_progress(line: &str) {
-    if io::stderr().is_terminal() {
-        eprint!("\r\x1b[K{line}");
+/// The last line of a terminal while the server counts. The server stops when this process ends.
+#[derive(Default)]
+struct ProgressLine(Mutex<Option<String>>);
+
+impl ProgressLine {
+    fn set(&self, text: String) {
+        *self.0.lock() = Some(text);
+    }
+
+    async fn show_during<T>(&self, work: impl Future<Output = T>) -> T {
+        if !io::stderr().is_terminal() {
+            return work.await;
+        }
+        let (mut work, started, mut erase) = (pin!(work), Instant::now(), "");
+        loop {
+            let ended = tokio::time::timeout(PROGRESS_INTERVAL, &mut work).await;
+            eprint!("{erase}");
+            if let Ok(result) = ended {
+                return result;
+            }
+            let seconds = started.elapsed().as_secs();
+            eprint!(
+                "{} ({seconds} s; Ctrl-C stops)",
+                self.0.lock().as_deref().unwrap_or("counting")
+            );
+            erase = "\r\x1b[K";
+        }
     }
 }
 
@@ -129,8 +155,17 @@ pub async fn by_value(
     let is_for_people = io::stdout().is_terminal() && !args.json;
     let limit = args.limit.unwrap_or(if is_for_people { SHOWN_VALUES } else { MAX_VALUES });
     let limit = limit.min(MAX_VALUES).to_string();
-    let answer: Counts =
-        ask(client, &["search", "counts"], query.text(), &[("by", by), ("limit", &limit)]).await?;
+    let request = client.request(Method::GET, &["api", "v1", "search", "counts"]);
+    let request = request.query(&[("q", query.text()), ("by", by), ("limit", &limit)]);
+    let line = ProgressLine::default();
+    let report = |CountProgress { matches, verified, candidates, .. }| {
+        line.set(match verified < candidates {
+            true => format!("checked {verified} of {candidates} files"),
+            false => format!("matches so far: {matches}"),
+        });
+    };
+    let answer = line.show_during(client.counts(request, &report)).await;
+    let answer = answer.map_err(|error| with_query(error.into(), query.text()))?;
     if args.require_complete && !answer.complete {
         let reasons = Vec::from_iter(answer.skipped.iter().map(skipped_line));
         return Err(CommandError::Other(reasons.join("; ")));
@@ -166,11 +201,16 @@ async fn ask<T: DeserializeOwned>(
     query: &str,
     parameters: &[(&str, &str)],
 ) -> Result<T, CommandError> {
-    match get(client, route, &[&[("q", query)], parameters].concat()).await {
-        Err(CommandError::Client(ClientError::Problem(problem))) => {
-            Err(CommandError::Search { problem, query: query.to_owned() })
+    let answer = get(client, route, &[&[("q", query)], parameters].concat()).await;
+    answer.map_err(|error| with_query(error, query))
+}
+
+fn with_query(error: CommandError, query: &str) -> CommandError {
+    match error {
+        CommandError::Client(ClientError::Problem(problem)) => {
+            CommandError::Search { problem, query: query.to_owned() }
         }
-        answer => answer,
+        error => error,
     }
 }
 

@@ -10,7 +10,7 @@ use aeterna_node_api::problem::{PROBLEM_TYPE, ProblemBody, Refusal};
 use aeterna_node_api::repos::File;
 use aeterna_repo_send_sync::SendSync;
 use axum::Router;
-use axum::body::{Body, to_bytes};
+use axum::body::{Body, Bytes, to_bytes};
 use axum::extract::Request;
 use axum::http::{Method, StatusCode, header};
 use tower::ServiceExt;
@@ -103,6 +103,17 @@ impl InProcess {
         uri: &str,
         body: Option<Vec<u8>>,
     ) -> Result<Vec<u8>, Problem> {
+        Ok(read_whole(self.open(method, uri, body).await?).await?.into())
+    }
+
+    /// Like [`Self::ask`], for a body that is read as it arrives.
+    #[doc(hidden)]
+    pub async fn open(
+        &self,
+        method: Method,
+        uri: &str,
+        body: Option<Vec<u8>>,
+    ) -> Result<Body, Problem> {
         let mut request = Request::builder().method(method).uri(uri);
         if body.is_some() {
             request = request.header(header::CONTENT_TYPE, "application/json");
@@ -136,11 +147,8 @@ impl InProcess {
             .is_some_and(|kind| kind.as_bytes() == PROBLEM_TYPE.as_bytes());
         let retry_after = response.headers().get(header::RETRY_AFTER);
         let retry_after_seconds = retry_after.and_then(|value| value.to_str().ok()?.parse().ok());
-        let body = to_bytes(response.into_body(), MAX_ANSWER).await.map_err(|error| {
-            tracing::warn!(%error, "cannot read an API response");
-            Problem::unavailable("answer-broken-off", "the response was interrupted; try again")
-        })?;
         if is_problem {
+            let body = read_whole(response.into_body()).await?;
             // The response was forwarded from the shard's owner, so it has no `Problem` extension.
             let body = serde_json::from_slice::<ProblemBody>(&body).map_err(|error| {
                 tracing::error!(%error, "cannot parse an error response of the API");
@@ -153,6 +161,13 @@ impl InProcess {
             let detail = status.canonical_reason().unwrap_or("the request failed");
             return Err(Problem::new(status, "request-failed", detail));
         }
-        Ok(body.into())
+        Ok(response.into_body())
     }
+}
+
+async fn read_whole(body: Body) -> Result<Bytes, Problem> {
+    to_bytes(body, MAX_ANSWER).await.map_err(|error| {
+        tracing::warn!(%error, "cannot read an API response");
+        Problem::unavailable("answer-broken-off", "the response was interrupted; try again")
+    })
 }

@@ -1,15 +1,23 @@
 //! The pages that chart the matches of a query by value and over time, and their CSV files.
 
+use std::pin::Pin;
+use std::time::Duration;
+
 use aeterna_index::search::{self, new_query};
-use aeterna_node_api::counts::{Counts, FIRST_CURSOR, Figure, Row, Trend};
+use aeterna_node_api::counts::{
+    CountProgress, CountReader, FIRST_CURSOR, Figure, PREFER_PROGRESS, Row, Trend,
+};
+use aeterna_node_api::problem::Refusal;
 use aeterna_node_api::search::{SearchNotice, Skipped};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use askama::Template;
-use axum::http::{StatusCode, Uri};
+use axum::http::{Method, StatusCode};
 use axum::response::Response;
 use futures_util::{StreamExt, stream};
 use serde::Deserialize;
+use tokio::sync::watch;
+use tokio::time::timeout;
 
 use super::frame::{Frame, Later, page_with_status, render_late, streamed};
 use super::visitor::Visitor;
@@ -25,13 +33,14 @@ const OF_DEPENDENCIES: [(&str, &str); 2] = [("version", "Version"), ("package", 
 /// Number of groups or variables that get a tab.
 const MAX_CAPTURES: usize = 6;
 /// Maximum number of requests for one trend, each of about two seconds.
-const MAX_TREND_REQUESTS: usize = 300;
+const MAX_TREND_REQUESTS: usize = 3_000;
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum number of intervals on an axis.
 const MAX_INTERVALS: u64 = 5;
 /// Maximum number of dates below a trend.
 const MAX_DATES: usize = 7;
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub struct ChartParameters {
     q: String,
@@ -39,6 +48,7 @@ pub struct ChartParameters {
     since: String,
     step: String,
     branch: String,
+    stopped: bool,
 }
 
 impl ChartParameters {
@@ -46,69 +56,119 @@ impl ChartParameters {
         self.by == TIME
     }
 
-    async fn by_value(&self, visitor: &Visitor, limit: usize) -> Result<Table, Problem> {
+    /// Returns a link with the query, `by`, and the options of a trend.
+    fn link(&self, path: &str, by: &str) -> String {
+        let Self { q, since, step, branch, .. } = self;
+        let mut link = format!("{path}?q={}", links::value(q));
+        for (name, value) in [("by", by), ("since", since), ("step", step), ("branch", branch)] {
+            if !value.trim().is_empty() {
+                link += &format!("&{name}={}", links::value(value.trim()));
+            }
+        }
+        link
+    }
+
+    async fn count(
+        self,
+        visitor: Visitor,
+        limit: usize,
+        progress: watch::Sender<Progress>,
+    ) -> Result<Table, Problem> {
+        match self.is_trend() {
+            true => self.trend(&visitor, &progress).await,
+            false => self.by_value(&visitor, limit, &progress).await,
+        }
+    }
+
+    async fn by_value(
+        &self,
+        visitor: &Visitor,
+        limit: usize,
+        progress: &watch::Sender<Progress>,
+    ) -> Result<Table, Problem> {
         let (q, by) = (links::value(&self.q), links::value(&self.by));
-        let counts: Counts =
-            visitor.get(&format!("/api/v1/search/counts?q={q}&by={by}&limit={limit}")).await?;
+        let target = format!("/api/v1/search/counts?q={q}&by={by}&limit={limit}");
+        let api = visitor.api.clone().preferring(PREFER_PROGRESS);
+        let mut body = api.open(Method::GET, &target, None).await?.into_data_stream();
+        let mut reader = CountReader::default();
+        while let Some(Ok(part)) = body.next().await {
+            if let Some(now) = reader.read(&part) {
+                progress.send_replace(Progress::of_count(now));
+            }
+        }
+        let counts = reader.finish().ok_or_else(Problem::internal)?;
+        let counts = counts.map_err(|body| Refusal { body, retry_after_seconds: None })?;
         Ok(Table {
             rows: counts.rows(),
             other_values: counts.other_values,
             sum: Some(counts.sum()),
             skipped: counts.skipped,
             alerts: counts.alerts,
+            failure: None,
         })
     }
 
-    async fn trend(&self, visitor: &Visitor) -> Result<RunningTrend, Problem> {
-        let Self { q, since, step, branch, .. } = self;
-        let mut target = format!("/api/v1/search/trend?q={}", links::value(q));
-        for (name, value) in [("since", since), ("step", step), ("branch", branch)] {
-            if !value.trim().is_empty() {
-                target += &format!("&{name}={}", links::value(value.trim()));
-            }
+    async fn trend(
+        &self,
+        visitor: &Visitor,
+        progress: &watch::Sender<Progress>,
+    ) -> Result<Table, Problem> {
+        let (target, mut failure) = (self.link("/api/v1/search/trend", ""), None);
+        let mut trend: Trend = visitor.get(&links::page_of(&target, Some(FIRST_CURSOR))).await?;
+        for _ in 1..MAX_TREND_REQUESTS {
+            let (Some(cursor), Some(now), None) = (trend.next_cursor(), &trend.progress, &failure)
+            else {
+                break;
+            };
+            progress.send_replace(Progress::of("Counted", now.counted, now.total, "repositories"));
+            let next = links::page_of(&target, Some(cursor));
+            failure = visitor.get(&next).await.map(|part| trend.add(part)).err();
         }
-        let trend = visitor.get(&links::page_of(&target, Some(FIRST_CURSOR))).await?;
-        Ok(RunningTrend { visitor: visitor.clone(), target, trend, requests: 1 })
-    }
-}
-
-/// A trend that is counted in several requests.
-struct RunningTrend {
-    visitor: Visitor,
-    target: String,
-    trend: Trend,
-    requests: usize,
-}
-
-impl RunningTrend {
-    fn is_over(&self) -> bool {
-        self.trend.next_cursor().is_none() || self.requests >= MAX_TREND_REQUESTS
-    }
-
-    async fn advance(&mut self) -> Result<(), Problem> {
-        let target = links::page_of(&self.target, self.trend.next_cursor());
-        self.requests += 1;
-        self.trend.add(self.visitor.get(&target).await?);
-        Ok(())
-    }
-
-    fn progress(&self) -> Progress {
-        let (counted, total) =
-            self.trend.progress.as_ref().map_or((0, 0), |one| (one.counted, one.total));
-        Progress { counted, total }
-    }
-
-    fn table(self) -> Table {
-        let rows = self.trend.rows();
-        Table { rows, skipped: self.trend.skipped, alerts: self.trend.alerts, ..Table::default() }
+        let rows = trend.rows();
+        Ok(Table {
+            rows,
+            skipped: trend.skipped,
+            alerts: trend.alerts,
+            failure,
+            ..Table::default()
+        })
     }
 }
 
 #[derive(Template)]
 #[template(path = "progress.html")]
 struct Progress {
-    counted: u64,
-    total: u64,
+    label: String,
+    /// The work that is done, and all work.
+    share: Option<(u64, u64)>,
+}
+
+impl Progress {
+    fn channel() -> (watch::Sender<Self>, watch::Receiver<Self>) {
+        watch::channel(Self { label: "Counting…".to_owned(), share: None })
+    }
+
+    fn of(verb: &str, done: u64, total: u64, things: &str) -> Self {
+        let label = format!("{verb} {} of {} {things}", text::number(done), text::number(total));
+        Self { label, share: Some((done, total)) }
+    }
+
+    fn of_count(count: CountProgress) -> Self {
+        match count.verified < count.candidates {
+            true => Self::of("Checked", count.verified, count.candidates, "files"),
+            false => Self {
+                label: format!("Matches so far: {}", text::number(count.matches)),
+                share: None,
+            },
+        }
+    }
+}
+
+/// The start of the element with the lines of progress.
+#[derive(Template)]
+#[template(path = "counting.html")]
+struct Counting {
+    link: String,
 }
 
 #[derive(Default)]
@@ -119,6 +179,8 @@ struct Table {
     sum: Option<Figure>,
     skipped: Vec<Skipped>,
     alerts: Vec<SearchNotice>,
+    /// The error after which a trend lacks its remaining repositories.
+    failure: Option<Problem>,
 }
 
 struct Bar {
@@ -181,9 +243,18 @@ impl ChartPage {
             bars: rows.iter().enumerate().map(bar).collect(),
             ticks: ticks.into_iter().map(text::number).collect(),
             is_zero: figures.all(|figure| figure == Figure::Exact(0)),
+            error: table.failure.as_ref().map(|problem| problem.detail().to_owned()),
             table,
             ..self
         }
+    }
+
+    fn failed(self, problem: &Problem) -> Self {
+        Self { error: Some(problem.detail().to_owned()), ..self }
+    }
+
+    fn own_link(&self) -> String {
+        self.given.link("/counts", &self.given.by)
     }
 
     fn has(&self, class: &str) -> bool {
@@ -227,7 +298,6 @@ fn captures(query: &str) -> Vec<(String, String)> {
 
 pub async fn page(
     visitor: Visitor,
-    uri: Uri,
     Parameters(mut given): Parameters<ChartParameters>,
 ) -> Result<Response, Problem> {
     let owned = |(by, name): (&str, &str)| (by.to_owned(), name.to_owned());
@@ -240,11 +310,10 @@ pub async fn page(
     if !query.searches_pull_requests() && query.submodules() != Some(true) {
         ways.push((TIME.to_owned(), "Over time".to_owned()));
     }
-    let mut export = format!("/counts.csv?{}", uri.query().unwrap_or_default());
     if given.by.is_empty() {
         given.by.clone_from(&ways[0].0);
-        export = format!("/counts.csv?q={}&by={}", links::value(&given.q), links::value(&given.by));
     }
+    let export = given.link("/counts.csv", &given.by);
     let tab = |(by, name): (String, String)| {
         let link = format!("/counts?q={}&by={}", links::value(&given.q), links::value(&by));
         (link, name, by == given.by)
@@ -261,54 +330,57 @@ pub async fn page(
         error: None,
         export,
     };
-    let table = match chart.given.is_trend() {
-        true => match chart.given.trend(&visitor).await {
-            Ok(running) if !running.is_over() => return with_progress(&frame, chart, running),
-            running => running.map(RunningTrend::table),
-        },
-        false => chart.given.by_value(&visitor, SHOWN_VALUES).await,
-    };
-    match table {
-        Ok(table) => page_with_status(StatusCode::OK, &frame, &chart.filled(table)),
-        Err(problem) if problem.status() == StatusCode::BAD_REQUEST => {
-            let chart = ChartPage { error: Some(problem.detail().to_owned()), ..chart };
-            page_with_status(problem.status(), &frame, &chart)
+    if chart.given.stopped {
+        return page_with_status(StatusCode::OK, &frame, &chart);
+    }
+    let (sender, progress) = Progress::channel();
+    let mut counting: PendingTable =
+        Box::pin(chart.given.clone().count(visitor, SHOWN_VALUES, sender));
+    match timeout(PROGRESS_INTERVAL, &mut counting).await {
+        Ok(Ok(table)) => page_with_status(StatusCode::OK, &frame, &chart.filled(table)),
+        Ok(Err(problem)) if problem.status() == StatusCode::BAD_REQUEST => {
+            page_with_status(problem.status(), &frame, &chart.failed(&problem))
         }
-        Err(problem) => Err(problem),
+        Ok(Err(problem)) => Err(problem),
+        Err(_) => with_progress(&frame, chart, counting, progress),
     }
 }
 
-/// Sends a line of progress after each request, and then the chart. The style sheet shows only the last of these.
+type PendingTable = Pin<Box<dyn Future<Output = Result<Table, Problem>> + Send>>;
+
+/// Sends lines of progress, and then the chart. The style sheet shows only the last of these. Leaving the page drops
+/// the response, and with it the count.
 fn with_progress(
     frame: &Frame,
     chart: ChartPage,
-    running: RunningTrend,
+    counting: PendingTable,
+    progress: watch::Receiver<Progress>,
 ) -> Result<Response, Problem> {
-    let first = stream::iter([render_late(&running.progress())]);
-    let rest = stream::unfold(Some((chart, running)), |state| async move {
-        let (mut chart, mut running) = state?;
-        chart.error = running.advance().await.err().map(|problem| problem.detail().to_owned());
-        Some(match chart.error.is_some() || running.is_over() {
-            true => (render_late(&chart.filled(running.table())), None),
-            false => (render_late(&running.progress()), Some((chart, running))),
-        })
+    let first =
+        [render_late(&Counting { link: chart.own_link() }), render_late(&*progress.borrow())];
+    let rest = stream::unfold(Some((chart, counting, progress)), |state| async move {
+        let (chart, mut counting, progress) = state?;
+        let chart = match timeout(PROGRESS_INTERVAL, &mut counting).await {
+            Ok(Ok(table)) => chart.filled(table),
+            Ok(Err(problem)) => chart.failed(&problem),
+            Err(_) => {
+                let line = render_late(&*progress.borrow());
+                return Some((line, Some((chart, counting, progress))));
+            }
+        };
+        Some((format!("</div>{}", render_late(&chart)), None))
     });
-    streamed(frame, &Later, first.chain(rest))
+    streamed(frame, &Later, stream::iter(first).chain(rest))
 }
 
 pub async fn csv(
     visitor: Visitor,
     Parameters(given): Parameters<ChartParameters>,
 ) -> Result<Response, Problem> {
-    let table = if given.is_trend() {
-        let mut running = given.trend(&visitor).await?;
-        while !running.is_over() {
-            running.advance().await?;
-        }
-        running.table()
-    } else {
-        given.by_value(&visitor, EXPORTED_VALUES).await?
-    };
+    let table = given.clone().count(visitor, EXPORTED_VALUES, Progress::channel().0).await?;
+    if let Some(problem) = table.failure {
+        return Err(problem);
+    }
     let mut text = String::from(export::BYTE_ORDER_MARK);
     export::write_row(
         &[if given.is_trend() { "date" } else { "value" }, "matches", "files"],

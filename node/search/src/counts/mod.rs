@@ -4,6 +4,7 @@
 //! node that was asked adds them up, so permissions, limits and gaps are those of any search.
 
 mod by_value;
+mod progress;
 mod tally;
 mod trend;
 mod turns;
@@ -12,7 +13,9 @@ use std::sync::Arc;
 
 use aeterna_access::Actor;
 use aeterna_index::search::new_query;
-use aeterna_node_api::counts::{CountParameters, Counts, Trend, TrendRequest};
+use aeterna_node_api::counts::{
+    CountParameters, CountProgress, Counts, PREFER_PROGRESS, Trend, TrendRequest,
+};
 use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
@@ -20,8 +23,13 @@ use aeterna_node_request::search::Purpose;
 use aeterna_query::Query;
 use axum::Json;
 use axum::extract::State;
+use axum::http::HeaderMap;
+use axum::response::{IntoResponse, Response};
+use tokio::sync::watch;
 
 use self::tally::Counter;
+use crate::execute::RunningSearch;
+use crate::file_order::prefers;
 use crate::run::Search;
 use crate::state::ServerState;
 
@@ -29,8 +37,11 @@ use crate::state::ServerState;
 const SEVERAL_BRANCHES: &str = "several-branches";
 
 /// Counts the matches of a query by repository, folder, language, owner, group or variable.
+///
+/// With the header `Prefer: progress`, a long count answers with server-sent events: `{"progress":…}`, and last
+/// `{"counts":…}` or `{"problem":…}`.
 #[utoipa::path(get, path = "/api/v1/search/counts", tag = "search", params(CountParameters), responses(
-    (status = 200, body = Counts),
+    (status = 200, content((Counts = "application/json"), (String = "text/event-stream"))),
     (status = 400, description = "The query or a parameter is wrong"),
     (status = 429, description = "Too many searches run; try again after `Retry-After` seconds"),
 ))]
@@ -38,9 +49,15 @@ pub(crate) async fn count_matches(
     State(state): State<Arc<ServerState>>,
     Authorized { caller, .. }: Authorized,
     Parameters(parameters): Parameters<CountParameters>,
-) -> Result<Json<Counts>, Problem> {
+    headers: HeaderMap,
+) -> Result<Response, Problem> {
     let query = new_query(&parameters.q);
-    counted(&state, caller, query, move |counter| by_value::count(counter, &parameters)).await
+    let (counting, progress) =
+        start(&state, caller, query, move |counter| by_value::count(counter, &parameters))?;
+    match prefers(&headers, PREFER_PROGRESS) {
+        true => progress::answer(counting.finish(), progress).await,
+        false => Ok(Json(counting.finish().await?).into_response()),
+    }
 }
 
 /// Counts the matches of a query at the end of each week or month, in the history of a branch.
@@ -55,16 +72,20 @@ pub(crate) async fn count_over_time(
     Parameters(parameters): Parameters<TrendRequest>,
 ) -> Result<Json<Trend>, Problem> {
     let query = new_query(&parameters.q);
-    counted(&state, caller, query, move |counter| trend::count(counter, &parameters)).await
+    let (counting, _) =
+        start(&state, caller, query, move |counter| trend::count(counter, &parameters))?;
+    counting.finish().await.map(Json)
 }
 
-async fn counted<T: Send + 'static>(
+fn start<T: Send + 'static>(
     state: &Arc<ServerState>,
     caller: Arc<Actor>,
     query: Query,
     count: impl FnOnce(&Counter<'_>) -> Result<T, Problem> + Send + 'static,
-) -> Result<Json<T>, Problem> {
+) -> Result<(RunningSearch<T>, watch::Receiver<CountProgress>), Problem> {
     let request = state.request(&caller, Purpose::Count, query, Default::default())?;
-    let counting = Search::spawn(state, caller, request, |search| count(&Counter::new(search)?))?;
-    counting.finish().await.map(Json)
+    let (sender, progress) = watch::channel(CountProgress::default());
+    let counting =
+        Search::spawn(state, caller, request, |search| count(&Counter::new(search, sender)?))?;
+    Ok((counting, progress))
 }

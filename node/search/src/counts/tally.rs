@@ -5,8 +5,8 @@ use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
-use aeterna_index::search::{Gap, GapCause, GapReason, Ranked, SearchOutcome};
-use aeterna_node_api::counts::add_skipped;
+use aeterna_index::search::{Gap, GapCause, GapReason, Progress, Ranked, SearchOutcome};
+use aeterna_node_api::counts::{CountProgress, add_skipped};
 use aeterna_node_api::origin::FoundResult;
 use aeterna_node_api::search::{
     FacetValue, ResultType, SearchAnswer, SearchNotice, SearchResult, Skipped, Span,
@@ -16,6 +16,7 @@ use aeterna_node_request::search::{Purpose, Request};
 use aeterna_query::Query;
 use aeterna_query::tree::{self, Count, Select};
 use axum::http::StatusCode;
+use tokio::sync::watch;
 
 use crate::advice::advise;
 pub(super) use crate::related::alert as notice;
@@ -63,10 +64,14 @@ impl Tally {
 pub(super) struct Counter<'a> {
     search: Search<'a>,
     until: Instant,
+    progress: watch::Sender<CountProgress>,
 }
 
 impl<'a> Counter<'a> {
-    pub(super) fn new(search: Search<'a>) -> Result<Self, Problem> {
+    pub(super) fn new(
+        search: Search<'a>,
+        progress: watch::Sender<CountProgress>,
+    ) -> Result<Self, Problem> {
         let parsed = search.request.query();
         // The search reports an invalid query.
         let options = parsed.options().cloned().unwrap_or_default();
@@ -79,7 +84,7 @@ impl<'a> Counter<'a> {
             return Err(refused("all matches are counted; leave out `count:`"));
         }
         let time = options.timeout.unwrap_or(Duration::MAX).min(search.request.limits.deadline);
-        Ok(Self { search, until: Instant::now() + time })
+        Ok(Self { search, until: Instant::now() + time, progress })
     }
 
     pub(super) fn query(&self) -> Query {
@@ -91,7 +96,7 @@ impl<'a> Counter<'a> {
     }
 
     pub(super) fn is_late(&self) -> bool {
-        Instant::now() >= self.until
+        Instant::now() >= self.until || self.search.request.cancel.is_cancelled()
     }
 
     /// Returns whether the branches of a result's repository are folders on disk. Only a server without a cluster has
@@ -168,11 +173,16 @@ impl<'a> Counter<'a> {
     }
 
     fn pages(&self, mut request: Request, values_of: ValuesOf<'_>) -> Result<Tally, Problem> {
-        let mut pages =
-            Pages { tally: Tally::default(), values_of, lacks_values: false, last_file: None };
+        let mut pages = Pages {
+            tally: Tally::default(),
+            values_of,
+            lacks_values: false,
+            last_file: None,
+            progress: self.progress.clone(),
+        };
         loop {
             request = request.within(self.until.saturating_duration_since(Instant::now()));
-            if request.limits.deadline.is_zero() {
+            if self.is_late() {
                 let message = "the time ran out before everything was counted; narrow the query";
                 pages.tally.skip(Gap::new(GapReason::ShardTimeout, message));
                 return Ok(pages.tally);
@@ -253,6 +263,7 @@ struct Pages<'f> {
     lacks_values: bool,
     /// The repository, commit and path of the last definition. Those of one file are neighbours.
     last_file: Option<[String; 3]>,
+    progress: watch::Sender<CountProgress>,
 }
 
 impl Pages<'_> {
@@ -294,7 +305,16 @@ impl Sink for Pages<'_> {
                 format!("only the first {MAX_VALUES} values are counted; narrow the query");
             self.tally.skip(Gap::new(GapReason::MatchLimit, message));
         }
+        self.progress.send_modify(|shown| shown.matches = self.tally.total.matches);
         ControlFlow::Continue(())
+    }
+
+    /// The next page starts again at the last window of this one.
+    fn progress(&mut self, progress: Progress) {
+        self.progress.send_modify(|shown| {
+            shown.candidates = shown.candidates.max(progress.candidates);
+            shown.verified = shown.verified.max(progress.verified);
+        });
     }
 }
 

@@ -1,6 +1,6 @@
 //! Counts the earlier days of a trend, some repositories at a time.
 //!
-//! A turn is an ordinary search of its repositories at many days, within the limits of a node of any release. It verifies
+//! A turn is an ordinary search of its repositories at many days. It verifies
 //! each version of a file once, and lists the days that have it. A search that lacks something is split, until only the
 //! days that really cannot be counted are left.
 
@@ -18,11 +18,14 @@ use aeterna_query::{Qualifier, Query, RepositoryNames, all_of, any_of, simplify}
 use super::SEVERAL_BRANCHES;
 use super::tally::{Counter, Sum, add_gaps, matches_of, notice, one_value};
 
-/// A search holds the lists of files of all its days in memory.
-const DAYS_PER_SEARCH: usize = 32;
+/// Each search walks the history from its tip, so few searches of many days are fastest.
+const MANY_DAYS: usize = 96;
+/// For a long query, and for a single repository, which then gets at least its newest days in time.
+const FEW_DAYS: usize = 32;
+/// Number of commits that a node searches at once.
+const MAX_COMMITS: usize = 3_200;
 /// Repositories of the first turn.
 const FIRST_TURN: usize = 16;
-/// With another commit on each day, a turn has as many commits as a node searches at once.
 const MAX_TURN: usize = 100;
 /// A turn that takes less time is followed by a larger one.
 const QUICK_TURN: Duration = Duration::from_secs(1);
@@ -194,18 +197,33 @@ impl<'a> Turns<'a> {
             done += turn.len();
             if begun.elapsed() < QUICK_TURN {
                 size = (size * 2).min(MAX_TURN);
+            } else if begun.elapsed() > self.part_time {
+                size = turn.len().div_ceil(2);
             }
         }
         let after = names[..done].last().cloned().unwrap_or(from.after);
         Ok((past, done, (done < names.len()).then_some(Position { size, after })))
     }
 
+    fn days_per_search(&self, repositories: usize) -> usize {
+        let (text, limits) = (self.query.text(), self.query.parse_options());
+        let many = self.revisions.len().min(MANY_DAYS);
+        let has_room = text.len() + self.terms(&[], 0..many).len() <= limits.max_length / 2
+            && text.split_whitespace().count() + many <= limits.max_terms / 2;
+        match self.lists_days {
+            true if has_room && repositories > 1 => many.max(1),
+            true => FEW_DAYS,
+            false => 1,
+        }
+    }
+
     /// Returns at least one name, and no more than a node of an earlier release takes in a query.
     fn fitting<'n>(&self, names: &'n [String], mut size: usize) -> &'n [String] {
-        let days = self.terms(&[], 0..self.revisions.len().min(DAYS_PER_SEARCH));
+        let step = self.days_per_search(size);
+        let days = self.terms(&[], 0..self.revisions.len().min(step));
         let used = self.query.text().len() + days.len() + OTHER_TERMS_BYTES;
         let room = self.query.parse_options().max_length.saturating_sub(used);
-        size = size.min(names.len());
+        size = size.min(names.len()).min(MAX_COMMITS / step);
         while size > 1 && filter_of(&names[..size]).len() > room {
             size = size * 3 / 4;
         }
@@ -214,7 +232,7 @@ impl<'a> Turns<'a> {
 
     fn turn(&self, names: &[String]) -> Result<Past, Problem> {
         let mut past = Past::new(self.revisions.len(), true);
-        let step = if self.lists_days { DAYS_PER_SEARCH } else { 1 };
+        let step = self.days_per_search(names.len());
         // The newest first, so that the oldest are missing if the time runs out.
         for end in (1..=self.revisions.len()).rev().step_by(step) {
             self.search(names, end.saturating_sub(step)..end, &mut past)?;
