@@ -14,6 +14,7 @@ from pathlib import Path
 
 from corpus import SEED
 from organisation_corpus import Organisation, Samples
+from organisation_history import HISTORY_ROWS, without_long_histories
 from organisation_rows import ROWS, Measurement
 from organisation_servers import Program
 
@@ -40,6 +41,8 @@ def print_heading(organisation: Organisation, programs: list[Program], options: 
 def measure(options: argparse.Namespace) -> bool:
     """Returns whether all rows succeeded."""
     organisation = Organisation(options.list, options.repositories, options.work)
+    if options.max_commits:
+        organisation = without_long_histories(organisation, options.max_commits)
     programs = [Program("Aeterna", options.aeterna, organisation, options.reuse)]
     if options.baseline:
         programs.append(Program("baseline", options.baseline, organisation))
@@ -53,7 +56,7 @@ def measure(options: argparse.Namespace) -> bool:
         try:
             with ExitStack() as running:
                 measurement = Measurement(organisation, programs, samples, variant, options.passes, options.ripgrep, running, remarks)
-                for label, cells in ROWS[row](measurement):
+                for label, cells in (ROWS | HISTORY_ROWS)[row](measurement):
                     print(f"| {label} | {' | '.join(cells)} |", flush=True)
         except FAILURES as error:
             print(f"{row}: {error}", file=sys.stderr)
@@ -73,19 +76,21 @@ def main() -> None:
     add = parser.add_argument
     add("--aeterna", type=path, required=True, metavar="FILE", help="program to measure; without it, xtask builds the release binary")
     add("--baseline", type=path, metavar="FILE", help="another program, which takes turns with the first")
-    add("--rows", default=",".join(ROWS), help="names of rows; default: %(default)s")
+    add("--rows", help=f"names of rows; default: {','.join(ROWS)}; with --history: {','.join(HISTORY_ROWS)}")
     add("--seed", type=int, default=SEED, metavar="N", help="the same seed gives the same patterns")
     add("--names", type=int, default=150, metavar="N", help="number of sampled names; default: %(default)s")
     add("--passes", type=int, default=3, metavar="N", help="number of passes after the warm-up; default: %(default)s")
     add("--history", action="store_true", help="also fetch and index the history")
+    add("--max-commits", type=int, metavar="N", help="leave out the repositories with more commits, except etcd")
     add("--repositories", type=path, metavar="DIR", help="existing clones, as OWNER/NAME or OWNER/NAME.git; default: fetch them")
     add("--list", type=path, default=listing, metavar="FILE", help="other repositories, with a URL and a commit on each line")
     add("--work", type=path, default=work, metavar="DIR", help="folder for data that later runs reuse; default: %(default)s")
     add("--reuse", metavar="ID", help="take missing data from another build instead of indexing; ID is the name of its folder")
     add("--ripgrep", default="rg", metavar="FILE", help=argparse.SUPPRESS)
     options = parser.parse_args()
-    if not set(options.rows.split(",")) <= set(ROWS):
-        parser.error(f"unknown row; choose from {', '.join(ROWS)}")
+    options.rows = options.rows or ",".join(HISTORY_ROWS if options.history else ROWS)
+    if not set(options.rows.split(",")) <= set(ROWS | HISTORY_ROWS if options.history else ROWS):
+        parser.error(f"unknown row; choose from {', '.join(ROWS)}, and with --history also from {', '.join(HISTORY_ROWS)}")
     if options.passes < 1 or options.names < 2:
         parser.error("--passes must be at least 1, and --names at least 2")
     for number in (signal.SIGINT, signal.SIGTERM):

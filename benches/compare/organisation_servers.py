@@ -9,6 +9,7 @@ import shutil
 import socket
 import subprocess
 import sys
+import time
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from hashlib import sha256
@@ -23,6 +24,7 @@ from setups import index_in_cluster, restart_cluster
 IMMUTABLE_SUFFIXES = (".segment", ".symbols", ".pack", ".idx", ".bundle")
 SYS_PROCESS_MADVISE = 440
 MADV_PAGEOUT = 21
+HISTORY_PATIENCE = 5
 
 
 def tool(name: str) -> str:
@@ -96,6 +98,21 @@ def process_figure(server: Deployment, file: str, name: str) -> int:
     return sum(int(re.findall(rf"(?m)^{name}:\s*(\d+)", text)[0]) for text in texts)
 
 
+def has_history(server: Deployment) -> bool:
+    return bool(server.api("search?q=type:commit+qzjxqzjx")["complete"])
+
+
+def index_with_history(server: Deployment, repositories: dict[str, Path]) -> float:
+    """Returns the elapsed seconds until all commits were searchable. Until then, the server's threads keep their priorities."""
+    started = time.monotonic()
+    server.add(repositories)
+    server.wait_for("indexing", server.is_indexed, HISTORY_PATIENCE)
+    server.wait_for("the history", lambda: has_history(server), HISTORY_PATIENCE)
+    elapsed = time.monotonic() - started
+    server.settle("an idle server")
+    return elapsed
+
+
 class Program:
     def __init__(self, name: str, file: Path, organisation: Organisation, reused: str | None = None) -> None:
         self.name = name
@@ -119,14 +136,18 @@ class Program:
             repositories = sources[variant.removesuffix("-cluster")]()
             print(f"{self.name}: indexing {variant}", file=sys.stderr)
             with self.deployment(variant, folder) as server:
+                usage: dict[str, float] = {}
                 if variant.endswith("-cluster"):
                     index_in_cluster(server, repositories)
+                    if variant.startswith("history"):
+                        server.settle("the history", lambda: has_history(server))
+                elif variant == "history":
+                    server.start_single()
+                    usage["elapsed"] = index_with_history(server, repositories)
                 else:
                     server.start_single()
                     server.index(repositories)
-                if variant.startswith("history"):
-                    server.settle("the history", lambda: server.api("search?q=type:commit+qzjxqzjx")["complete"])
-                usage = {"seconds": server.seconds(), "peak": process_figure(server, "status", "VmHWM") << 10}
+                usage |= {"seconds": server.seconds(), "peak": process_figure(server, "status", "VmHWM") << 10}
                 (folder / "usage.json").write_text(json.dumps(usage))
 
         if self.reused and not (self.data / variant).exists():

@@ -186,11 +186,14 @@ class Deployment:
         token = self.api("tokens", {"description": "benchmark", "principal": token_hex(8), "roles": ["developer"]})
         return {"Authorization": f"Bearer {token['secret']}"}
 
-    def index(self, repositories: Sequence[Path] | dict[str, Path]) -> None:
+    def add(self, repositories: Sequence[Path] | dict[str, Path]) -> None:
         if not isinstance(repositories, dict):
             repositories = {f"corpus/{git_dir.stem}": git_dir for git_dir in repositories}
         for name, git_dir in repositories.items():
             self.api("repos", {"url": str(git_dir), "name": name})
+
+    def index(self, repositories: Sequence[Path] | dict[str, Path]) -> None:
+        self.add(repositories)
         self.settle("indexing", self.is_indexed)
 
     def is_indexed(self) -> bool:
@@ -214,10 +217,11 @@ class Deployment:
     def threads(self) -> list[Path]:
         return [thread for server in self.servers for thread in Path(f"/proc/{server.pid}/task").iterdir()]
 
-    def wait_for(self, subject: str, is_done: Callable[[], object]) -> None:
-        deadline = time.monotonic() + DEADLINE_SECONDS
+    def wait_for(self, subject: str, is_done: Callable[[], object], patience: int = 1) -> None:
+        """`patience` multiplies both the deadline and the interval of the polls."""
+        deadline = time.monotonic() + DEADLINE_SECONDS * patience
         while not is_done():
-            time.sleep(POLL_SECONDS)
+            time.sleep(POLL_SECONDS * patience)
             require(not self.is_interrupted, "interrupted")
             has_exited = any(server.poll() is not None for server in self.servers)
             if has_exited or time.monotonic() > deadline:
