@@ -2,7 +2,6 @@
 
 use std::collections::{HashMap, HashSet};
 
-use aeterna_index::search::Intent;
 use aeterna_node_api::origin::FoundResult;
 use aeterna_node_api::pasted::PastedKind;
 use aeterna_node_api::reading::phrase_of_words;
@@ -179,6 +178,144 @@ impl Listing {
     }
 }
 
+/// The place of a result among the others.
+#[derive(Clone, Copy)]
+struct Rank {
+    section: Section,
+    position: usize,
+    /// Whether it is a passage for a question, of which only the best is shown whole.
+    is_passage: bool,
+    is_further_passage: bool,
+    is_secondary: bool,
+}
+
+/// Chooses the rows of each result of one search.
+struct Layout<'a> {
+    view: &'a View,
+    query: Query,
+    context: u64,
+    brevity: Brevity,
+    /// Number of results, if all fit on the first page.
+    files: Option<usize>,
+    has_few_lines: bool,
+    has_words: bool,
+    has_passage: bool,
+    has_primary: bool,
+    sources: Sources,
+    owners: Vec<String>,
+}
+
+impl<'a> Layout<'a> {
+    fn new(view: &'a View, results: &Results, is_brief: bool) -> Self {
+        Self {
+            view,
+            query: results.query.clone(),
+            context: match results.content {
+                Content::Lines(context) | Content::Folded(context) => context,
+                Content::None => 0,
+            },
+            brevity: if is_brief { view.brevity(results) } else { Brevity::Full },
+            files: results.few,
+            has_few_lines: results.lines.is_some_and(|lines| lines <= FEW_LINES),
+            has_words: phrase_of_words(&results.query).is_some(),
+            has_passage: false,
+            has_primary: false,
+            sources: Sources::default(),
+            owners: Vec::new(),
+        }
+    }
+
+    /// Call this for every result, also for those that a cursor skips.
+    fn rank(&mut self, path: &str, section: Section, position: usize) -> Rank {
+        // With `patterntype:question`, every passage is shown whole.
+        let is_passage = section == Section::Related && !self.query.is_question();
+        let is_further_passage = is_passage && std::mem::replace(&mut self.has_passage, true);
+        let is_secondary = self.has_primary && !is_primary(path);
+        self.has_primary |= is_primary(path);
+        Rank { section, position, is_passage, is_further_passage, is_secondary }
+    }
+
+    async fn group(
+        &mut self,
+        api: &impl Api,
+        result: &FoundResult,
+        rank: Rank,
+        answer: &mut Answer,
+    ) -> Option<Group<Vec<Row>>> {
+        let found = (result, rank.section, self.context);
+        let mut group =
+            self.view.group(api, found, self.has_words, &mut self.sources, answer).await?;
+        if rank.is_further_passage {
+            return Some(best_line(result, group));
+        }
+        if rank.is_passage
+            && rank.position == 0
+            && let Some(source) = self.sources.read(api, result, answer).await
+        {
+            let most =
+                if matches!(self.view, View::Enclosing(_)) { u32::MAX } else { SHORT_FUNCTION };
+            group.rows = definitions::completed(&source, group.rows, most);
+        }
+        Some(if self.files == Some(1) { with_message(result, group) } else { group })
+    }
+
+    fn shows_matches(&self, rank: Rank) -> bool {
+        rank.section == Section::Main && matches!(self.view, View::Matches { .. })
+    }
+
+    /// Returns the number of matching lines that are shown of a result with `length` rows.
+    fn cap(&self, rank: Rank, length: Option<usize>) -> Option<usize> {
+        let hides_nothing = rank.section == Section::Main
+            && self.has_few_lines
+            && length.is_some_and(|length| length <= MANY_MATCHES);
+        let usual = self.view.cap(rank.section, self.files).filter(|_| !hides_nothing);
+        let brief = self.brevity.cap(rank.position == 0, rank.is_secondary);
+        brief.filter(|_| self.shows_matches(rank)).or(usual)
+    }
+
+    fn ordered(&self, result: &SearchResult, mut rows: Vec<Row>, cap: usize) -> Vec<Row> {
+        let worths = LineWorths::new(&result.chunks, self.query.text());
+        match (self.context, self.brevity) {
+            (0, Brevity::Keywords) => most_words_first(result, &worths, rows, cap),
+            (0, _) => best_first(&worths, rows, cap),
+            (context, _) => {
+                best_passage_first(&worths, &mut rows, cap, context);
+                rows
+            }
+        }
+    }
+
+    async fn name_scopes(
+        &mut self,
+        api: &impl Api,
+        result: &FoundResult,
+        rank: Rank,
+        rows: &mut [Row],
+        answer: &mut Answer,
+    ) {
+        let is_wanted = match rank.position {
+            0 if rank.is_passage => false,
+            0 if self.brevity == Brevity::Keywords && self.shows_matches(rank) => true,
+            position => self.view.names_scopes(rank.section, position, self.files),
+        };
+        let shown: HashSet<u32> = rows.iter().filter_map(|row| row.line).collect();
+        if !is_wanted || shown.is_empty() || !result.origin.dependencies.is_empty() {
+            return;
+        }
+        let Some(source) = self.sources.read(api, result, answer).await else { return };
+        for row in rows {
+            row.scope = row.line.and_then(|line| source.scope(line, &shown));
+        }
+        if matches!(self.view, View::Matches { with_owners: true, .. })
+            && rank.section != Section::Related
+        {
+            let matches = result.chunks.iter().flat_map(|chunk| &chunk.ranges);
+            let found = matches.filter_map(|range| source.owner(range.start.line));
+            self.owners.extend(found.map(|index| source.definitions[index].name.clone()));
+        }
+    }
+}
+
 pub async fn write(
     api: &impl Api,
     mut results: Results,
@@ -187,22 +324,14 @@ pub async fn write(
     from: Option<Cursor>,
 ) -> Result<Listing, Failure> {
     let is_brief = from.map_or(answer.may_be_brief, |from| from.is_brief);
-    let brevity = if is_brief { view.brevity(&results) } else { Brevity::Full };
-    let (is_first_answer, mut has_primary) = (from.is_none(), false);
-    let from = from.unwrap_or_default();
-    let context = match results.content {
-        Content::Lines(context) | Content::Folded(context) => context,
-        Content::None => 0,
-    };
+    let mut layout = Layout::new(view, &results, is_brief);
+    let (context, brevity) = (layout.context, layout.brevity);
+    let (is_first_answer, from) = (from.is_none(), from.unwrap_or_default());
     let mut digest = Digest::default().with(&[results.query.text(), &context.to_string()]);
     let mut is_checked = from == Cursor::default();
-    let mut sources = Sources::default();
     let (mut versions, mut described) = (Versions::default(), Described::default());
-    let (mut count, mut files, mut owners, mut rest) = (0, 0, Vec::new(), None);
+    let (mut count, mut files, mut rest) = (0, 0, None);
     let prefix = known_prefix(&results.query).filter(|_| !matches!(view, View::Paths));
-    let (has_words, mut has_passage) = (phrase_of_words(&results.query).is_some(), false);
-    // With `patterntype:question`, every passage is shown whole.
-    let has_one_passage = Intent::from(&results.query) != Intent::Question;
     while let Some((result, section)) = results.next(api, &mut answer).await? {
         let (position, files_before, before) = (count, files, digest);
         files += 1 + result.origin.copies.as_ref().map_or(0, |copies| copies.count.value);
@@ -216,10 +345,7 @@ pub async fn write(
         let revision = origin
             .as_deref()
             .or_else(|| versions.revision_to_name(&result).filter(|_| commit.is_none()));
-        let is_passage = section == Section::Related && has_one_passage;
-        let is_further_passage = is_passage && std::mem::replace(&mut has_passage, true);
-        let is_secondary = has_primary && !is_primary(&result.path);
-        has_primary |= is_primary(&result.path);
+        let rank = layout.rank(&result.path, section, position);
         if position < from.results {
             continue;
         }
@@ -231,28 +357,9 @@ pub async fn write(
             rest = Some((so_far, Cursor { results: position, digest: before.short(), ..from }));
             break;
         }
-        let group = view
-            .group(api, (&result, section, context), has_words, &mut sources, &mut answer)
-            .await;
-        let mut group = group.map(|group| match is_further_passage {
-            true => best_line(&result, group),
-            false if results.few == Some(1) => with_message(&result, group),
-            false => group,
-        });
-        let is_best_passage = is_passage && position == 0;
-        if let Some(group) = group.as_mut().filter(|_| is_best_passage)
-            && let Some(source) = sources.read(api, &result, &mut answer).await
-        {
-            let most = if matches!(view, View::Enclosing(_)) { u32::MAX } else { SHORT_FUNCTION };
-            group.rows = definitions::completed(&source, std::mem::take(&mut group.rows), most);
-        }
+        let group = layout.group(api, &result, rank, &mut answer).await;
         let length = group.as_ref().map(|group| group.rows.len());
-        let hides_nothing = section == Section::Main
-            && results.lines.is_some_and(|lines| lines <= FEW_LINES)
-            && length.is_some_and(|length| length <= MANY_MATCHES);
-        let cap = view.cap(section, results.few).filter(|_| !hides_nothing);
-        let has_matches = section == Section::Main && matches!(view, View::Matches { .. });
-        let cap = brevity.cap(position == 0, is_secondary).filter(|_| has_matches).or(cap);
+        let cap = layout.cap(rank, length);
         // A cursor can point to a row within a result, so the digest also covers the number of rows and their limit.
         let within = digest.with(&[&format!("{length:?} {cap:?}")]);
         let cursor = |rows, is_for_one_file| Cursor {
@@ -269,37 +376,12 @@ pub async fn write(
         is_checked = true;
         let Some(Group { mut title, mut rows }) = group else { continue };
         if let Some(cap) = cap {
-            let worths = LineWorths::new(&result.chunks, results.query.text());
-            match context {
-                0 if brevity == Brevity::Keywords => {
-                    rows = most_words_first(&result, &worths, rows, cap)
-                }
-                0 => rows = best_first(&worths, rows, cap),
-                _ => best_passage_first(&worths, &mut rows, cap, context),
-            }
+            rows = layout.ordered(&result, rows, cap);
             if !from.is_for_one_file {
                 shorten(&mut rows, cap, context, |rows| cursor(rows, true));
             }
         }
-        let is_best_for_keywords = brevity == Brevity::Keywords && has_matches && position == 0;
-        if (view.names_scopes(section, position, results.few) || is_best_for_keywords)
-            && !is_best_passage
-            && result.origin.dependencies.is_empty()
-            && rows.iter().any(|row| row.line.is_some())
-            && let Some(source) = sources.read(api, &result, &mut answer).await
-        {
-            let shown: HashSet<u32> = rows.iter().filter_map(|row| row.line).collect();
-            for row in &mut rows {
-                row.scope = row.line.and_then(|line| source.scope(line, &shown));
-            }
-            if matches!(view, View::Matches { with_owners: true, .. })
-                && section != Section::Related
-            {
-                let matches = result.chunks.iter().flat_map(|chunk| &chunk.ranges);
-                let found = matches.filter_map(|range| source.owner(range.start.line));
-                owners.extend(found.map(|index| source.definitions[index].name.clone()));
-            }
-        }
+        layout.name_scopes(api, &result, rank, &mut rows, &mut answer).await;
         // A path without its repository is looked up in the indexed branches, which may lack this file.
         if origin.is_none()
             && let Some(path) = prefix.as_ref().and_then(|prefix| title.strip_prefix(prefix))
@@ -309,7 +391,7 @@ pub async fn write(
         if let Some(revision) = revision {
             title.push_str(&format!(" (revision {})", one_line(revision)));
         }
-        title.push_str(if is_further_passage { " (related)" } else { remark(section) });
+        title.push_str(if rank.is_further_passage { " (related)" } else { remark(section) });
         described.add(&result, &mut title);
         rows.extend(copies_of(&result, &mut answer));
         if let Some(rows) = answer.add(Group { title, rows }, skipped) {
@@ -325,7 +407,7 @@ pub async fn write(
         }
     }
     if is_checked {
-        Ok(Listing { answer, query: results.query, rest, owners })
+        Ok(Listing { answer, query: results.query, rest, owners: layout.owners })
     } else {
         Err(outdated())
     }

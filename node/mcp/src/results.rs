@@ -264,7 +264,12 @@ impl Results {
     ) -> Result<Self, Failure> {
         let mut lines = std::mem::take(&mut page.found.related);
         if kind != PastedKind::Frames {
-            lines.truncate(MAX_PASTED);
+            // A report may lead to several functions of one file.
+            let mut files = HashSet::new();
+            lines.retain(|one| {
+                files.insert((one.repository.clone(), one.path.clone()));
+                files.len() <= MAX_PASTED
+            });
         }
         let query = page.query.clone();
         if page.found.next_cursor.is_some() {
