@@ -90,7 +90,7 @@ pub struct MirrorPaths<'p> {
 }
 
 #[derive(Clone, Copy)]
-pub struct Wanted<'a> {
+pub struct WantedRefs<'a> {
     pub globs: &'a [String],
     /// Commits that other repositories pin. The mirror gets those that a branch or tag of the remote contains.
     pub pinned: &'a [ObjectId],
@@ -129,14 +129,14 @@ pub fn fetch_except(
     from_scratch: bool,
     context: &FetchContext<'_>,
 ) -> Result<Fetched, GitError> {
-    fetch_wanted(own, remote, place, Wanted { globs, pinned: &[] }, from_scratch, context)
+    fetch_wanted(own, remote, place, WantedRefs { globs, pinned: &[] }, from_scratch, context)
 }
 
 pub fn fetch_wanted(
     own: &OwnFiles,
     remote: &Remote<'_>,
     place: MirrorPaths<'_>,
-    wanted: Wanted<'_>,
+    wanted: WantedRefs<'_>,
     from_scratch: bool,
     context: &FetchContext<'_>,
 ) -> Result<Fetched, GitError> {
@@ -215,7 +215,7 @@ pub fn usable(home: &Path) -> Option<Mirror> {
 fn copy(
     (path, own): (&Path, &OwnFiles),
     place: MirrorPaths<'_>,
-    wanted: Wanted<'_>,
+    wanted: WantedRefs<'_>,
     existing: Option<Mirror>,
     context: &FetchContext<'_>,
 ) -> Result<Fetched, GitError> {
@@ -235,7 +235,7 @@ fn copy(
 fn receive(
     remote: &Remote<'_>,
     place: MirrorPaths<'_>,
-    wanted: Wanted<'_>,
+    wanted: WantedRefs<'_>,
     existing: Option<Mirror>,
     context: &FetchContext<'_>,
 ) -> Result<Fetched, GitError> {

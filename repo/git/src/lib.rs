@@ -115,7 +115,7 @@ pub use self::{
     commit_diffs::read_commit,
     commit_graph::{CommitGraph, ancestor_keys, is_recent_ancestor},
     commit_log::commit_log,
-    fetch::{Wanted, check, fetch_wanted, has_changed, remove_folder, usable},
+    fetch::{WantedRefs, check, fetch_wanted, has_changed, remove_folder, usable},
     file_log::{parse_cursor, path_log},
     folder_mirror::FolderMirror,
     history::new_changes,

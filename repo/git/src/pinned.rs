@@ -14,7 +14,7 @@ use gix::hash::ObjectId;
 
 use super::ancestry::MAX_ANCESTORS;
 use super::commit::node;
-use super::fetch::{FetchContext, Wanted, remove_folder};
+use super::fetch::{FetchContext, WantedRefs, remove_folder};
 use super::login::Remote;
 use super::mirror::Mirror;
 use super::pull_requests::ScratchMirror;
@@ -93,7 +93,7 @@ impl Pinned {
 /// The step of a fetch that adds the wanted commits to the new refs of a mirror.
 pub(super) struct PinnedFetch<'a> {
     pub(super) mirror: &'a Mirror,
-    pub(super) wanted: Wanted<'a>,
+    pub(super) wanted: WantedRefs<'a>,
     pub(super) context: &'a FetchContext<'a>,
 }
 

@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 
 use aeterna_repo::GitConfig;
 use aeterna_repo::git::{
-    FetchContext, GitError, Mirror, MirrorPaths, OwnFiles, Remote, RemoteUrl, Wanted, fetch_wanted,
-    has_changed,
+    FetchContext, GitError, Mirror, MirrorPaths, OwnFiles, Remote, RemoteUrl, WantedRefs,
+    fetch_wanted, has_changed,
 };
 
 use crate::support::{MirrorFolder, Origin, TIMEOUT, paths, test_git};
@@ -443,7 +443,7 @@ fn a_poll_notices_that_a_pinned_commit_was_overwritten() {
     };
     let (remote, home) = (Remote::new(&url), place.home());
     let paths = MirrorPaths { home: &home, temporary: &home.with_file_name("tmp") };
-    let wanted = Wanted { globs: &[], pinned: &[pinned] };
+    let wanted = WantedRefs { globs: &[], pinned: &[pinned] };
     let fetch =
         || fetch_wanted(&OwnFiles::default(), &remote, paths, wanted, false, &context).unwrap();
 

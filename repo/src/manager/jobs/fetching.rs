@@ -165,7 +165,7 @@ async fn fetch_git(
         let receive = || match checked {
             Checked::Failed(error) => Err(error),
             Checked::Recorded | Checked::RedirectEnded => {
-                let wanted = git::Wanted { globs: &globs, pinned: &pinned };
+                let wanted = git::WantedRefs { globs: &globs, pinned: &pinned };
                 git::fetch_wanted(own, &remote, place, wanted, from_scratch, &context)
             }
         };
