@@ -61,6 +61,7 @@ use self::results::{CorpusFacts, Kept, Run, Serving};
 #[command(args_conflicts_with_subcommands = true)]
 #[command(after_help = "For 100 real repositories, see `cargo xtask bench organisation --help`.\n\
                         For their lock files, see `cargo xtask bench dependencies --help`.\n\
+                        For real bug reports, see `cargo xtask bench reports --help`.\n\
                         For the rate limits of a large forge, see `cargo xtask bench limits --help`.")]
 struct Options {
     #[command(subcommand)]

@@ -8,6 +8,7 @@ use anyhow::{Context, Result};
 
 use crate::{build, paths, tools};
 
+const SCRIPTS: [&str; 4] = ["organisation", "limits", "dependencies", "reports"];
 const SYFT: tools::CondaTool =
     tools::CondaTool { program: "syft", package: "syft", version: "1.44.0" };
 
@@ -20,11 +21,11 @@ pub(crate) struct Options {
 
 /// Replaces this process with the benchmark, which therefore gets the signals and sets the exit status.
 pub(crate) fn run(options: &Options) -> Result<()> {
-    let (mut command, arguments) = match options.arguments.as_slice() {
-        [first, rest @ ..] if first == "organisation" => (script("organisation", rest)?, rest),
-        [first, rest @ ..] if first == "limits" => (script("limits", rest)?, rest),
-        [first, rest @ ..] if first == "dependencies" => (script("dependencies", rest)?, rest),
-        all => (Command::new(build::bench(&paths::workspace()?)?), all),
+    let all = options.arguments.as_slice();
+    let name = all.first().and_then(|first| first.to_str()).filter(|name| SCRIPTS.contains(name));
+    let (mut command, arguments) = match name {
+        Some(name) => (script(name, &all[1..])?, &all[1..]),
+        None => (Command::new(build::bench(&paths::workspace()?)?), all),
     };
     let error = command.args(arguments).exec();
     Err(error).with_context(|| format!("cannot start {}", command.get_program().display()))
