@@ -2,9 +2,11 @@
 
 use std::fmt::Write as _;
 use std::fs;
+use std::path::PathBuf;
 
 use aeterna_index::{NewCommit, ReadError};
 use aeterna_repo::git::{CommitBatch, ObjectDb, Original, Pace, Trees, read_commit, read_commits};
+use aeterna_testkit::Random;
 use gix::hash::{Kind, ObjectId};
 
 use crate::history::{import, random_history};
@@ -145,12 +147,38 @@ fn commits_are_not_recognised_if_a_mirror_lacks_an_object_or_has_other_bytes_for
     }
 }
 
+fn pack_of(origin: &Origin) -> PathBuf {
+    let files = fs::read_dir(origin.path().join(".git/objects/pack")).unwrap();
+    let mut files = files.map(|entry| entry.unwrap().path());
+    files.find(|path| path.extension().is_some_and(|ending| ending == "pack")).unwrap()
+}
+
+#[test]
+fn mutated_packs_give_errors_and_no_object_above_the_limit() {
+    let (origin, mut random) = (versions(30), Random::new(1));
+    let (pack, ids) = (pack_of(&origin), ids(&origin.git(&["rev-list", "--all", "--objects"])));
+    let (intact, mut errors) = (fs::read(&pack).unwrap(), 0);
+    for _ in 0..100 {
+        let mut bytes = intact.clone();
+        for _ in 0..20 {
+            bytes[random.index(intact.len())] = random.next_u64() as u8;
+        }
+        fs::remove_file(&pack).unwrap();
+        fs::write(&pack, &bytes).unwrap();
+        let db = objects(&origin, 1 << 20).for_history();
+        let mut reader = db.reader();
+        for id in &ids {
+            errors += usize::from(reader.read(id, 4_000, &mut bytes).is_err());
+            assert!(bytes.len() <= 4_000);
+        }
+    }
+    assert!(errors > 0);
+}
+
 #[test]
 fn equal_deltas_on_different_bases_are_not_recognised() {
     let (original, fork) = (versions(VERSIONS), versions(VERSIONS));
-    let files = fs::read_dir(fork.path().join(".git/objects/pack")).unwrap();
-    let mut files = files.map(|entry| entry.unwrap().path());
-    let pack = files.find(|path| path.extension().is_some_and(|ending| ending == "pack")).unwrap();
+    let pack = pack_of(&fork);
     // The pack begins with the first version of the file, which is the base of the next 50.
     let mut bytes = fs::read(&pack).unwrap();
     bytes[60] ^= 0xff;

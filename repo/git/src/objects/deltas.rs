@@ -204,6 +204,8 @@ fn next_piece<'a>(base: &'a [u8], delta: &mut &'a [u8]) -> Option<&'a [u8]> {
 
 #[cfg(test)]
 mod tests {
+    use aeterna_testkit::Random;
+
     use super::*;
 
     fn applied(base: &[u8], delta: &[u8]) -> Option<Vec<u8>> {
@@ -216,6 +218,34 @@ mod tests {
         assert_eq!(applied(b"abcd", &[4, 4, 0x91, 1, 2, 1, b'x', 0x90, 1]).unwrap(), b"bcxa");
         let base = vec![7; 0x10000];
         assert_eq!(applied(&base, &[0x80, 0x80, 4, 0x80, 0x80, 4, 0x80]), Some(base));
+    }
+
+    #[test]
+    fn generated_deltas_are_applied_and_mutated_ones_never_exceed_their_size() {
+        let (base, mut random) = (Vec::from_iter(0..100u8), Random::new(1));
+        for _ in 0..20_000 {
+            let (mut delta, mut expected) = (vec![100, 0], Vec::new());
+            for _ in 0..random.index(8) {
+                let (start, length) = (random.index(85), 1 + random.index(15));
+                let piece = &base[start..start + length];
+                match random.index(2) {
+                    0 => delta.extend([0x91, start as u8, length as u8]),
+                    _ => delta.extend([&[length as u8], piece].concat()),
+                }
+                expected.extend_from_slice(piece);
+            }
+            delta[1] = expected.len() as u8;
+            assert_eq!(applied(&base, &delta), Some(expected));
+            for _ in 0..3 {
+                let at = random.index(delta.len());
+                delta[at] = random.next_u64() as u8;
+                for mut mutated in [&delta[..], &delta[..at]] {
+                    if let Some(result) = applied(&base, mutated) {
+                        assert_eq!(result.len() as u64, sizes(&mut mutated).unwrap().1);
+                    }
+                }
+            }
+        }
     }
 
     #[test]
