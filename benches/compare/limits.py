@@ -14,6 +14,7 @@ import threading
 import time
 from collections import Counter
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from dataclasses import dataclass
 from email.utils import formatdate
@@ -299,11 +300,14 @@ class Run:
         self.removed.append((person, repository))
         began = self.clock.now()
         (self.announced if has_webhook else self.silent).begin((person, repository), began)
-        if has_webhook:
-            with closing(self.nodes.connect(person % len(self.nodes.addresses))) as connection:
-                request(connection, self.webhook["path"], *self.forge.removal(person, team, self.webhook["secret"]))
+        if not has_webhook:
+            return
+        # The response waits for new readings, and access ends before them.
+        with closing(self.nodes.connect(person % len(self.nodes.addresses))) as connection, ThreadPoolExecutor(1) as sender:
+            sent = sender.submit(request, connection, self.webhook["path"], *self.forge.removal(person, team, self.webhook["secret"]))
             while not self.check_removed(person, repository) and self.clock.now() - began < WEBHOOK_SECONDS:
                 time.sleep(0.05)
+            sent.result()
 
     def remove_direct(self) -> None:
         """Takes a repository from a person who is in none of its teams, without a webhook."""
