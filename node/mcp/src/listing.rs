@@ -246,7 +246,8 @@ impl<'a> Layout<'a> {
         let mut group =
             self.view.group(api, found, self.has_words, &mut self.sources, answer).await?;
         if rank.is_further_passage {
-            return Some(best_line(result, group));
+            let Group { title, rows } = best_line(result, group);
+            return Some(Group { title, rows: if rank.is_secondary { Vec::new() } else { rows } });
         }
         if rank.is_passage
             && rank.position == 0
@@ -294,6 +295,7 @@ impl<'a> Layout<'a> {
         answer: &mut Answer,
     ) {
         let is_wanted = match rank.position {
+            _ if rank.is_further_passage => false,
             0 if rank.is_passage => false,
             0 if self.brevity == Brevity::Keywords && self.shows_matches(rank) => true,
             position => self.view.names_scopes(rank.section, position, self.files),
