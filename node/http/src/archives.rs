@@ -33,12 +33,11 @@ pub async fn shown(
     let ids = Vec::from_iter(repositories.iter().map(|repository| repository.id.0));
     let exclusions = state.manager.catalog().exclusions_of_all(&ids).await;
     let mut exclusions = exclusions.map_err(aeterna_repo::ManagerError::from)?;
-    let stale = state.manager.stale();
     let shown = repositories.into_iter().map(|repository| {
         let keeping = keepings.get(&repository.id);
         let exclude_paths = exclusions.remove(&repository.id.0).unwrap_or_default();
         let hidden = state.access.why_hidden(repository.id);
-        let stale = stale.get(&repository.id).cloned();
+        let stale = state.manager.staleness_of(repository.id);
         let is_unfollowed = state.manager.is_unfollowed(repository.id);
         let shown = Repository { exclude_paths, ..Repository::kept(repository, keeping) };
         let mut report =

@@ -13,7 +13,7 @@ const MAX_FAILURES: i64 = 300_000;
 
 /// A repository counts as failing if all of its connections do. Its issues and pull requests have its name, and share
 /// its connections and whether it is followed.
-const FAILURES: &str = "SELECT r.id, f.since, (f.of_connection = 1 OR r.tenant <> n.tenant) FROM ( \
+const FAILURES: &str = "SELECT r.id, n.id, r.tenant, f.since, (f.of_connection = 1) FROM ( \
        SELECT f.repository_id AS id, f.since, f.indexed_at, 0 AS of_connection FROM codesearch_failures f \
        UNION ALL \
        SELECT d.id, COALESCE(o.listed_at, o.created_at), d.indexed_at, 1 FROM codesearch_connections o \
@@ -36,15 +36,20 @@ pub(crate) const KEEP_FAILURE: &str = "UPDATE codesearch_failures \
      SET indexed_at = (SELECT r.indexed_at FROM codesearch_repositories r WHERE r.id = $1) WHERE repository_id = $1";
 
 /// An indexed and followed repository whose updates fail.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Failure {
     pub id: RepositoryId,
+    /// The repository that the issues, the pull requests or the part belong to; otherwise `id`.
+    pub code: RepositoryId,
+    pub tenant: String,
     /// Milliseconds since 1970.
     pub since: i64,
-    /// Whether the forge's API fails, rather than git.
+    /// Whether its connections fail, rather than its own updates.
     pub is_of_connection: bool,
 }
+
+type FailureRow = (Uuid, Uuid, String, i64, bool);
 
 #[boxed]
 impl Catalog {
@@ -54,7 +59,7 @@ impl Catalog {
         &self,
         connections_until: i64,
     ) -> Result<Vec<Failure>, CatalogError> {
-        let rows: Result<Vec<(Uuid, i64, bool)>, _> = on!(self, pool => sqlx::query_as(FAILURES)
+        let rows: Result<Vec<FailureRow>, _> = on!(self, pool => sqlx::query_as(FAILURES)
             .bind(connections_until)
             .bind(MAX_FAILURES)
             .fetch_all(pool)
@@ -62,8 +67,10 @@ impl Catalog {
         let rows =
             rows.map_err(CatalogError::database("listing the failing repositories"))?.into_iter();
         Ok(rows
-            .map(|(id, since, is_of_connection)| Failure {
+            .map(|(id, code, tenant, since, is_of_connection)| Failure {
                 id: RepositoryId(id),
+                code: RepositoryId(code),
+                tenant,
                 since,
                 is_of_connection,
             })
@@ -85,6 +92,14 @@ impl Catalog {
         .execute(pool)
         .await
         .map(drop));
+        done.map_err(CatalogError::database("recording a failed update"))
+    }
+
+    /// Lets a failure last after an indexing that has brought only a part of the update.
+    #[doc(hidden)]
+    pub async fn keep_failure(&self, id: RepositoryId) -> Result<(), CatalogError> {
+        let done =
+            on!(self, pool => sqlx::query(KEEP_FAILURE).bind(id.0).execute(pool).await.map(drop));
         done.map_err(CatalogError::database("recording a failed update"))
     }
 

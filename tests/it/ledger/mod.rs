@@ -219,11 +219,12 @@ fn a_cluster_searches_or_names_a_repository_in_every_state() {
         ]);
     }
     for &search in Search::ALL {
-        for &condition in Condition::ALL.iter().filter(|one| one.is_found_at_first(search)) {
-            soon(&format!("{search:?} finds {condition:?}"), || {
-                has_match(&table.ask(ADMINISTRATOR, search.query(), "").json(), condition)
-            });
-        }
+        soon(&format!("{search:?} finds its matches"), || {
+            let answer = table.ask(ADMINISTRATOR, search.query(), "").json();
+            Condition::ALL
+                .iter()
+                .all(|one| !one.is_found_at_first(search) || has_match(&answer, *one))
+        });
     }
     for (condition, (Forge { host, .. }, _)) in &forges {
         let (condition, name) = (*condition, condition.name());

@@ -113,7 +113,10 @@ pub(super) fn details(repository: &RepositoryReport) -> String {
         text.push_str(&format!("{:<15} {}\n", "archive", printable(key.as_bytes())));
     }
     if let Some(stale) = &repository.stale {
-        let advice = "`aeterna repo unfollow` accepts that";
+        let advice = match repository.last_error {
+            Some(_) => "`aeterna repo unfollow` ends the warnings",
+            None => "see `aeterna connect list` and the server's log",
+        };
         text.push_str(&format!("{:<15} {}; {advice}\n", "stale", printable(stale.as_bytes())));
     }
     if repository.unfollowed {

@@ -22,6 +22,12 @@ impl RepoManager {
         self.inner.failures.stale()
     }
 
+    /// Returns the remark for a repository, or else for its issues, pull requests or parts.
+    #[doc(hidden)]
+    pub fn staleness_of(&self, id: RepositoryId) -> Option<String> {
+        self.inner.failures.staleness_of(id)
+    }
+
     #[doc(hidden)]
     pub fn is_unfollowed(&self, id: RepositoryId) -> bool {
         self.inner.failures.is_unfollowed(id)

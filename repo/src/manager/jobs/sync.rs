@@ -285,10 +285,16 @@ impl SyncJob<'_> {
             unindexed = crate::blocking::run("pull requests", read).await?.unindexed();
         }
         let catalog = inner.ownership.catalog_of(id)?;
-        if job.request != REQUEST_WITHOUT_FETCH {
+        // Issues are indexed even if their wiki cannot be read, which is their only notice.
+        let lacks_wiki = self.facts.kind == Kind::Issues && !fetched.notices.is_empty();
+        if job.request != REQUEST_WITHOUT_FETCH && !lacks_wiki {
             inner.failures.note(&inner.catalog, id, false).await?;
         }
         catalog.set_indexed_except(id, (&facts, &unindexed), parts.as_ref(), job.request).await?;
+        if lacks_wiki {
+            inner.catalog.keep_failure(id).await?;
+            inner.failures.note(&inner.catalog, id, true).await?;
+        }
         inner.pushed.notify_one();
         inner.schedule_history_gaps(id);
         Ok(())

@@ -73,6 +73,7 @@ pub(crate) fn fetch(
     match read {
         // Index the issues without the wiki, which the next sync tries again.
         Err(error) if !stop() && error.retry_after().is_none() => {
+            tracing::warn!(repository = repository.name, %error, "cannot read a wiki");
             fetched.notices.push(format!("its wiki cannot be read: {error}"));
         }
         read => read?,

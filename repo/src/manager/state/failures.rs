@@ -8,6 +8,7 @@ use aeterna_index::RepositoryId;
 use parking_lot::Mutex;
 
 use crate::catalog::{Catalog, CatalogError, now};
+use crate::collection::{is_of_issues, is_of_pull_requests};
 use crate::manager::model::types::duration_millis;
 
 #[derive(Default)]
@@ -25,13 +26,20 @@ struct Known {
     unfollowed: HashSet<RepositoryId>,
     /// Those that have failed for too long, each with a remark for people.
     stale: Arc<BTreeMap<RepositoryId, String>>,
-    /// The stale ones whose own success ends that, as git has failed for them.
-    of_git: HashSet<RepositoryId>,
+    /// The stale ones whose own success ends that, as their connection works.
+    own: HashSet<RepositoryId>,
+    /// For each repository, the row of its family that has been stale the longest.
+    in_family: BTreeMap<RepositoryId, RepositoryId>,
 }
 
 impl Failures {
     pub(crate) fn stale(&self) -> Arc<BTreeMap<RepositoryId, String>> {
         Arc::clone(&self.known.lock().stale)
+    }
+
+    pub(crate) fn staleness_of(&self, id: RepositoryId) -> Option<String> {
+        let known = self.known.lock();
+        known.stale.get(&id).or_else(|| known.stale.get(known.in_family.get(&id)?)).cloned()
     }
 
     pub(crate) fn is_unfollowed(&self, id: RepositoryId) -> bool {
@@ -49,14 +57,20 @@ impl Failures {
                 continue;
             }
             if !stale.contains_key(&one.id) && !one.is_of_connection {
-                known.of_git.insert(one.id);
+                known.own.insert(one.id);
             } else {
-                known.of_git.remove(&one.id);
+                known.own.remove(&one.id);
             }
-            let subject = if one.is_of_connection { "its connection has" } else { "updates have" };
+            let subject = match one.tenant.as_str() {
+                _ if one.is_of_connection => "its connection has",
+                tenant if is_of_issues(tenant) => "updates of its issues or wiki have",
+                tenant if is_of_pull_requests(tenant) => "updates of its pull requests have",
+                _ => "updates have",
+            };
             stale.entry(one.id).or_insert_with(|| {
                 format!("{subject} failed for {}", age(time.saturating_sub(one.since)))
             });
+            known.in_family.entry(one.code).or_insert(one.id);
         }
         known.unfollowed = catalog.unfollowed().await?;
         *self.known.lock() = Known { stale: Arc::new(stale), ..known };
@@ -81,7 +95,7 @@ impl Failures {
             catalog.end_failure(id).await?;
             let mut known = self.known.lock();
             known.failing.remove(&id);
-            if known.of_git.remove(&id) {
+            if known.own.remove(&id) {
                 Arc::make_mut(&mut known.stale).remove(&id);
             }
         }
