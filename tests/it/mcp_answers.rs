@@ -460,7 +460,7 @@ fn a_broad_search_is_brief_and_its_cursors_lose_nothing() {
 }
 
 #[test]
-fn a_sentence_gets_a_whole_function_and_a_vendored_copy_one_line() {
+fn a_sentence_gets_a_whole_function_and_a_vendored_copy_its_place() {
     let sentence = "find the code that cancels an expired voucher";
     let manual = sentence.replace(' ', &"\nparagraph\n".repeat(20));
     let steps = "    step()\n".repeat(33);
@@ -474,9 +474,36 @@ fn a_sentence_gets_a_whole_function_and_a_vendored_copy_one_line() {
         "{answer}"
     );
     let defined = shop.definitions("cancel_expired_voucher");
-    assert_eq!((defined.matches("def ").count(), defined.matches("done()").count()), (2, 1));
+    assert_eq!((defined.matches("voucher.py").count(), defined.matches("done()").count()), (2, 1));
     let copy = json!({"name": "cancel_expired_voucher", "filter": "path:vendor/"});
     assert!(shop.call("definitions", &copy).contains("done()"));
+}
+
+#[test]
+fn lines_docstrings_and_other_repositories_can_be_left_out() {
+    let details = "    Detail.\n".repeat(10);
+    let code = format!("def pay():\n    \"\"\"Pays.\n\n{details}    \"\"\"\n    done()\n");
+    let disk = "package a\ntype Disk struct{}\nfunc (d Disk) Persist() {}\n";
+    let store = format!("{disk}type Store interface {{\n\tPersist()\n}}\n");
+    let shop = Shop::with(&[("src/pay.py", &*code), ("store.go", &*store)]);
+    let paths = shop.call("search", &json!({"query": "detail", "only": "paths"}));
+    assert_eq!(paths, "owner/shop:src/\npay.py");
+    let short = shop.definitions("pay");
+    let end = "Pays.\n14:    \"\"\"\n15:    done()\n(docstring goes on in lines 3-13)";
+    assert!(short.ends_with(end), "{short}");
+    assert!(shop.call("definitions", &json!({"name": "pay", "context": 1})).contains("Detail."));
+
+    let other = Git::with_files("other", &[("disk.go", disk.as_bytes())]);
+    shop.server.add_whole(&other.url());
+    let implementations = |filter: &str| {
+        shop.call(
+            "definitions",
+            &json!({"name": "Store", "filter": filter, "then": "implementations"}),
+        )
+    };
+    assert!(implementations("").contains("disk.go"));
+    let own = implementations("repo:owner/shop");
+    assert!(!own.contains("disk.go") && own.contains("1 more in other repositories"), "{own}");
 }
 
 #[test]

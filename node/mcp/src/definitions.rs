@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use aeterna_index::languages::is_vendored;
+use aeterna_index::languages::{is_build_output, is_vendored};
 use aeterna_index::symbols::SymbolKind;
 use aeterna_node_api::search::{SearchResult, Symbol};
 use aeterna_query::regex::escaped;
@@ -17,19 +17,22 @@ use super::listing::{Listing, View, write};
 use super::query::{filtered, split_name, symbol, tool_query};
 use super::results::{Content, Page, Results};
 use super::rows::{self, indentation, one_line, pieces};
-use super::source::Source;
+use super::source::{Definition, Source};
 
 const MAX_NAMES: usize = 10;
 /// Definitions are shown whole if there are at most this many for each name.
 const MAX_WHOLE: usize = 4;
 /// A type or module with more lines is shown as a list of its members.
 const MAX_TYPE_LINES: u32 = 60;
+/// A docstring is cut after its first paragraph if more than this many lines follow.
+const MAX_DOCSTRING_REST: u32 = 8;
+const DOCSTRING_QUOTES: &str = "\"\"\"";
 
 #[derive(Debug, Default)]
 pub struct Names {
     /// The names without qualifiers; `None` selects all definitions.
     wanted: Option<Vec<String>>,
-    /// The containers and names of the definitions outside of vendored files.
+    /// The containers and names of the definitions outside of vendored and built files.
     originals: BTreeSet<(Option<String>, String)>,
 }
 
@@ -39,16 +42,16 @@ impl Names {
     }
 
     fn remember_originals(&mut self, page: &Page) {
-        let own = page.found.results.iter().filter(|one| !is_vendored(one.path.as_bytes()));
+        let own = page.found.results.iter().filter(|one| !is_derived(one));
         let symbols = own.flat_map(|one| self.symbols(one));
         self.originals = symbols.map(|one| (one.container.clone(), one.name.clone())).collect();
     }
 
-    /// Whether a file is vendored, and each of its selected definitions is also found in a file that is not.
+    /// Whether a file is vendored or built, and each of its selected definitions is also found in a file that is not.
     pub fn is_copy(&self, result: &SearchResult) -> bool {
         let has_original =
             |one: &Symbol| self.originals.contains(&(one.container.clone(), one.name.clone()));
-        is_vendored(result.path.as_bytes()) && self.symbols(result).all(has_original)
+        is_derived(result) && self.symbols(result).all(has_original)
     }
 
     fn selects(&self, symbol: &Symbol) -> bool {
@@ -79,6 +82,10 @@ impl Names {
         }
         Some(group)
     }
+}
+
+fn is_derived(file: &SearchResult) -> bool {
+    is_vendored(file.path.as_bytes()) || is_build_output(file.path.as_bytes())
 }
 
 /// Returns whether a symbol has this name. The last component suffices, as in the namespace `Acme.Net`.
@@ -192,6 +199,13 @@ pub fn bodies<'a>(
             one.line == line && one.name == symbol.name && one.kind != SymbolKind::Impl
         });
         let (numbers, note) = match index {
+            Some(index)
+                if context == 0
+                    && path.ends_with(".py")
+                    && source.definitions[index].kind.is_callable() =>
+            {
+                printer.with_short_docstring(&source.definitions[index])
+            }
             Some(index) => line_numbers(source, index, context),
             None => (around(line, line, context).collect(), None),
         };
@@ -257,6 +271,27 @@ impl<'a> Printer<'a> {
 
     fn line(&self, number: u32) -> Option<&'a str> {
         self.lines.get((number as usize).checked_sub(1)?).copied()
+    }
+
+    /// Returns the numbers of the lines to show of a Python function, and a remark if some are omitted.
+    fn with_short_docstring(&self, function: &Definition) -> (BTreeSet<u32>, Option<String>) {
+        let all = function.extent.clone();
+        let Some(rest) = self.docstring_rest(function) else { return (all.collect(), None) };
+        let note = format!("(docstring goes on in lines {}-{})", rest.start(), rest.end());
+        (all.filter(|line| !rest.contains(line)).collect(), Some(note))
+    }
+
+    /// Returns the lines of a long docstring between its first paragraph and its closing quotes.
+    fn docstring_rest(&self, function: &Definition) -> Option<RangeInclusive<u32>> {
+        let text = |line: &u32| self.line(*line).unwrap_or_default().trim();
+        let mut lines = function.line..=*function.extent.end();
+        lines.find(|line| text(line).ends_with(':'))?;
+        let opening = lines.next()?;
+        let summary = text(&opening).trim_start_matches('r').strip_prefix(DOCSTRING_QUOTES)?;
+        let closing = lines.find(|line| text(line).contains(DOCSTRING_QUOTES))?;
+        let blank = (opening..closing).find(|line| text(line).is_empty())?;
+        let is_long = !summary.contains(DOCSTRING_QUOTES) && closing - blank > MAX_DOCSTRING_REST;
+        is_long.then(|| blank..=closing - 1)
     }
 
     fn add(&mut self, mut numbers: BTreeSet<u32>, note: Option<String>, scope: Option<String>) {

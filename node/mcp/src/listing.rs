@@ -22,7 +22,8 @@ use super::references::Uses;
 use super::results::{Content, Results, Section};
 use super::rows::{self, Context, one_line};
 use super::shorten::{
-    best_first, best_line, best_passage_first, most_words_first, shorten, with_most_words,
+    best_first, best_line, best_passage_first, most_words, most_words_first, shorten,
+    with_most_words,
 };
 use super::source::Sources;
 
@@ -77,6 +78,7 @@ impl View {
             return Some(rows::changed_file(result, change, context.into()));
         }
         match self {
+            Self::Paths => Some(rows::path(result)),
             // A passage is shown whole, including lines that have no word of the question.
             _ if section == Section::Related => Some(rows::passage(result)),
             Self::Matches { context, .. } | Self::Enclosing(context)
@@ -109,8 +111,9 @@ impl View {
             Self::Definitions(names) => {
                 let signatures = names.signatures(result, context)?;
                 if names.is_copy(result) {
-                    let title = format!("{} (vendored: first line only)", signatures.title);
-                    return Some(Group { title, ..signatures });
+                    let line = names.symbols(result).next()?.range.start.line;
+                    let title = format!("{}:{line} (copy)", signatures.title);
+                    return Some(Group { title, rows: Vec::new() });
                 }
                 let Some(source) = sources.read(api, result, answer).await else {
                     return Some(signatures);
@@ -119,7 +122,6 @@ impl View {
                     definitions::bodies(&source, &result.path, names.symbols(result), context);
                 Some(Group { rows, ..signatures })
             }
-            Self::Paths => Some(rows::path(result)),
         }
     }
 
@@ -186,6 +188,8 @@ struct Rank {
     /// Whether it is a passage for a question, of which only the best is shown whole.
     is_passage: bool,
     is_further_passage: bool,
+    /// Whether a line of the passage has more words of the question than any line of an earlier one.
+    has_best_line: bool,
     is_secondary: bool,
 }
 
@@ -200,6 +204,8 @@ struct Layout<'a> {
     has_few_lines: bool,
     has_words: bool,
     has_passage: bool,
+    /// The most words of a question that one line of the passages so far has.
+    most_words: usize,
     has_primary: bool,
     sources: Sources,
     owners: Vec<String>,
@@ -219,6 +225,7 @@ impl<'a> Layout<'a> {
             has_few_lines: results.lines.is_some_and(|lines| lines <= FEW_LINES),
             has_words: phrase_of_words(&results.query).is_some(),
             has_passage: false,
+            most_words: 0,
             has_primary: false,
             sources: Sources::default(),
             owners: Vec::new(),
@@ -226,13 +233,18 @@ impl<'a> Layout<'a> {
     }
 
     /// Call this for every result, also for those that a cursor skips.
-    fn rank(&mut self, path: &str, section: Section, position: usize) -> Rank {
+    fn rank(&mut self, result: &SearchResult, section: Section, position: usize) -> Rank {
         // With `patterntype:question`, every passage is shown whole.
-        let is_passage = section == Section::Related && !self.query.is_question();
+        let is_passage = section == Section::Related
+            && !self.query.is_question()
+            && !matches!(self.view, View::Paths);
         let is_further_passage = is_passage && std::mem::replace(&mut self.has_passage, true);
-        let is_secondary = self.has_primary && !is_primary(path);
-        self.has_primary |= is_primary(path);
-        Rank { section, position, is_passage, is_further_passage, is_secondary }
+        let is_secondary = self.has_primary && !is_primary(&result.path);
+        self.has_primary |= is_primary(&result.path);
+        let words = if is_passage { most_words(result) } else { 0 };
+        let has_best_line = words > self.most_words;
+        self.most_words = self.most_words.max(words);
+        Rank { section, position, has_best_line, is_passage, is_further_passage, is_secondary }
     }
 
     async fn group(
@@ -247,7 +259,8 @@ impl<'a> Layout<'a> {
             self.view.group(api, found, self.has_words, &mut self.sources, answer).await?;
         if rank.is_further_passage {
             let Group { title, rows } = best_line(result, group);
-            return Some(Group { title, rows: if rank.is_secondary { Vec::new() } else { rows } });
+            let is_shown = rank.has_best_line && !rank.is_secondary;
+            return Some(Group { title, rows: if is_shown { rows } else { Vec::new() } });
         }
         if rank.is_passage
             && rank.position == 0
@@ -347,7 +360,7 @@ pub async fn write(
         let revision = origin
             .as_deref()
             .or_else(|| versions.revision_to_name(&result).filter(|_| commit.is_none()));
-        let rank = layout.rank(&result.path, section, position);
+        let rank = layout.rank(&result, section, position);
         if position < from.results {
             continue;
         }

@@ -12,7 +12,7 @@ use super::correct::first_page;
 use super::cursor::{Cursor, Digest, outdated};
 use super::definitions::{Names, container_heading, exact_query, split_list};
 use super::locate::{guess, locate};
-use super::query::{filtered, split_name};
+use super::query::{filtered, known_prefix, split_name, tool_query};
 use super::results::Content;
 use super::rows::{one_line, pieces};
 use super::source::Sources;
@@ -51,6 +51,7 @@ pub async fn at(
                 break;
             }
         }
+        keep_to_repository(&mut found, &candidates[chosen], arguments, &mut answer);
         implementations = Some(found);
     }
     let position = &candidates[chosen];
@@ -106,6 +107,24 @@ async fn find(
         return Err(Failure(format!("the code of line {line} has no name `{name}`")));
     }
     Ok(found)
+}
+
+/// Leaves out the implementations in other repositories if the filter names that of the definition, and it has some.
+fn keep_to_repository(
+    found: &mut Vec<Place>,
+    definition: &PositionParameters,
+    arguments: &Arguments,
+    answer: &mut Answer,
+) {
+    let PositionParameters { repo, path, line, .. } = definition;
+    let named = arguments.text("filter").and_then(|filter| known_prefix(&tool_query(filter)));
+    let others = found.iter().filter(|place| place.repository != *repo).count();
+    if named == Some(format!("{repo}:")) && (1..found.len()).contains(&others) {
+        found.retain(|place| place.repository == *repo);
+        answer.note(format!(
+            "{others} more in other repositories: replace `filter` with `at` {repo}:{path}:{line}"
+        ));
+    }
 }
 
 fn note_others(candidates: &[PositionParameters], chosen: usize, answer: &mut Answer) {

@@ -102,17 +102,21 @@ impl<A: Api> Tools<A> {
         match tool.task {
             Task::Search => {
                 let context = Context { before: arguments.before(), after: arguments.context() };
+                let query =
+                    tool_query(text("query")).with_oldest_first(arguments.wants_oldest_first());
                 let view = match arguments.then() {
+                    None if arguments.wants_paths() && query.history_kind().is_none() => {
+                        View::Paths
+                    }
                     Some(Task::Definitions) => View::Enclosing(context),
                     then => View::Matches {
                         context,
                         with_owners: matches!(then, Some(Task::References)),
                     },
                 };
-                let query =
-                    tool_query(text("query")).with_oldest_first(arguments.wants_oldest_first());
                 let around = context.before.max(context.after);
                 let content = match arguments.folds_copies() {
+                    _ if matches!(view, View::Paths) => Content::None,
                     true => Content::Folded(around),
                     false => Content::Lines(around),
                 };

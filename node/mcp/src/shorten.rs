@@ -79,9 +79,12 @@ pub fn best_line(result: &SearchResult, Group { title, rows }: Group<Vec<Row>>) 
     let worths = LineWorths::new(&result.chunks, "");
     let best = rows.iter().min_by_key(|row| Reverse(worth(&worths, row)));
     let mut lines = rows.iter().filter_map(|row| row.line);
-    let (Some(best), Some(line), Some(first), Some(last)) =
-        (best, best.and_then(|row| row.line), lines.next(), lines.next_back())
-    else {
+    let (Some(best), Some(line), Some(first), Some(last)) = (
+        best,
+        best.and_then(|row| row.line),
+        lines.next(),
+        lines.next_back().or(best.and_then(|row| row.line)),
+    ) else {
         return Group { title, rows };
     };
     let text = best.text.get(line.to_string().len() + 1..).unwrap_or_default().trim_start();
@@ -113,6 +116,11 @@ pub fn with_most_words(
     let best = words.values().map(rank).max();
     lines.retain(|line| words.get(&place(*line)).map(rank) == best);
     lines
+}
+
+/// Returns the highest number of different words that match in one line.
+pub fn most_words(result: &SearchResult) -> usize {
+    matched_texts(result).values().map(HashSet::len).max().unwrap_or(0)
 }
 
 fn matched_texts(result: &SearchResult) -> HashMap<u32, HashSet<String>> {

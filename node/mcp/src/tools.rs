@@ -57,8 +57,9 @@ const fn required(name: &'static str, description: &'static str) -> Argument {
 
 /// Some clients show an agent only this text until it asks for a tool.
 pub const INSTRUCTIONS: &str = "Indexed code search; use it in place of grep. If you know a name, `definitions` prints its \
-    code and `references` its callers. If not, give `search` a whole English sentence, a log line or a trace. For exact text \
-    or a /regex/, `then: \"definitions\"` adds the functions around it. Narrow with `repo:owner/name -is:test`. `list` \
+    code and `references` its callers. If you can guess some text, `search` for it or a /regex/; \
+    `then: \"definitions\"` adds the functions around it. Otherwise give `search` an English sentence, a log line or a \
+    trace. Narrow with `repo:owner/name -is:test`. `list` \
     outlines a file, so that you can `read` only some lines. A note `stale` names repositories that may be outdated.";
 pub const LOCAL_INSTRUCTIONS: &str = "Your edits are found at once. After moving to another git worktree, give an absolute \
     path (in a query or filter: `path:/absolute/folder`); later calls stay there.";
@@ -86,6 +87,8 @@ const ORDER: Argument = Argument {
     description: "Of the history",
     kind: Kind::Choice(&["newest", "oldest"]),
 };
+const ONLY: Argument =
+    Argument { name: "only", description: "No lines", kind: Kind::Choice(&["paths"]) };
 const TOKENS: Argument = Argument {
     name: "tokens",
     description: "Default 4000",
@@ -121,6 +124,7 @@ pub const TOOLS: [ToolSpec; 8] = [
             AFTER_SEARCH,
             COPIES,
             ORDER,
+            ONLY,
             TOKENS,
             CURSOR,
         ],
@@ -325,6 +329,10 @@ impl Arguments {
     /// `then` reads the code around the matching lines, in which copies may differ.
     pub fn folds_copies(&self) -> bool {
         self.text(COPIES.name).is_none() && self.then().is_none()
+    }
+
+    pub fn wants_paths(&self) -> bool {
+        self.text(ONLY.name).is_some()
     }
 
     pub fn wants_oldest_first(&self) -> bool {
