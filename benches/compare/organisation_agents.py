@@ -8,7 +8,7 @@ from pathlib import Path
 
 from servers import Deployment, require
 
-TASKS = Path(__file__).parent.parent / "agents/organisation.json"
+TASKS = Path(__file__).parent.parent / "agents"
 # Headings are ripgrep's shortest format with line numbers, and sorting makes the output of `head` repeatable.
 RIPGREP = 'rg() { command "$RIPGREP" --no-config --no-ignore --sort=path --heading --line-number "$@"; }'
 
@@ -43,8 +43,8 @@ class Task:
         return all(any(fact in output for output in outputs) for fact in self.facts)
 
 
-def read_tasks() -> list[Task]:
-    return [Task(**task) for task in json.loads(TASKS.read_text())]
+def read_tasks(name: str) -> list[Task]:
+    return [Task(**task) for task in json.loads((TASKS / name).read_text())]
 
 
 def characters(outputs: list[str]) -> int:

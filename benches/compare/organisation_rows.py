@@ -195,8 +195,8 @@ class Measurement:
         yield "first lookup of a call", [f"{fmean(passes[0] for passes in one):.1f} ms" for one in times]
         yield "repeated lookup", [f"{fmean(median(passes[1:]) for passes in one):.1f} ms" for one in times]
 
-    def agents(self) -> Lines:
-        tasks = read_tasks()
+    def agents(self, file: str) -> Lines:
+        tasks = read_tasks(file)
         theirs = [task.with_ripgrep(tool(self.ripgrep), self.organisation.unpacked / "tree") for task in tasks]
         ours = [[task.with_tools(server) for task in tasks] for server in self.serve(self.variant)]
         for number, task in enumerate(tasks):
@@ -343,5 +343,6 @@ ROWS: dict[str, Callable[[Measurement], Lines]] = {
     "copies": Measurement.copies,
     "answers": Measurement.answers,
     "imports": Measurement.imports,
-    "agents": Measurement.agents,
+    "agents": partial(Measurement.agents, file="organisation.json"),
+    "agents-practice": partial(Measurement.agents, file="organisation-practice.json"),
 }
