@@ -17,6 +17,9 @@ use super::query::tool_query;
 use super::rows::one_line;
 use super::tools::Arguments;
 
+/// Maximum number of inner worktrees that an answer names.
+const MAX_NAMED: usize = 5;
+
 /// What a connection remembers between calls.
 #[derive(Clone, Debug, Default)]
 pub struct Whereabouts {
@@ -76,11 +79,16 @@ impl Whereabouts {
                 ));
             }
         };
-        let remark = match (current == last, named.is_empty()) {
+        let mut remark = match (current == last, named.is_empty()) {
             (false, _) => format!(" ({} is gone)", last.display()),
             (true, true) => " (an absolute path chooses another, also after `path:`)".to_owned(),
             (true, false) => String::new(),
         };
+        // A worktree in a folder that is not ignored is also searched as a part of the project.
+        let inner = self.project.iter().filter(|one| tree == home && others.contains(&one.root));
+        for one in inner.take(MAX_NAMED) {
+            remark.push_str(&format!("; {} is {}", one.repository, one.root.display()));
+        }
         let label = (open.len() > 1 || current != last)
             .then(|| one_line(&format!("Worktree {}{remark}", tree.display())));
         let worktree = (tree != home).then(|| tree.to_owned());
