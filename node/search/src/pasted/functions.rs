@@ -25,9 +25,10 @@ const FUNCTIONS: usize = 5;
 const SATURATION: f32 = 1.8;
 const LENGTH: f32 = 0.4;
 const USUAL_BYTES: f32 = 600.0;
-/// More code has more bugs. This is the exponent of its length, which counts up to [`LONG_BYTES`].
+/// More code has more bugs. This is the exponent of its length and of its branches, which count up to these limits.
 const SIZE: f32 = 0.15;
 const LONG_BYTES: f32 = 2_000.0;
+const MANY_BRANCHES: usize = 10;
 /// Factors for a passage that is no function, and for a test.
 const OTHER_PASSAGE: f32 = 0.4;
 const TEST: f32 = 0.3;
@@ -41,7 +42,7 @@ const MIN_QUOTED_BYTES: usize = 21;
 /// Score of a file without definitions, which keeps the lines that have led to it.
 const WHOLE_FILE: f32 = 0.5;
 /// Exponent of the file's score.
-const FILE: f32 = 0.3;
+const FILE: f32 = 0.4;
 /// Factor for each better function in the same file.
 const SAME_FILE: f32 = 0.93;
 /// A further function of a file needs this share of the best score.
@@ -177,5 +178,6 @@ fn of_text(passage: &Passage<'_>, weights: &[f32]) -> f32 {
         true => 1.0,
         false => OTHER_PASSAGE,
     };
-    sum * kind * (passage.code.min(LONG_BYTES) / USUAL_BYTES).powf(SIZE)
+    let paths = (1 + passage.branches.min(MANY_BRANCHES)) as f32;
+    sum * kind * (paths * passage.code.min(LONG_BYTES) / USUAL_BYTES).powf(SIZE)
 }

@@ -14,8 +14,9 @@ use crate::frames::source::Source;
 /// Weight of a line of comment. The documentation of a setter has more of a report's words than the code with the bug.
 const IN_COMMENT: f32 = 0.25;
 /// A term in the name of the definition counts as this many further occurrences.
-const IN_NAME: f32 = 1.5;
-const SHOWN_LINES: usize = 10;
+const IN_NAME: f32 = 3.0;
+const BRANCHES: [&str; 8] = ["case", "elif", "for", "if", "match", "unless", "when", "while"];
+const SHOWN_LINES: usize = 9;
 /// Number of lines that are shown before the best one.
 const LEADING_LINES: usize = 2;
 /// Only the weightiest terms are marked, as a long report has most words of a function.
@@ -26,6 +27,8 @@ pub(super) struct Passage<'a> {
     source: &'a Source,
     /// Indexes in the source.
     lines: Range<usize>,
+    /// Whether each of the lines is a comment.
+    comments: Vec<bool>,
     /// With the index of its line.
     definition: Option<(usize, &'a Symbol)>,
     pub is_function: bool,
@@ -35,6 +38,8 @@ pub(super) struct Passage<'a> {
     /// Bytes without indentation: of the code, and of all lines by their weights.
     pub code: f32,
     pub length: f32,
+    /// Number of lines with a condition or a loop.
+    pub branches: usize,
 }
 
 /// Returns nothing for a file without definitions.
@@ -44,9 +49,11 @@ pub(super) fn cut<'a>(
     terms: &mut Terms,
 ) -> Vec<Passage<'a>> {
     let (mut text, mut starts) = (String::new(), Vec::new());
-    for index in 0..source.line_count() {
+    let comments = comments((0..source.line_count()).map(|index| source.text(index)));
+    for (index, is_comment) in comments.iter().enumerate() {
         starts.push(text.len());
-        text.extend([source.text(index).trim_end(), "\n"]);
+        // Passages know a comment by the start of each line.
+        text.extend([if *is_comment { "#" } else { "" }, source.text(index).trim_end(), "\n"]);
     }
     let placed = symbols.iter().filter_map(|symbol| {
         let kind = SymbolKind::ALL.iter().find(|kind| kind.as_str() == symbol.kind)?;
@@ -69,12 +76,14 @@ pub(super) fn cut<'a>(
         let mut passage = Passage {
             source,
             lines: first..end,
+            comments: comments[first..end].to_vec(),
             definition: definition.map(|(line, _, symbol)| (*line, *symbol)),
             is_function: function.is_some(),
             is_test,
             frequencies: BTreeMap::new(),
             code: 0.0,
             length: 0.0,
+            branches: 0,
         };
         passage.count(terms);
         passages.push(passage);
@@ -82,8 +91,29 @@ pub(super) fn cut<'a>(
     passages
 }
 
-fn weight_of(line: &str) -> f32 {
-    if is_comment(line) { IN_COMMENT } else { 1.0 }
+/// Returns whether each line is a comment, or a part of a block comment or a docstring.
+fn comments<'t>(lines: impl Iterator<Item = &'t str>) -> Vec<bool> {
+    const QUOTES: &str = "\"\"\"";
+    // The mark that ends the open block, and whether that block is a comment.
+    let mut open: Option<(&str, bool)> = None;
+    let flags = lines.map(str::trim).map(|line| {
+        if let Some((end, is_comment)) = open {
+            open = open.filter(|_| !line.contains(end));
+            return is_comment;
+        }
+        // `/*)` is a pattern of a shell.
+        if line.starts_with("/*") && !line.contains("*/") && !line.starts_with("/*)") {
+            open = Some(("*/", true));
+        } else if line.matches(QUOTES).count() == 1 {
+            open = Some((QUOTES, line.starts_with(QUOTES)));
+        }
+        is_comment(line) || line.starts_with(QUOTES)
+    });
+    flags.collect()
+}
+
+fn weight_of(is_comment: bool) -> f32 {
+    if is_comment { IN_COMMENT } else { 1.0 }
 }
 
 impl Passage<'_> {
@@ -93,11 +123,15 @@ impl Passage<'_> {
                 *self.frequencies.entry(one.term).or_default() += weight;
             }
         };
-        for index in self.lines.clone() {
+        for (index, is_comment) in self.lines.clone().zip(self.comments.iter().copied()) {
             let line = self.source.text(index).trim();
-            add(line, weight_of(line));
-            self.length += weight_of(line) * line.len() as f32;
-            self.code += f32::from(!is_comment(line)) * line.len() as f32;
+            add(line, weight_of(is_comment));
+            self.length += weight_of(is_comment) * line.len() as f32;
+            if !is_comment {
+                self.code += line.len() as f32;
+                self.branches +=
+                    usize::from(line.split([' ', '(']).any(|it| BRANCHES.contains(&it)));
+            }
         }
         if let Some((_, symbol)) = self.definition {
             add(&symbol.name, IN_NAME);
@@ -132,7 +166,8 @@ impl Passage<'_> {
         let worths = (head..self.lines.end).map(|index| {
             let found = find(index);
             let present = marked.iter().filter(|term| found.iter().any(|one| one.term == **term));
-            (index, weight_of(source.text(index)) * present.map(|term| weights[*term]).sum::<f32>())
+            let weight = weight_of(self.comments[index - self.lines.start]);
+            (index, weight * present.map(|term| weights[*term]).sum::<f32>())
         });
         let best = cited.or(worths.min_by(|a, b| b.1.total_cmp(&a.1)).map(|(index, _)| index))?;
         let is_near = best + LEADING_LINES < head + SHOWN_LINES;
@@ -161,5 +196,22 @@ impl Passage<'_> {
             }
         }
         (!chunks.is_empty()).then(|| source.result(chunks))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn blocks_and_docstrings_are_comments_and_other_strings_are_not() {
+        for (text, expected) in [
+            ("/**\n Adds.\n */\nadd();", [true, true, true, false]),
+            ("def add():\n  \"\"\"Adds\n  all.\"\"\"\n  pass", [false, true, true, false]),
+            ("query = \"\"\"\nselect\n\"\"\"\nrun()", [false; 4]),
+            ("/* Adds. */\nadd();\n// Ends.\nend();", [true, false, true, false]),
+        ] {
+            assert_eq!(comments(text.lines()), expected, "{text}");
+        }
     }
 }
