@@ -31,6 +31,9 @@ fn a_finished_server_reports_its_sizes_and_offers_the_complete_query() {
     assert!(short["complete"] == false && whole["complete"] == true, "{whole}");
     assert_eq!((found(&whole), found(&short).len()), (found(&short), 1));
 
+    let aimed = answer(&server.search("type:diff needle path:vendor", ""));
+    assert!(!aimed["alerts"].to_string().contains("changes-omitted"), "{aimed}");
+
     let disk = answer(&server.get("/api/v1/disk"));
     assert_eq!(disk["largest"][0]["bytes"], disk["total"]);
     for kind in ["text", "index", "history", "mirrors"] {

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use aeterna_index::languages::{is_generated, is_vendored};
 use aeterna_index::search::{Gap, OmittedKind};
 use aeterna_node_api::indexing::grouped;
 use aeterna_node_api::search::SearchNotice;
 use aeterna_query::regex::escaped;
-use aeterna_query::{Qualifier, Query};
+use aeterna_query::{ConditionOn, Qualifier, Query};
 
 use crate::related::alert;
 
@@ -16,8 +17,7 @@ pub(crate) fn offer(typed: &Query, gaps: &[Gap]) -> Option<SearchNotice> {
     for (kind, word) in [(OmittedKind::Vendored, "vendored"), (OmittedKind::Generated, "generated")]
     {
         let Some(gap) = kind.gap_in(gaps) else { continue };
-        // The query asks for these very files.
-        if typed.without(Qualifier::Is, word).is_some() {
+        if typed.without(Qualifier::Is, word).is_some() || names_derived_path(typed) {
             return None;
         }
         query = query.excluding(&Qualifier::Is.with(word));
@@ -35,14 +35,26 @@ pub(crate) fn offer(typed: &Query, gaps: &[Gap]) -> Option<SearchNotice> {
             None => left = others.total(),
         }
     }
+    // The other query would hardly help.
+    if left > total / 2 {
+        return None;
+    }
     let outcome = match left {
-        0 => "this query selects none of them".to_owned(),
-        _ => format!("this query selects only the other {}", grouped(left)),
+        0 => "the suggested query excludes them".to_owned(),
+        _ => format!("the suggested query excludes all but {}", grouped(left)),
     };
     let changes = if total == 1 { "change is" } else { "changes are" };
     let message =
         format!("{} {changes} not indexed, {}; {outcome}", grouped(total), kinds.join(" and "));
     Some(SearchNotice { rewrite: Some(query.to_string()), ..alert("changes-omitted", message) })
+}
+
+/// Returns whether the query asks for the very files that would be excluded.
+fn names_derived_path(query: &Query) -> bool {
+    query.conditions().iter().filter(|one| one.on == ConditionOn::Path).any(|one| {
+        let (path, inside) = (one.value.as_bytes(), format!("{}/file", one.value));
+        is_vendored(path) || is_vendored(inside.as_bytes()) || is_generated(path, b"")
+    })
 }
 
 /// Returns a regular expression for the paths in `repository@commit:path`, unless some are unknown.

@@ -7,8 +7,12 @@ use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
 
-/// A rate is the average over one to two such periods.
+/// A rate is the average over one to two periods. The first steps of a stage are slow, so a period is a third of the
+/// stage's age, within these bounds.
+const MIN_PERIOD: Duration = Duration::from_secs(30);
 const PERIOD: Duration = Duration::from_secs(600);
+/// Within its first minute, a stage gets an estimate only if at most this many times the measured work is left.
+const MAX_EARLY_FACTOR: u64 = 10;
 /// Shorter measurements give no estimate.
 const MIN_MEASURED: Duration = Duration::from_secs(4);
 
@@ -58,13 +62,14 @@ impl Mark {
 #[derive(Default)]
 pub(crate) struct Rate {
     marks: VecDeque<Mark>,
-    has_begun: bool,
+    /// `None` until the stage makes progress.
+    began: Option<Instant>,
 }
 
 impl Rate {
     /// Keeps the time in which a stage waits for earlier ones out of its rate.
     pub(crate) fn wait(&mut self, now: Instant) {
-        if !self.has_begun {
+        if self.began.is_none() {
             self.marks.iter_mut().for_each(|mark| mark.at = now);
         }
     }
@@ -76,7 +81,9 @@ impl Rate {
             return;
         }
         self.marks.retain(|mark| now < mark.at + PERIOD * 2);
-        if self.marks.back().is_none_or(|mark| now >= mark.at + PERIOD) {
+        let period = (self.age(now) / 3).clamp(MIN_PERIOD, PERIOD);
+        if self.marks.back().is_none_or(|mark| now >= mark.at + period) {
+            self.marks.drain(..self.marks.len().saturating_sub(1));
             self.marks.push_back(Mark { at: now, done: HashMap::new() });
         }
         for mark in &mut self.marks {
@@ -84,8 +91,13 @@ impl Rate {
                 mark.done.entry(one.id).or_insert(one.done);
             }
         }
-        self.has_begun = self.marks.front().is_some_and(|mark| mark.advance(all) > 0);
+        let advanced = self.marks.front().filter(|mark| mark.advance(all) > 0);
+        self.began = advanced.map(|mark| self.began.unwrap_or(mark.at));
         self.wait(now);
+    }
+
+    fn age(&self, now: Instant) -> Duration {
+        self.began.map_or(Duration::ZERO, |began| now.duration_since(began))
     }
 
     pub(crate) fn totals(&self, all: &[Work], now: Instant) -> StageTotals {
@@ -115,7 +127,11 @@ impl Rate {
         let counted = totals.ready + totals.pending - totals.uncounted;
         let average = (totals.done + totals.left).checked_div(counted)?;
         let left = totals.left + average * totals.uncounted;
-        Some(left.saturating_mul(measured.as_secs()).checked_div(mark.advance(all))?.max(1))
+        let advance = mark.advance(all);
+        if self.age(now) < MIN_PERIOD * 2 && left > advance * MAX_EARLY_FACTOR {
+            return None;
+        }
+        Some(left.saturating_mul(measured.as_secs()).checked_div(advance)?.max(1))
     }
 }
 
@@ -142,8 +158,15 @@ mod tests {
         rate.record(&all, at(310));
         let totals = rate.totals(&all, at(310));
         assert_eq!((totals.done, totals.left, totals.uncounted), (700, 1_300, 1));
-        assert_eq!(totals.seconds_left, Some(115));
+        assert_eq!(totals.seconds_left, None, "too little was measured");
+        assert_eq!(rate.totals(&all, at(360)).seconds_left, Some(690));
         assert_eq!(rate.totals(&all[..1], at(310)).seconds_left, Some(90));
         assert_eq!(rate.totals(&all, at(310) + PERIOD * 2).seconds_left, None, "it has stalled");
+
+        // The slow start is forgotten.
+        rate.record(&all[..1], at(330));
+        let later = [pending(1, 700, Some(300))];
+        rate.record(&later, at(360));
+        assert_eq!(rate.totals(&later, at(360)).seconds_left, Some(15));
     }
 }
