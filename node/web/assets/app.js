@@ -136,7 +136,11 @@ if (destination && !destination.value.includes('#')) {
   for (const link of $$('.sign-in a[href*="/auth/start?to="]')) link.href += encodeURIComponent(location.hash);
 }
 
-// The caret starts at the error in a policy.
+// After a check, the editor of policies shows the same lines again, or has its caret at the error.
+for (const field of $$('textarea.policy')) {
+  if ($('#changes, #wrong')) field.scrollTop = Number(setting(field.id));
+  field.form.addEventListener('submit', () => setting(field.id, field.scrollTop));
+}
 for (const field of $$('[data-wrong-line]')) {
   const lines = field.value.split('\n').slice(0, field.dataset.wrongLine);
   const start = [...lines.pop()].slice(0, field.dataset.wrongColumn - 1).join('');

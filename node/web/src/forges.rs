@@ -97,6 +97,23 @@ struct PreviewPage<'a> {
     replaces: Option<String>,
 }
 
+/// A forge also says that an owner does not exist if the token may not see it.
+fn may_need_token(report: &ConnectionReport) -> bool {
+    matches!(
+        report.connection.last_error_code.as_deref(),
+        Some("forge-sign-in" | "forge-owner-not-found")
+    )
+}
+
+/// Leaves out how soon changes are noticed while the connection fails.
+fn budget_facts(report: &ConnectionReport) -> Vec<(&'static str, String)> {
+    let mut facts: Vec<_> = report.budget.iter().flat_map(|budget| budget.facts()).collect();
+    if report.connection.last_error.is_some() {
+        facts.retain(|(label, _)| matches!(*label, "requests" | "paused until"));
+    }
+    facts
+}
+
 pub async fn list(visitor: Visitor, RawQuery(query): RawQuery) -> Result<Response, Problem> {
     let is_watching = query.as_deref() == Some("watch");
     shown(&visitor, ConnectForm::default(), Draft::default(), is_watching).await.map_err(|mut problem| {

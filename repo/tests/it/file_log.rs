@@ -142,6 +142,7 @@ fn a_continued_blame_keeps_its_origins_and_finds_the_others() {
             lines.map(|at| at.map(|at| found.commits[at].id.clone())).collect()
         };
         let expected = commits(blame(trees, TEXT.as_bytes(), head, soon()).unwrap());
+        let newest = head.to_string();
         for microseconds in [0, 500, 2_000, 8_000, 32_000] {
             let walk = BlameWalk::new(trees, TEXT.as_bytes(), head).unwrap();
             let until = Instant::now() + Duration::from_micros(microseconds);
@@ -150,8 +151,7 @@ fn a_continued_blame_keeps_its_origins_and_finds_the_others() {
             let whole = walk.advance(trees, &HashSet::new(), soon()).unwrap().origins();
             assert!(!whole.is_unfinished);
             // A walk gives up the lines of its first commit if that alone takes all the time.
-            let is_given_up =
-                whole.origins.first().is_none_or(|one| one.commit.id != head.to_string());
+            let is_given_up = whole.origins.first().is_none_or(|one| one.commit.id != newest);
             if microseconds == 0 || !is_given_up {
                 assert_eq!(commits(whole.into()), expected, "stopped after {microseconds} µs");
             }

@@ -71,6 +71,9 @@ pub async fn run(
         );
         return Err(Problem::parameter("principal", detail));
     }
+    if form.principal.contains(char::is_control) || name.contains(char::is_control) {
+        return Err(Problem::parameter("principal", "a name has a control character"));
+    }
     let in_force = visitor.state.access.policies_in_force().ok_or(PolicyChangeError::Off)?;
     let (person, source) = person_of(visitor, form).await?;
     let object = format!("policies for {}, {}", person.principal, SEARCH.name());
