@@ -222,7 +222,7 @@ def diffs(whole: Measurement) -> Lines:
         servers, costs = measurement.serve("history"), []
         for query in (f"type:diff {word}" for word in words[:FEW_NAMES]):
             _, answers = timed(servers, api_path(query), 1)
-            found = [[(one["repository"], one["commit"], one["path"], one["chunks"]) for one in answer["results"]] for answer in answers]
+            found = [[(one["repository"], one["commit"], one["path"], one.get("hunks")) for one in page["results"]] for page in answers]
             compare(measurement, query, found)
             costs.append(timed(servers, api_path(query), measurement.passes)[0])
         return [fmean(one) for one in zip(*costs, strict=True)]
