@@ -28,6 +28,8 @@ use super::pushed::is_of_loose;
 
 /// Maximum number of bytes that are allocated for an object, whatever the headers of its pack claim.
 const ALLOCATION_LIMIT: usize = 3 << 30;
+/// The versions of a file are neighbours in a pack, so a larger cache would only cost page faults.
+const VERSIONS_CACHE_BYTES: usize = 12 << 20;
 /// Bits of [`ObjectDb::locality`] that hold the offset in a pack, enough for 1 TiB.
 const OFFSET_BITS: u32 = 40;
 /// Maximum number of times that the pack folder is listed, as packs may be added and removed while they are opened.
@@ -173,9 +175,16 @@ impl ObjectDb {
             db: self,
             inflate: Inflate::default(),
             cache: self.history_cache.clone().unwrap_or_else(|| Cache::new(cache_bytes)),
+            keeps_versions: self.history_cache.is_some(),
             last: 0,
             hops: 0,
         }
+    }
+
+    /// Returns a reader for many versions of the same files, in the order of their pack.
+    pub(crate) fn reader_of_versions(&self) -> ObjectReader<'_> {
+        let reader = self.reader_with_cache(self.cache_bytes.min(VERSIONS_CACHE_BYTES));
+        ObjectReader { keeps_versions: true, ..reader }
     }
 
     /// Whether an object exists. Packed objects are not read.
@@ -262,6 +271,8 @@ pub struct ObjectReader<'a> {
     db: &'a ObjectDb,
     inflate: Inflate,
     cache: Arc<Cache>,
+    /// Whether the versions of files that a chain of deltas passes are cached too.
+    keeps_versions: bool,
     last: usize,
     hops: u32,
 }

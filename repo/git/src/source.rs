@@ -7,11 +7,18 @@ use super::objects::{ObjectDb, ObjectReader, object_id};
 
 pub struct MirrorSource<'a> {
     objects: &'a ObjectDb,
+    is_of_versions: bool,
 }
 
 impl<'a> MirrorSource<'a> {
     pub fn new(objects: &'a ObjectDb) -> Self {
-        Self { objects }
+        Self { objects, is_of_versions: false }
+    }
+
+    /// Like [`Self::new`], for reading many old versions of the same files.
+    #[doc(hidden)]
+    pub fn of_versions(objects: &'a ObjectDb) -> Self {
+        Self { objects, is_of_versions: true }
     }
 
     #[doc(hidden)]
@@ -22,7 +29,10 @@ impl<'a> MirrorSource<'a> {
 
 impl ContentSource for MirrorSource<'_> {
     fn reader(&self) -> Result<Box<dyn ContentReader + '_>, ReadError> {
-        Ok(Box::new(BlobReader(self.objects.reader())))
+        Ok(Box::new(BlobReader(match self.is_of_versions {
+            true => self.objects.reader_of_versions(),
+            false => self.objects.reader(),
+        })))
     }
 
     fn locality(&self, id: &ContentId) -> u64 {

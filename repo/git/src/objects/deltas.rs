@@ -73,7 +73,7 @@ impl ObjectReader<'_> {
     }
 
     fn reads_all_versions(&self, kind: Kind) -> bool {
-        kind == Kind::Tree || self.db.history_cache.is_some()
+        kind == Kind::Tree || self.keeps_versions
     }
 
     /// Returns the object to which a delta applies.

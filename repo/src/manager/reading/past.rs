@@ -268,7 +268,7 @@ impl CommitSource for Commits {
     }
 
     fn contents(&self) -> Box<dyn ContentSource + '_> {
-        Box::new(MirrorSource::new(&self.objects))
+        Box::new(MirrorSource::of_versions(&self.objects))
     }
 }
 
