@@ -41,9 +41,7 @@ pub(super) fn with_anchor(grammar: &str, file: &[u8], anchor: &str) -> Option<Ve
     let dialect = match grammar {
         "Go" => Dialect::Go,
         "Java" => Dialect::Java,
-        "TypeScript" => Dialect::JavaScript,
-        // The text in an element of JSX may look like statements.
-        "JavaScript" | "TSX" if memmem::find(file, b"</").is_none() => Dialect::JavaScript,
+        "JavaScript" | "TypeScript" | "TSX" => Dialect::JavaScript,
         "Python" => Dialect::Python,
         "Rust" => Dialect::Rust,
         _ => return None,
@@ -59,6 +57,8 @@ pub(super) fn with_anchor(grammar: &str, file: &[u8], anchor: &str) -> Option<Ve
             let length = match (region, rest[0]) {
                 (Region::Comment, _) => rest.len(),
                 (Region::String, _) => splitter.token(at, b'"').map(|()| rest.len())?,
+                // The text in an element of JSX may look like statements.
+                (_, b'<') if rest.starts_with(b"</") => return None,
                 (_, b' ' | b'\t' | b'\r') => 1,
                 (_, b'\n') => {
                     splitter.end_line(at + 1);
