@@ -160,7 +160,7 @@ pub async fn by_value(
     let line = ProgressLine::default();
     let report = |CountProgress { matches, verified, candidates, .. }| {
         line.set(match verified < candidates {
-            true => format!("checked {verified} of {candidates} files"),
+            true => format!("checked {verified} of at least {candidates} files"),
             false => format!("matches so far: {matches}"),
         });
     };

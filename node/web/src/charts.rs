@@ -120,7 +120,7 @@ impl ChartParameters {
             else {
                 break;
             };
-            progress.send_replace(Progress::of("Counted", now.counted, now.total, "repositories"));
+            progress.send_replace(Progress::of_trend(now.counted, now.total));
             let next = links::page_of(&target, Some(cursor));
             failure = visitor.get(&next).await.map(|part| trend.add(part)).err();
         }
@@ -148,19 +148,20 @@ impl Progress {
         watch::channel(Self { label: "Counting…".to_owned(), share: None })
     }
 
-    fn of(verb: &str, done: u64, total: u64, things: &str) -> Self {
-        let label = format!("{verb} {} of {} {things}", text::number(done), text::number(total));
+    fn of_trend(done: u64, total: u64) -> Self {
+        let label =
+            format!("Counted {} of {} repositories", text::number(done), text::number(total));
         Self { label, share: Some((done, total)) }
     }
 
     fn of_count(count: CountProgress) -> Self {
-        match count.verified < count.candidates {
-            true => Self::of("Checked", count.verified, count.candidates, "files"),
-            false => Self {
-                label: format!("Matches so far: {}", text::number(count.matches)),
-                share: None,
-            },
-        }
+        let [matches, verified, candidates] =
+            [count.matches, count.verified, count.candidates].map(text::number);
+        let label = match count.verified < count.candidates {
+            true => format!("Checked {verified} of at least {candidates} files"),
+            false => format!("Matches so far: {matches}"),
+        };
+        Self { label, share: None }
     }
 }
 

@@ -97,7 +97,7 @@ fn a_long_count_shows_its_progress_and_ends_with_its_connection() {
     let query = escape("count:all case:yes /a([ab ]{1000}){9}[^ab ]/");
     for (target, expected) in [
         ("/api/v1/search/counts?by=repo", r#"data: {"progress":"#),
-        ("/counts?by=repo", " of 8 files"),
+        ("/counts?by=repo", "at least 8 files"),
         ("/counts?by=time", "stopped=true\">Stop</a>"),
     ] {
         let mut stream = TcpStream::connect(server.address).unwrap();

@@ -16,7 +16,7 @@ pub struct CountProgress {
     pub matches: u64,
     /// Number of files that were checked.
     pub verified: u64,
-    /// Number of files that may match, or `verified` if the caller may not know it.
+    /// Number of files found so far that may match, or `verified` if the caller may not know it.
     pub candidates: u64,
 }
 
