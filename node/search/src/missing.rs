@@ -7,9 +7,10 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_index::search::PreparedQuery;
+use aeterna_index::search::{Gap, GapCause, PreparedQuery};
 use aeterna_node_api::search::{Count, LISTED_ITEMS, MissingRepositories, Relation, Skipped};
-use aeterna_query::About;
+use aeterna_node_request::problem::Problem;
+use aeterna_query::{About, Query};
 use aeterna_repo::catalog::Record;
 use aeterna_repo::{ListFilter, RepoManager, State};
 use parking_lot::Mutex;
@@ -83,6 +84,16 @@ impl RepositoryLists {
 }
 
 impl Search<'_> {
+    /// Names the stale repositories that a query selects, without reading their contents. Blocks.
+    #[doc(hidden)]
+    pub fn stale_among(&self, query: Query) -> Result<Option<Gap>, Problem> {
+        if self.state.manager.stale().is_empty() {
+            return Ok(None);
+        }
+        let (_, outcome) = self.collect(&self.probe(query, 1).with_chunks(false).with_bytes(0))?;
+        Ok(outcome.caveats.into_iter().find(|one| one.cause == Some(GapCause::Stale)))
+    }
+
     /// Adds to each entry about shards the repositories in them that the caller may find and the query selects. Blocks.
     pub(crate) fn name_repositories(&self, skipped: &mut [Skipped]) {
         let Self { state, caller, request, .. } = *self;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use aeterna_access::Actor;
 use aeterna_index::RepositoryId;
-use aeterna_index::search::{GapCause, new_query};
+use aeterna_index::search::new_query;
 use aeterna_node_alerts::delivery::{Alerts, SEND_TIMEOUT, TESTS_PER_HOUR};
 use aeterna_node_api::alerts::{AlertDeliveryList, AlertEventReports};
 use aeterna_node_request::access::Authorized;
@@ -95,18 +95,16 @@ pub async fn events(
     Ok(Json(reports))
 }
 
-/// A search names its stale repositories even if it may read no content.
 async fn stale_note(
     state: &Arc<ServerState>,
     caller: Arc<Actor>,
     query: &str,
 ) -> Result<Option<String>, Problem> {
     let request = state.request(&caller, Purpose::Probe, new_query(query), Default::default())?;
-    let request = request.probe(request.query(), 1).everywhere().with_chunks(false).with_bytes(0);
-    let search = Search::spawn(state, caller, request, |search| {
-        Ok(search.collect(search.request)?.1.caveats)
+    let search = Search::spawn(state, caller, request.everywhere(), |search| {
+        search.stale_among(search.request.query())
     })?;
-    let stale = search.finish().await?.into_iter().find(|one| one.cause == Some(GapCause::Stale));
+    let stale = search.finish().await?;
     Ok(stale.map(|gap| format!("the alert may miss new commits of {}", gap.list())))
 }
 

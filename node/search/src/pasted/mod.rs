@@ -26,7 +26,7 @@ mod terms;
 use std::time::Instant;
 
 use aeterna_access::Actor;
-use aeterna_index::search::GapReason;
+use aeterna_index::search::{GapReason, SearchOutcome};
 pub(crate) use aeterna_node_api::pasted::shortened;
 use aeterna_node_api::pasted::{Certainty, PASTED_TEXT, PastedText};
 use aeterna_node_api::question::RELATED_INCOMPLETE;
@@ -129,6 +129,10 @@ impl Search<'_> {
             let everywhere = Qualifier::Set.with(GLOBAL_SET);
             notice.rewrite = Some(all_of([&everywhere, &self.request.query]));
             alerts.push(notice.into());
+        }
+        if let Ok(stale) = self.stale_among(pasted.narrowed(&Qualifier::Type.with("repo"))) {
+            let noted = SearchOutcome::default().with_caveats(stale);
+            alerts.extend(noted.alerts.into_iter().map(SearchNotice::from));
         }
         let complete = skipped.is_empty();
         state.manager.count_search(&caller.tenant);
