@@ -41,8 +41,7 @@ const STATEMENTS: [&str; 10] = [
     "short_var_declaration",
     "throw_statement",
 ];
-const WITHIN_PYTHON_LINE: [&str; 7] = [
-    "assignment",
+const WITHIN_PYTHON_LINE: [&str; 6] = [
     "attribute",
     "call",
     "comparison_operator",
@@ -155,6 +154,8 @@ impl Matcher {
         let is_within_statement = |one: &Reading| {
             let kind = one.kind.map_or("", |(_, name)| name);
             match self.grammar.name() {
+                // `else: a` can be read as an assignment with a type.
+                "Python" if kind == "assignment" => !self.text.code.contains(':'),
                 "Python" => WITHIN_PYTHON_LINE.contains(&kind),
                 _ => one.is_call() || kind.ends_with("_expression") || STATEMENTS.contains(&kind),
             }
