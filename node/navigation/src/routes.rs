@@ -148,7 +148,10 @@ async fn answer(
         Err(failure) => {
             let path = file.path.as_bytes().to_vec();
             let at = Located { repository: repository.name.clone(), revision, path };
-            let at = api.enter_submodule(at, failure).await?;
+            let at = api.enter_submodule(at, failure.clone()).await?;
+            if at.path.is_empty() {
+                return Err(failure);
+            }
             let repository = by.repository(&state, &at.repository).await?;
             file.path = String::from_utf8_lossy(&at.path).into();
             let (source, read) =

@@ -181,7 +181,58 @@ fn varint(bytes: &mut &[u8]) -> Option<usize> {
 
 #[cfg(test)]
 mod tests {
+    use aeterna_testkit::Random;
+
     use super::*;
+
+    /// Returns a table with random blocks, and the refs that it leaves.
+    fn generated(random: &mut Random) -> (Vec<u8>, BTreeMap<BString, Value>) {
+        let header = [b"REFT\x01".as_slice(), &[0; 19]].concat();
+        let (mut table, mut refs) = (header.clone(), BTreeMap::new());
+        for block in 0..random.index(4) {
+            let (mut records, mut name) = (Vec::<u8>::new(), Vec::<u8>::new());
+            for _ in 0..random.index(8) {
+                let (kind, byte) = (random.index(4), random.pick(b"abc"));
+                name.truncate(random.index(name.len() + 1));
+                records.extend([name.len() as u8, 8 + kind as u8, byte, 0x80, 0]);
+                name.push(byte);
+                let (bytes, value) = match kind {
+                    0 => (Vec::new(), None),
+                    3 => (vec![1, byte], Some(Value::Symbolic(vec![byte].into()))),
+                    ids => (vec![byte; 20 * ids], Some(Value::Object([byte; 20].into()))),
+                };
+                records.extend(bytes);
+                refs.remove(name.as_bstr());
+                refs.extend(value.map(|value| (BString::from(name.clone()), value)));
+            }
+            let length = records.len() + 6 + if block == 0 { header.len() } else { 0 };
+            table.extend([b'r', 0, (length >> 8) as u8, length as u8]);
+            table.extend(records);
+            table.resize(table.len() + 2 + random.index(9), 0);
+        }
+        ([table, header, vec![0; FOOTER_EXTRA_BYTES]].concat(), refs)
+    }
+
+    #[test]
+    fn generated_tables_are_read_and_their_mutations_do_not_panic() {
+        let mut random = Random::new(1);
+        for _ in 0..1_000 {
+            let (mut table, refs) = generated(&mut random);
+            let mut stack = Reftable::empty(HashKind::Sha1);
+            assert_eq!(stack.add_table(&table), Some(()));
+            assert_eq!(stack.refs, refs);
+            for _ in 0..10 {
+                let (at, byte) = (random.index(table.len()), random.next_u64() as u8);
+                table
+                    .iter_mut()
+                    .skip(at)
+                    .take(random.pick(&[1, 1, 12]))
+                    .for_each(|old| *old = byte);
+                stack.add_table(&table);
+                stack.resolve(b"a");
+            }
+        }
+    }
 
     #[test]
     fn a_cut_table_is_refused_and_no_damage_panics() {

@@ -43,7 +43,7 @@ fn a_file_is_repeated_only_for_parents_that_the_query_asks_for() {
 
     let alert = |query: &str| server.cli(&["alert", "add", "copies", query]);
     assert_says(&alert("repo:acme/one path:src/third/ copy"), 2, &["acme/one:src/third"]);
-    assert_says(&alert("path:src/ copy"), 0, &[]);
+    assert_says(&alert("path:src/ path:*.pem copy"), 0, &[]);
 }
 
 #[test]
@@ -62,8 +62,10 @@ fn names_and_pages_lead_to_the_pinned_commit() {
         "{uses:?}"
     );
 
-    for (path, target) in [("src/third", "tree/"), ("src/third/src/copy.c", "file/src/copy.c")] {
-        let reply = page(server.address, &format!("/r/acme/one/-/file/{path}"));
+    for (path, target) in
+        [("tree/src/third", "tree/"), ("file/src/third/src/copy.c", "file/src/copy.c")]
+    {
+        let reply = page(server.address, &format!("/r/acme/one/-/{path}"));
         let target = format!("/r/acme/lib/-/{target}?rev={pinned}");
         assert_eq!(reply.header("location"), Some(target.as_str()));
     }

@@ -73,16 +73,26 @@ impl Advisor<'_> {
             return None;
         }
         let wider = typed.with_option(Qualifier::Submodules, "yes");
-        first_listed(&self.run(listing(self.search, wider.clone()))?.1.submodules.listed)?;
-        if let Some(rewrite) = self.if_found(Some(wider)) {
-            answer.alerts.retain(|other| other.rewrite.as_ref() != Some(&rewrite));
+        let (_, outcome) = self.run(listing(self.search, wider.clone()))?;
+        first_listed(&outcome.submodules.listed, |_| true)?;
+        if let Some(rewrite) = self.if_found(Some(wider.clone())) {
             let message = "a submodule has matches; `submodules:yes` includes them".to_owned();
             answer
                 .alerts
                 .push(SearchNotice { rewrite: Some(rewrite), ..alert("other-query", message) });
             return Some(true);
         }
-        self.selects_with(&Vec::from_iter(&typed.conditions()), Some(true))
+        let selects = self.selects_with(&Vec::from_iter(&typed.conditions()), Some(true));
+        if selects.is_none() && answer.complete {
+            let message =
+                "the path may be in a submodule that cannot be searched; `submodules:yes` says why"
+                    .to_owned();
+            answer.alerts.push(SearchNotice {
+                rewrite: Some(wider.to_string()),
+                ..alert("other-query", message)
+            });
+        }
+        selects
     }
 
     /// Returns whether anything satisfies all of the conditions, if that is known.

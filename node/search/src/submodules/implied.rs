@@ -4,7 +4,7 @@ use aeterna_index::search::{Gitlinks, SubmoduleStep};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::Request;
 use aeterna_query::tree::{Filter, Matcher, Node, Scope};
-use aeterna_query::{ConditionOn, Qualifier, Query, all_of};
+use aeterna_query::{ConditionOn, Qualifier, Query};
 
 use super::may_lead_into_submodule;
 use crate::run::Search;
@@ -57,14 +57,17 @@ pub(crate) fn listing(search: Search<'_>, query: Query) -> Request {
     search.probe(query, 1).with_submodules(SubmoduleStep::List, Vec::new())
 }
 
-/// Names the first submodule as `parent:path`.
-pub(crate) fn first_listed(all: &[Gitlinks]) -> Option<String> {
-    let name = |one: &Gitlinks| Some(format!("{}:{}", one.parent.info.name, one.links.first()?.0));
+/// Names the first submodule whose folder passes a test, as `parent:folder`.
+pub(crate) fn first_listed(all: &[Gitlinks], passes: impl Fn(&str) -> bool) -> Option<String> {
+    let name = |one: &Gitlinks| {
+        let (folder, ..) = one.links.iter().find(|link| passes(&link.0))?;
+        Some(format!("{}:{folder}", one.parent.info.name))
+    };
     all.iter().filter_map(name).min()
 }
 
 impl Search<'_> {
-    /// Returns a submodule that the query's `path:` leads into, if its filters select no other file.
+    /// Returns a submodule whose folder a `path:` contains, if that `path:` selects no other file.
     pub fn only_submodule(&self) -> Result<Option<String>, Problem> {
         let query = self.request.query();
         let conditions = query.conditions();
@@ -74,11 +77,19 @@ impl Search<'_> {
             return Ok(None);
         }
         let (_, outcome) = self.collect(&listing(*self, query.clone()))?;
-        let Some(name) = first_listed(&outcome.submodules.listed) else { return Ok(None) };
-        let terms = conditions.iter().filter_map(|one| query.text().get(one.position.clone()));
-        // A submodule's own entry has a path, but no content.
-        let own = query.for_text(&all_of(terms)).with_filter(&Qualifier::Content.matching("."));
-        let (files, _) = self.collect(&self.probe(own, 1).with_chunks(false))?;
-        Ok(files.is_empty().then_some(name))
+        for condition in conditions.iter().filter(|one| one.on == ConditionOn::Path) {
+            let path = query.only(condition);
+            let root = &path.tree()?.root;
+            let is_spelled = |folder: &str| spells(root, &folder.to_lowercase());
+            let Some(name) = first_listed(&outcome.submodules.listed, is_spelled) else { continue };
+            // A submodule's own entry has a path, but no content.
+            let own = query
+                .for_text(&query.repository_scope())
+                .with_filter(path.text())
+                .with_filter(&Qualifier::Content.matching("."));
+            let (files, _) = self.collect(&self.probe(own, 1).with_chunks(false))?;
+            return Ok(files.is_empty().then_some(name));
+        }
+        Ok(None)
     }
 }
