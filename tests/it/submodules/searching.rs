@@ -123,7 +123,11 @@ fn all_parts_of_a_large_submodule_are_searched() {
     let (family, cluster) = (Family::new(), Cluster::start(2, &settings));
     let files = Vec::from_iter((10..30).map(|n| (format!("{n}.c"), format!("needle {n:120}\n"))));
     let files = Vec::from_iter(files.iter().map(|(path, text)| (path.as_str(), text.as_str())));
-    let pinned = family.commit("lib", &files);
+    family.commit("lib", &files[1..]);
+    // Each part must fetch the commit into its own mirror.
+    family.git("lib", &["checkout", "-q", "-b", "release"]);
+    let pinned = family.commit("lib", &files[..1]);
+    family.git("lib", &["checkout", "-q", "main"]);
     family.commit("app", &[("main.c", "int main;\n")]);
     family.pin("app", "lib", "../lib", &pinned);
     cluster.all_settled();
