@@ -61,7 +61,7 @@ pub(crate) fn search_each_kind(search: Search<'_>, sink: &mut dyn Sink, next: Ne
                 let count = response.counts.documents.value;
                 counted.push(FacetValue { value: kind.about.as_str().to_owned(), count });
                 response.alerts.clear();
-                // The query asks for whatever kinds a repository has.
+                // The query does not require a repository to have every kind.
                 response.caveats.retain(|one| one.cause != Some(GapCause::WithoutIssues));
                 endings.push(response);
             }

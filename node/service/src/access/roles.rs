@@ -1,4 +1,4 @@
-//! Tells callers what they lack for an action. The answers depend on no resource, and so reveal none.
+//! Names the role that a caller lacks for an action. The answers depend on no resource, and so reveal none.
 
 use aeterna_access::caller::{ADMINISTRATOR, DEVELOPER, LEAD, OPERATOR};
 use aeterna_access::policy::{Holder, Permission};
@@ -29,7 +29,7 @@ impl Access {
         })
     }
 
-    /// Returns the reason why a caller finds nothing, whichever repositories the server has.
+    /// Returns the reason if a caller may not search at all.
     #[doc(hidden)]
     pub fn search_refusal(&self, caller: &Actor) -> Option<String> {
         let missing = self.missing_role(caller, Action::SearchRepository)?;
