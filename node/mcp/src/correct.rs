@@ -10,7 +10,7 @@ use aeterna_query::{AlertCode, Query, as_phrase};
 
 use super::answer::Answer;
 use super::api::{Api, Failure};
-use super::gaps::note_replaced;
+use super::gaps::{CHANGES_OMITTED, note_replaced};
 use super::query::{refuse_count, tool_query};
 use super::results::{Content, Page, sample};
 
@@ -106,6 +106,7 @@ pub async fn note_alerts(api: &impl Api, page: &Page, answer: &mut Answer) -> Re
 
 pub fn note_alert(code: &str, note: String, answer: &mut Answer) {
     match code {
+        CHANGES_OMITTED => answer.gap(note),
         STALE => answer.warning(format!("{STALE}: {note}")),
         _ => answer.note(note),
     }

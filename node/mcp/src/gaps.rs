@@ -18,6 +18,9 @@ const MAX_REPOSITORIES: i64 = 10;
 /// Maximum number of omitted files that are checked against the query's filters; each check is a search.
 const MAX_TESTED: usize = 8;
 
+/// Code of the alert that sums up the changes that a search of the history has omitted.
+pub const CHANGES_OMITTED: &str = "changes-omitted";
+
 #[derive(Debug)]
 pub struct Gaps {
     /// The first page's messages about omitted files. Later pages repeat them with different counts.
@@ -29,12 +32,15 @@ impl Gaps {
     pub async fn of_first_page(api: &impl Api, page: &Page, answer: &mut Answer) -> Self {
         let mut reported = Vec::new();
         for skipped in page.found.skipped.iter().filter(|skipped| is_about_files(skipped)) {
+            reported.push(skipped.message.clone());
+            if page.found.alerts.iter().any(|alert| alert.code == CHANGES_OMITTED) {
+                continue;
+            }
             // If the names cannot be fetched, the server's message still reports the gap.
             answer.gap(match name_files(api, page, skipped).await {
                 Ok(Some(names)) => format!("not searched: {names}"),
                 Ok(None) | Err(_) => skipped.sentence(),
             });
-            reported.push(skipped.message.clone());
         }
         Self { reported }
     }
