@@ -20,8 +20,6 @@ const SECONDARY_MATCHES: usize = 2;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Brevity {
     Full,
-    /// Every file is shown, but secondary ones are shortened.
-    AllFiles,
     /// Only the best files are shown, and all but the first are shortened.
     Preview,
     /// A preview for separate words, most of whose lines have only one of them.
@@ -35,7 +33,8 @@ impl Brevity {
             Some(..=ALWAYS_SHOWN) => Self::Full,
             _ if phrase_of_words(&results.query).is_some() => Self::Keywords,
             _ if results.few == Some(1) => Self::Full,
-            Some(..=FEW_LINES) => Self::AllFiles,
+            // A rename needs every line, also those of tests.
+            Some(..=FEW_LINES) => Self::Full,
             _ => Self::Preview,
         }
     }
@@ -45,7 +44,6 @@ impl Brevity {
         match self {
             Self::Full => None,
             _ if is_secondary => Some(SECONDARY_MATCHES),
-            Self::AllFiles => None,
             Self::Preview if is_first => None,
             Self::Keywords if is_first => Some(2 * PREVIEW_MATCHES),
             Self::Preview | Self::Keywords => Some(PREVIEW_MATCHES),
