@@ -73,12 +73,11 @@ impl CommandFactory for Cli {
     fn command() -> clap::Command {
         let group =
             |name| clap::Command::new(name).subcommand_required(true).arg_required_else_help(true);
-        let is_prefixed = |command: &clap::Command| PREFIXED_COMMANDS.contains(&command.get_name());
         let program =
             Command::augment_subcommands(group("aeterna").subcommand(aeterna_node_grep::command()))
                 .mut_subcommand("connect", ConnectOptions::augment_args)
                 .mut_subcommand("search", SearchOptions::augment_args);
-        let long_forms = program.get_subcommands().filter(|command| is_prefixed(command));
+        let long_forms = PREFIXED_COMMANDS.iter().filter_map(|name| program.find_subcommand(name));
         let long_forms =
             long_forms.enumerate().map(|(index, command)| command.clone().display_order(index));
         let prefix = group(PREFIX)
