@@ -1,15 +1,11 @@
 """Compares `type:dependency` with syft on the lock files of 100 real repositories; see benches/README.md."""
 
 import argparse
-import fcntl
 import json
-import os
 import random
 import re
-import signal
 import statistics
 import subprocess
-import sys
 from collections import Counter
 from dataclasses import dataclass
 from pathlib import Path
@@ -17,10 +13,10 @@ from tempfile import TemporaryDirectory
 from urllib.parse import urlencode
 
 from corpus import SEED
-from organisation import FAILURES
 from organisation_corpus import Organisation, link_or_copy
 from organisation_servers import Program
 from servers import Deployment, require
+from startup import REPOSITORIES, absolute, new_parser, run
 
 ECOSYSTEMS = {
     "package-lock.json": "npm",
@@ -151,7 +147,7 @@ def explain(entry: Locked, text: str, known: list[Locked]) -> str:
 
 def measure(options: argparse.Namespace) -> bool:
     """Returns whether all differences are explained."""
-    organisation = Organisation(Path(__file__).parent.parent / "organisation/repositories.tsv", options.repositories, options.work)
+    organisation = Organisation(REPOSITORIES, options.repositories, options.work)
     known = scan(options.syft, organisation)
     questions = sample(known, options.seed, options.questions)
     causes: Counter[str] = Counter()
@@ -179,33 +175,17 @@ def measure(options: argparse.Namespace) -> bool:
 
 
 def main() -> None:
-    def path(text: str) -> Path:
-        return Path(text).resolve()
-
-    work = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "aeterna/bench/organisation").resolve()
-    parser = argparse.ArgumentParser(prog="cargo xtask bench dependencies", description=__doc__, allow_abbrev=False)
+    parser = new_parser("dependencies", __doc__, work="organisation")
     add = parser.add_argument
-    add("--aeterna", type=path, required=True, metavar="FILE", help="program to measure; without it, xtask builds the release binary")
-    add("--syft", type=path, required=True, metavar="FILE", help="program to compare with; without it, xtask installs syft")
+    add("--syft", type=absolute, required=True, metavar="FILE", help="program to compare with; without it, xtask installs syft")
     add("--seed", type=int, default=SEED, metavar="N", help="the same seed gives the same questions")
     add("--questions", type=int, default=200, metavar="N", help="number of sampled questions; default: %(default)s")
-    add("--repositories", type=path, metavar="DIR", help="existing clones, as OWNER/NAME or OWNER/NAME.git; default: fetch them")
-    add("--work", type=path, default=work, metavar="DIR", help="folder for data that later runs reuse; default: %(default)s")
+    add("--repositories", type=absolute, metavar="DIR", help="existing clones, as OWNER/NAME or OWNER/NAME.git; default: fetch them")
     add("--reuse", metavar="ID", help="take the index of another build; ID is the name of its folder")
     options = parser.parse_args()
     if options.questions < 1:
         parser.error("--questions must be at least 1")
-    for number in (signal.SIGINT, signal.SIGTERM):
-        signal.signal(number, lambda received, _: sys.exit(128 + received))
-    try:
-        options.work.mkdir(parents=True, exist_ok=True)
-        with (options.work / "lock").open("w") as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            sys.exit(0 if measure(options) else 1)
-    except BlockingIOError:
-        sys.exit(f"dependencies: another run uses {options.work}")
-    except FAILURES as error:
-        sys.exit(f"dependencies: {error}")
+    run("dependencies", measure, options)
 
 
 if __name__ == "__main__":

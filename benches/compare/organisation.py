@@ -1,15 +1,12 @@
 """Measures searches of 100 real repositories, and prints a table; see benches/README.md."""
 
 import argparse
-import fcntl
 import os
 import re
-import signal
 import subprocess
 import sys
 import time
 from contextlib import ExitStack
-from http.client import HTTPException
 from pathlib import Path
 
 from corpus import SEED
@@ -17,8 +14,7 @@ from organisation_corpus import Organisation, Samples
 from organisation_history import HISTORY_ROWS, without_long_histories
 from organisation_rows import ROWS, Measurement
 from organisation_servers import Program
-
-FAILURES = (RuntimeError, OSError, HTTPException, subprocess.CalledProcessError)
+from startup import FAILURES, REPOSITORIES, absolute, new_parser, run
 
 
 def print_heading(organisation: Organisation, programs: list[Program], options: argparse.Namespace) -> None:
@@ -67,24 +63,17 @@ def measure(options: argparse.Namespace) -> bool:
 
 
 def main() -> None:
-    def path(text: str) -> Path:
-        return Path(text).resolve()
-
-    work = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "aeterna/bench/organisation").resolve()
-    listing = path(__file__).parent.parent / "organisation/repositories.tsv"
-    parser = argparse.ArgumentParser(prog="cargo xtask bench organisation", description=__doc__, allow_abbrev=False)
+    parser = new_parser("organisation", __doc__, work="organisation")
     add = parser.add_argument
-    add("--aeterna", type=path, required=True, metavar="FILE", help="program to measure; without it, xtask builds the release binary")
-    add("--baseline", type=path, metavar="FILE", help="another program, which takes turns with the first")
+    add("--baseline", type=absolute, metavar="FILE", help="another program, which takes turns with the first")
     add("--rows", help=f"names of rows; default: {','.join(ROWS)}; with --history: {','.join(HISTORY_ROWS)}")
     add("--seed", type=int, default=SEED, metavar="N", help="the same seed gives the same patterns")
     add("--names", type=int, default=150, metavar="N", help="number of sampled names; default: %(default)s")
     add("--passes", type=int, default=3, metavar="N", help="number of passes after the warm-up; default: %(default)s")
     add("--history", action="store_true", help="also fetch and index the history")
     add("--max-commits", type=int, metavar="N", help="leave out the repositories with more commits, except etcd")
-    add("--repositories", type=path, metavar="DIR", help="existing clones, as OWNER/NAME or OWNER/NAME.git; default: fetch them")
-    add("--list", type=path, default=listing, metavar="FILE", help="other repositories, with a URL and a commit on each line")
-    add("--work", type=path, default=work, metavar="DIR", help="folder for data that later runs reuse; default: %(default)s")
+    add("--repositories", type=absolute, metavar="DIR", help="existing clones, as OWNER/NAME or OWNER/NAME.git; default: fetch them")
+    add("--list", type=absolute, default=REPOSITORIES, metavar="FILE", help="other repositories, with a URL and a commit on each line")
     add("--reuse", metavar="ID", help="take missing data from another build instead of indexing; ID is the name of its folder")
     add("--ripgrep", default="rg", metavar="FILE", help=argparse.SUPPRESS)
     options = parser.parse_args()
@@ -93,17 +82,7 @@ def main() -> None:
         parser.error(f"unknown row; choose from {', '.join(ROWS)}, and with --history also from {', '.join(HISTORY_ROWS)}")
     if options.passes < 1 or options.names < 2:
         parser.error("--passes must be at least 1, and --names at least 2")
-    for number in (signal.SIGINT, signal.SIGTERM):
-        signal.signal(number, lambda received, _: sys.exit(128 + received))
-    try:
-        options.work.mkdir(parents=True, exist_ok=True)
-        with (options.work / "lock").open("w") as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            sys.exit(0 if measure(options) else 1)
-    except BlockingIOError:
-        sys.exit(f"organisation: another run uses {options.work}")
-    except FAILURES as error:
-        sys.exit(f"organisation: {error}")
+    run("organisation", measure, options)
 
 
 if __name__ == "__main__":
