@@ -1,11 +1,10 @@
-//! Writes all tables of the last full run beside its results, and the tables of other runs into pages, between two
-//! marks. The text around them is written by hand and stays.
+//! Writes all tables of the last full run beside its results, and formats the figures of all benchmarks.
 
 use std::fmt::Write;
 use std::fs;
 
 use aeterna_xtask::paths;
-use anyhow::{Context, Result, bail};
+use anyhow::Result;
 
 use super::concurrency::of_zoekt;
 use super::engines::PAGE;
@@ -15,11 +14,7 @@ use super::measure::to_f64;
 use super::plot;
 use super::results::{Indexing, Latency, Run, Scale};
 
-/// The page with the measurements of one server.
-pub(super) const MANUAL: &str = "docs/benchmarks.md";
-/// The page with the measurements of clusters and large indexes.
-pub(super) const CLUSTERS: &str = "docs/cluster-benchmarks.md";
-/// The name of the program of `--baseline`. Its figures are printed, and never written into the manual.
+/// The name of the program of `--baseline`.
 pub(super) const BASELINE: &str = "baseline";
 const DETAILS: &str = "run.md";
 const PLOT: &str = "run.svg";
@@ -31,28 +26,6 @@ pub(super) fn write(run: &Run) -> Result<()> {
     fs::write(folder.join(PLOT), plot::latencies(&run.latencies))?;
     println!("\nall tables are in {}", folder.join(DETAILS).display());
     Ok(())
-}
-
-/// Writes tables between two marks of a page, whose path is relative to the workspace.
-pub(super) fn write_tables(page: &str, tables: &str, marks: (&str, &str)) -> Result<()> {
-    let file = paths::workspace()?.join(page);
-    let write = || -> Result<()> {
-        Ok(fs::write(&file, replaced(&fs::read_to_string(&file)?, tables, marks)?)?)
-    };
-    write().with_context(|| format!("cannot write the tables into {page}"))?;
-    println!("{page} is written");
-    Ok(())
-}
-
-/// Replaces the text between two marks with `tables`.
-pub(super) fn replaced(text: &str, tables: &str, (begin, end): (&str, &str)) -> Result<String> {
-    let Some((before, rest)) = text.split_once(begin) else {
-        bail!("it has no line `{begin}`");
-    };
-    let Some((_, after)) = rest.split_once(end) else {
-        bail!("it has no line `{end}`");
-    };
-    Ok(format!("{before}{begin}\n\n{}\n{end}{after}", tables.trim_end()))
 }
 
 /// Compares a figure with its target on the console. The manual has no targets.
@@ -495,19 +468,6 @@ fn code(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    const BEGIN: &str = "<!-- begin -->";
-    const END: &str = "<!-- end -->";
-
-    #[test]
-    fn what_people_wrote_stays() {
-        let text = format!("# Title\n{BEGIN}\nold\n{END}\n## What is left\n");
-        let marks = (BEGIN, END);
-        let new = replaced(&text, "new\n", marks).unwrap();
-        assert_eq!(new, format!("# Title\n{BEGIN}\n\nnew\n{END}\n## What is left\n"));
-        assert_eq!(replaced(&new, "new\n", marks).unwrap(), new);
-        assert!(replaced("# Title", "new", marks).is_err());
-    }
 
     #[test]
     fn figures_are_readable() {

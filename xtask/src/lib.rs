@@ -2,7 +2,7 @@
 //!
 //! [`run`] parses the command line, and calls the task's module, such as `test` or `check`. A task builds what it needs
 //! ([`build`]), installs missing programs ([`tools`]), and runs them as [`children`], to which signals are forwarded.
-//! `test` and `check` do not change the source tree, and `fix` does. `bench` measures and writes `docs/benchmarks.md`.
+//! `test` and `check` do not change the source tree, and `fix` does. `bench` prints its measurements.
 //!
 //! The public modules serve the programs in `benches/`, `chaos/` and `packaging/`.
 //!
@@ -79,7 +79,7 @@ enum Task {
     Check(check::Options),
     /// Format the code
     Fix,
-    /// Measure this engine and its peers side by side, and write docs/benchmarks.md
+    /// Measure this engine and its peers side by side
     #[command(disable_help_flag = true)]
     Bench(bench::Options),
     /// Inject faults into a cluster of real nodes, and check what its clients saw

@@ -14,15 +14,11 @@ use serde_json::{Value, json};
 use crate::engines::aeterna::Aeterna;
 use crate::machine::{self, Origin};
 use crate::measure::Distribution;
-use crate::report::{CLUSTERS, grouped, print_verdict, write_tables};
+use crate::report::{grouped, print_verdict};
 use crate::{imports, indexing};
 
-const BEGIN: &str = "<!-- written by `cargo xtask bench visible`: begin -->";
-const END: &str = "<!-- written by `cargo xtask bench visible`: end -->";
 /// Target for a search after a change, as a multiple of one without.
 const TARGET: f64 = 1.2;
-/// The manual has the figures for this many repositories.
-const REPOSITORIES: u64 = 20_000;
 const DEADLINE: Duration = Duration::from_secs(600);
 /// Time for the background work that follows a change.
 const SETTLES_IN: Duration = Duration::from_millis(500);
@@ -44,8 +40,8 @@ pub(crate) struct Options {
     /// The example `small_repositories`, which fills the data folder; default: a build of this tree
     #[arg(long, value_name = "FILE")]
     filler: Option<PathBuf>,
-    /// Number of repositories; the manual is updated only with the default
-    #[arg(long, default_value_t = REPOSITORIES, value_parser = clap::value_parser!(u64).range(500..))]
+    /// Number of repositories
+    #[arg(long, default_value_t = 20_000, value_parser = clap::value_parser!(u64).range(500..))]
     repositories: u64,
     /// Number of pushes, and of additions; the median time counts
     #[arg(long, default_value_t = 15, value_parser = clap::value_parser!(u32).range(1..))]
@@ -120,9 +116,6 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         print_verdict(&wanted, &format!("{ratio:.2} times"), ratio <= TARGET);
     }
     print!("{table}");
-    if options.repositories == REPOSITORIES {
-        write_tables(CLUSTERS, &table, (BEGIN, END))?;
-    }
     section.done();
     Ok(())
 }

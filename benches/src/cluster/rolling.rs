@@ -13,10 +13,8 @@ use super::results::Served;
 use super::{Bench, NODES, load};
 use crate::machine;
 use crate::measure::to_f64;
-use crate::report::{CLUSTERS, bytes, print_verdict, write_tables};
+use crate::report::{bytes, print_verdict};
 
-const BEGIN: &str = "<!-- rolling restart, written by `cargo xtask bench cluster`: begin -->";
-const END: &str = "<!-- rolling restart, written by `cargo xtask bench cluster`: end -->";
 const DOWNLOADED: &str = "code_search_cold_storage_bytes_total{direction=\"down\"}";
 const UPLOADED: &str = "code_search_cold_storage_bytes_total{direction=\"up\"}";
 /// Few enough that unoptimised nodes on two cores hand them over in seconds.
@@ -74,7 +72,7 @@ pub(super) fn run(bench: &Bench) -> Result<()> {
     for (wanted, measured, is_met) in figures.verdicts() {
         print_verdict(&format!("rolling restart: {wanted}"), &measured, is_met);
     }
-    write_tables(CLUSTERS, &text, (BEGIN, END))
+    Ok(())
 }
 
 /// Takes each node out of the load balancer when it is told to stop, as Kubernetes does.

@@ -22,17 +22,8 @@ use crate::machine;
 use crate::measure::to_f64;
 use crate::patterns::{Pattern, Sampler};
 use crate::quick::kept;
-use crate::report::{BASELINE, CLUSTERS, write_tables};
 use crate::subject::Subject;
 
-const DISK_MARKS: (&str, &str) = (
-    "<!-- disk, written by `cargo xtask bench cold`: begin -->",
-    "<!-- disk, written by `cargo xtask bench cold`: end -->",
-);
-const BUCKET_MARKS: (&str, &str) = (
-    "<!-- bucket, written by `cargo xtask bench cold`: begin -->",
-    "<!-- bucket, written by `cargo xtask bench cold`: end -->",
-);
 /// One pattern in this many is a regex, as in the quick run.
 const REGEX_EVERY: usize = 4;
 
@@ -40,7 +31,7 @@ const REGEX_EVERY: usize = 4;
 pub(super) struct Options {
     #[command(flatten)]
     subject: Subject,
-    /// Another `aeterna`, which searches a copy of the same index in turns with the first; its figures are only printed
+    /// Another `aeterna`, which searches a copy of the same index in turns with the first
     #[arg(long, value_name = "FILE")]
     baseline: Option<PathBuf>,
     /// Data folder of a stopped server that has indexed only the corpus; it is only read. Default: one is made and kept
@@ -61,9 +52,9 @@ pub(super) struct Options {
     /// Random seed; the same seed gives the same patterns
     #[arg(long, default_value_t = 61)]
     seed: u64,
-    /// Print the tables, and leave docs/cluster-benchmarks.md as it is
-    #[arg(long)]
-    print_only: bool,
+    /// Has no effect, because tables are only printed
+    #[arg(long = "print-only", hide = true)]
+    _print_only: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -114,28 +105,14 @@ pub(super) fn run(options: &Options) -> Result<()> {
         options.seed
     );
     let bench = Bench { options, corpus, binary, data, cache, patterns };
-    let report = |tables: String, marks| {
-        let text = format!("{heading}\n\n{tables}");
-        println!("\n{text}");
-        if options.print_only {
-            Ok(())
-        } else {
-            write_tables(CLUSTERS, &without_baseline(&text), marks)
-        }
-    };
     if options.only != Some(Part::Bucket) {
-        report(pages::measure(&bench)?, DISK_MARKS)?;
+        println!("\n{heading}\n\n{}", pages::measure(&bench)?);
     }
     if options.only != Some(Part::Disk) {
-        report(restore::measure(&bench)?, BUCKET_MARKS)?;
+        println!("\n{heading}\n\n{}", restore::measure(&bench)?);
     }
     whole.done();
     Ok(())
-}
-
-fn without_baseline(tables: &str) -> String {
-    let cell = format!("| {BASELINE} |");
-    tables.split_inclusive('\n').filter(|line| !line.contains(&cell)).collect()
 }
 
 /// Returns literals with regexes spread evenly among them.
@@ -188,27 +165,4 @@ fn index_of(data: &Path) -> PathBuf {
 
 fn megabytes(count: u64) -> String {
     format!("{:.1}", to_f64(count) / 1e6)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn rows_of_the_baseline_are_not_published() {
-        let tables = "| paths | Aeterna | 1 |\n| paths | baseline | 2 |\n\n| baseline | 3 |\n| Zoekt | 4 |\n";
-        assert_eq!(without_baseline(tables), "| paths | Aeterna | 1 |\n\n| Zoekt | 4 |\n");
-    }
-
-    #[test]
-    fn the_page_has_places_for_the_tables() {
-        for marks in [DISK_MARKS, BUCKET_MARKS] {
-            let text = crate::report::replaced(
-                include_str!("../../../docs/cluster-benchmarks.md"),
-                "| new |",
-                marks,
-            );
-            assert!(text.unwrap().contains("| new |"));
-        }
-    }
 }

@@ -1,4 +1,4 @@
-//! `cargo xtask bench --quick`: the main comparisons with Zoekt and ripgrep, and the manual's tables of them.
+//! `cargo xtask bench --quick`: the main comparisons with Zoekt and ripgrep.
 
 mod folder;
 mod indexing;
@@ -15,7 +15,7 @@ use aeterna_xtask::{build, children, processes};
 use anyhow::{Result, bail};
 use clap::ValueEnum;
 
-use self::table::{FOLDER_MARKS, Figure, SERVER_MARKS, Table};
+use self::table::{Figure, Table};
 use crate::corpus::Corpus;
 use crate::engines::aeterna::Aeterna;
 use crate::engines::ripgrep::Ripgrep;
@@ -41,15 +41,11 @@ pub(crate) struct Options {
     #[arg(long, value_name = "FILE", requires = "quick")]
     baseline: Option<PathBuf>,
     /// Only create the corpus, the repositories, Zoekt's index and the baseline's figures, which later runs reuse
-    #[arg(long, requires = "quick", conflicts_with_all = ["rows", "skip", "reuse", "print_only"])]
+    #[arg(long, requires = "quick", conflicts_with_all = ["rows", "skip", "reuse"])]
     prepare: bool,
-    /// Print the tables, and leave docs/benchmarks.md as it is; the default unless all rows are measured
-    #[arg(long, requires = "quick")]
-    print_only: bool,
-    /// Write those tables of docs/benchmarks.md whose rows are all measured: the server's needs all
-    /// except small, tags and folder
-    #[arg(long, requires = "quick", conflicts_with_all = ["reuse", "prepare", "print_only"])]
-    write: bool,
+    /// Has no effect, because tables are only printed
+    #[arg(long = "print-only", alias = "write", requires = "quick", hide = true)]
+    _print_only: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -93,23 +89,10 @@ impl Options {
         let is_chosen = |row: &Rows| self.rows.is_empty() || self.rows.contains(row);
         rows.iter().any(|row| is_chosen(row) && !self.skip.contains(row))
     }
-
-    fn wants_whole_server_table(&self) -> bool {
-        let mut rows = [Rows::Index].into_iter().chain(BESIDE_ZOEKT).chain(WITHOUT_ZOEKT);
-        rows.all(|row| self.wants(&[row]))
-    }
 }
 
 pub(crate) fn run(options: &Measure) -> Result<()> {
     let quick = &options.quick;
-    let is_whole = quick.rows.is_empty() && quick.skip.is_empty() && !options.reuse;
-    let is_written = quick.write || is_whole && !quick.print_only;
-    if quick.write && !quick.wants_whole_server_table() && !quick.wants(&[Rows::Folder]) {
-        bail!(
-            "--write needs all rows of a table: try `--skip small,tags,folder` or `--rows folder`"
-        );
-    }
-
     let whole = children::section("bench: quick run");
     let corpus = Corpus::prepare(&options.source)?;
     let ripgrep = Ripgrep::new(&corpus.tree)?;
@@ -140,9 +123,6 @@ pub(crate) fn run(options: &Measure) -> Result<()> {
         }
         differing = search(&bench, &binary, ripgrep, &mut server)?;
     }
-    if is_written && quick.wants_whole_server_table() {
-        server.write(SERVER_MARKS)?;
-    }
     if quick.wants(&[Rows::Small]) {
         indexing::small_repositories(&bench, &binary, &mut repositories)?;
     }
@@ -151,9 +131,6 @@ pub(crate) fn run(options: &Measure) -> Result<()> {
     }
     if quick.wants(&[Rows::Folder]) {
         folder::measure(&bench, &binary, &mut grep)?;
-        if is_written {
-            grep.write(FOLDER_MARKS)?;
-        }
     }
     for table in [server, repositories, grep].iter().filter(|table| !table.is_empty()) {
         println!("\n{table}");

@@ -2,22 +2,10 @@
 
 use std::fmt::{self, Display};
 
-use anyhow::Result;
-
 use crate::measure::to_f64;
-use crate::report::{MANUAL, bytes, grouped, write_tables};
+use crate::report::{bytes, grouped};
 use crate::results::{CorpusFacts, Machine};
 
-/// The marks around the manual's table of the server.
-pub(super) const SERVER_MARKS: (&str, &str) = (
-    "<!-- written by `cargo xtask bench --quick`: begin -->",
-    "<!-- written by `cargo xtask bench --quick`: end -->",
-);
-/// The marks around the manual's table of `aeterna grep`.
-pub(super) const FOLDER_MARKS: (&str, &str) = (
-    "<!-- grep, written by `cargo xtask bench --quick`: begin -->",
-    "<!-- grep, written by `cargo xtask bench --quick`: end -->",
-);
 /// Programs whose versions are listed.
 const PROGRAMS: [&str; 3] = ["aeterna", "Zoekt", "ripgrep"];
 
@@ -102,10 +90,6 @@ impl Table {
     pub(super) fn is_empty(&self) -> bool {
         self.rows.is_empty()
     }
-
-    pub(super) fn write(&self, marks: (&str, &str)) -> Result<()> {
-        write_tables(MANUAL, &self.to_string(), marks)
-    }
 }
 
 impl Display for Table {
@@ -128,18 +112,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_manual_has_a_place_for_each_table() {
+    fn a_row_has_a_ratio_unless_its_baseline_is_zero() {
         let mut table = Table::new(Machine::default(), CorpusFacts::default());
         table.compare("a", Figure::Seconds(38.84), "Zoekt", Figure::Seconds(776.0));
         table.compare("b", Figure::Milliseconds(4.0), "Zoekt", Figure::Milliseconds(0.0));
-        let manual = include_str!("../../../docs/benchmarks.md");
-        for marks in [SERVER_MARKS, FOLDER_MARKS] {
-            let text = crate::report::replaced(manual, &table.to_string(), marks).unwrap();
-            assert!(
-                text.contains("| a | 38.8 s | Zoekt: 776 s | 0.050 |\n| b | 4.00 ms |"),
-                "{text}"
-            );
-            assert!(text.contains("0.000 ms | — |"), "{text}");
-        }
+        let text = table.to_string();
+        assert!(text.contains("| a | 38.8 s | Zoekt: 776 s | 0.050 |\n| b | 4.00 ms |"), "{text}");
+        assert!(text.contains("0.000 ms | — |"), "{text}");
     }
 }

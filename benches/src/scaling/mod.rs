@@ -45,7 +45,7 @@ const CAPACITY: [Topology; 3] = [Topology::One, Topology::Three, Topology::TwoCo
 pub(super) struct Options {
     #[command(flatten)]
     subject: Subject,
-    /// Another `aeterna` to measure beside it, such as the last release; its figures are only printed
+    /// Another `aeterna` to measure beside it, such as the last release
     #[arg(long, value_name = "FILE")]
     baseline: Option<PathBuf>,
     /// Measure only these rows
@@ -62,7 +62,7 @@ pub(super) struct Options {
     #[arg(long, value_enum, value_delimiter = ',', num_args = 0.., default_missing_values = ["server", "one"])]
     rebuild: Vec<Topology>,
     /// Only create the data that does not depend on the new program: Zoekt's and the baseline's
-    #[arg(long, conflicts_with_all = ["write", "profile", "rebuild"])]
+    #[arg(long, conflicts_with_all = ["profile", "rebuild"])]
     prepare: bool,
     /// A setting for the new program's nodes
     #[arg(long, value_name = "KEY=VALUE")]
@@ -70,9 +70,9 @@ pub(super) struct Options {
     /// Record the new program with perf into DIR/ROW.data and DIR/ROW-no-match.data
     #[arg(long, value_name = "DIR")]
     profile: Option<PathBuf>,
-    /// Write the tables whose rows are all measured into docs/cluster-benchmarks.md; the default without --rows
-    #[arg(long)]
-    write: bool,
+    /// Has no effect, because tables are only printed
+    #[arg(long = "write", hide = true)]
+    _write: bool,
     /// Number of literals to sample from each corpus
     #[arg(long, default_value = "300")]
     literals: NonZeroUsize,
@@ -98,7 +98,7 @@ enum Row {
     Pushed,
     /// Three nodes with three copies
     ThreeCopies,
-    /// The large corpus as one repository on one server, beside Zoekt; only printed
+    /// The large corpus as one repository on one server, beside Zoekt
     Server,
     /// The large corpus as 2,000 repositories on one node, beside Zoekt
     Repositories,

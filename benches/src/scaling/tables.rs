@@ -1,4 +1,4 @@
-//! Measures the four tables, and writes those of clusters.
+//! Measures the four tables, and prints each row at once, so that a later failure does not lose it.
 
 use std::path::Path;
 
@@ -7,13 +7,13 @@ use anyhow::Result;
 use super::cost::{self, Cost, Side};
 use super::dataset::Dataset;
 use super::deployment::Deployment;
-use super::{Bench, CAPACITY, SMALL_ROWS, Topology};
+use super::{Bench, CAPACITY, Topology};
 use crate::engines::zoekt::Zoekt;
 use crate::patterns::Pattern;
 use crate::quick::lines::word;
 use crate::quick::literals;
 use crate::quick::table::Table;
-use crate::report::{BASELINE, CLUSTERS, ratio, write_tables};
+use crate::report::{BASELINE, ratio};
 use crate::results::{CorpusFacts, Machine};
 use crate::turns::Target;
 
@@ -27,49 +27,31 @@ struct Ready<'a> {
     segments: f64,
 }
 
-/// A table whose rows are printed at once, so that a later failure does not lose them.
-struct Rows(Vec<String>);
+fn print_heading(bench: &Bench<'_>, dataset: &Dataset<'_>, columns: &str) {
+    let Machine { processor, cores, date, versions, .. } = &bench.machine;
+    let ours = versions.iter().filter(|(name, _)| name == "aeterna");
+    let versions = ours.map(|(_, version)| version.as_str()).collect::<Vec<_>>().join("; ");
+    let (corpus, seed) = (dataset.describe(), bench.options.seed);
+    println!("{processor}, {cores} cores, {date}; {versions}.\nCorpus: {corpus} Seed {seed}.\n");
+    let header = format!("| | {columns} | PostgreSQL, ms | files verified | segments |");
+    let rule = "|---".repeat(header.matches('|').count() - 1);
+    println!("{header}\n{rule}|");
+}
 
-impl Rows {
-    fn new(bench: &Bench<'_>, dataset: &Dataset<'_>, columns: &str) -> Self {
-        let Machine { processor, cores, date, versions, .. } = &bench.machine;
-        let ours = versions.iter().filter(|(name, _)| name == "aeterna");
-        let versions = ours.map(|(_, version)| version.as_str()).collect::<Vec<_>>().join("; ");
-        let (corpus, seed) = (dataset.describe(), bench.options.seed);
-        let mut rows = Self(Vec::new());
-        rows.line(format!(
-            "{processor}, {cores} cores, {date}; {versions}.\nCorpus: {corpus} Seed {seed}.\n"
-        ));
-        let header = format!("| | {columns} | PostgreSQL, ms | files verified | segments |");
-        let rule = "|---".repeat(header.matches('|').count() - 1);
-        rows.line(format!("{header}\n{rule}|"));
-        rows
+fn print_row(ready: &Ready<'_>, cells: &[String], cost: &Cost) -> Result<()> {
+    let Ready { deployment, verified, segments: before } = ready;
+    let (label, program) = (deployment.topology.label(), deployment.program.name);
+    let after = deployment.segments()?;
+    let (cells, database) = (cells.join(" | "), cost.database);
+    let figures = format!("{cells} | {database:.2} | {verified:.0} | {before:.0}");
+    match program {
+        BASELINE => println!("| {label}, {BASELINE} | {figures} |"),
+        _ => println!("| {label} | {figures} |"),
     }
-
-    fn add(&mut self, ready: &Ready<'_>, cells: &[String], cost: &Cost) -> Result<()> {
-        let Ready { deployment, verified, segments: before } = ready;
-        let (label, program) = (deployment.topology.label(), deployment.program.name);
-        let after = deployment.segments()?;
-        let (cells, database) = (cells.join(" | "), cost.database);
-        let figures = format!("{cells} | {database:.2} | {verified:.0} | {before:.0}");
-        match program {
-            BASELINE => println!("| {label}, {BASELINE} | {figures} |"),
-            _ => self.line(format!("| {label} | {figures} |")),
-        }
-        if after != *before {
-            println!("merges ran during this row, and left {after:.0} segments");
-        }
-        Ok(())
+    if after != *before {
+        println!("merges ran during this row, and left {after:.0} segments");
     }
-
-    fn line(&mut self, line: String) {
-        println!("{line}");
-        self.0.push(line);
-    }
-
-    fn text(&self) -> String {
-        self.0.join("\n")
-    }
+    Ok(())
 }
 
 pub(super) fn nodes(
@@ -79,21 +61,18 @@ pub(super) fn nodes(
 ) -> Result<()> {
     let servers = start(bench, dataset, &[Topology::Server])?;
     profile(bench, dataset, &servers[0], "small-server")?;
-    let mut rows = Rows::new(bench, dataset, &columns_beside("one server"));
+    print_heading(bench, dataset, &columns_beside("one server"));
     for topology in topologies {
         let clusters = start(bench, dataset, &[*topology])?;
         let mut all = sides(&clusters)?;
         all.extend(sides(&servers)?);
-        compare(bench, dataset, &clusters, &all, &mut rows)?;
+        compare(bench, dataset, &clusters, &all)?;
         profile(bench, dataset, &clusters[0], &topology.name())?;
         stop(bench, dataset, clusters)?;
     }
-    rows.line(format!("\nFiles verified by one server: {:.0}.", servers[0].verified));
+    println!("\nFiles verified by one server: {:.0}.", servers[0].verified);
     if let Some(baseline) = servers.get(1) {
         println!("By the baseline: {:.0}.", baseline.verified);
-    }
-    if topologies.len() == SMALL_ROWS.len() {
-        write(bench, "nodes", &rows.text())?;
     }
     stop(bench, dataset, servers)
 }
@@ -103,9 +82,8 @@ pub(super) fn repositories(bench: &Bench<'_>, dataset: &Dataset<'_>, index: &Pat
     let zoekt = Zoekt::serve(index)?;
     let mut all = sides(&nodes)?;
     all.push(Side::zoekt(&zoekt));
-    let mut rows = Rows::new(bench, dataset, &columns_beside("Zoekt"));
-    compare(bench, dataset, &nodes, &all, &mut rows)?;
-    write(bench, "repositories", &rows.text())?;
+    print_heading(bench, dataset, &columns_beside("Zoekt"));
+    compare(bench, dataset, &nodes, &all)?;
     profile(bench, dataset, &nodes[0], "repositories")?;
     stop(bench, dataset, nodes)
 }
@@ -114,7 +92,7 @@ pub(super) fn capacity(bench: &Bench<'_>, dataset: &Dataset<'_>) -> Result<()> {
     let clusters = start(bench, dataset, &CAPACITY)?;
     let costs = cost::measure(&sides(&clusters)?, &dataset.literals, bench.options.passes.get())?;
     let columns = "all nodes, ms | busiest node, ms | searches per second and core, calculated from the busiest node | ÷ the next smaller cluster";
-    let mut rows = Rows::new(bench, dataset, columns);
+    print_heading(bench, dataset, columns);
     for (number, (cluster, cost)) in clusters.iter().zip(&costs).enumerate() {
         let smaller = number.checked_sub(bench.programs.len());
         let cells = [
@@ -125,9 +103,8 @@ pub(super) fn capacity(bench: &Bench<'_>, dataset: &Dataset<'_>) -> Result<()> {
                 .map(|smaller| ratio(costs[smaller].busiest(), cost.busiest()))
                 .unwrap_or_default(),
         ];
-        rows.add(cluster, &cells, cost)?;
+        print_row(cluster, &cells, cost)?;
     }
-    write(bench, "capacity", &rows.text())?;
     for cluster in clusters.iter().step_by(bench.programs.len()) {
         profile(
             bench,
@@ -209,7 +186,6 @@ fn compare(
     dataset: &Dataset<'_>,
     clusters: &[Ready<'_>],
     all: &[Side<'_>],
-    rows: &mut Rows,
 ) -> Result<()> {
     let (passes, absent) = (bench.options.passes.get(), without_match(dataset));
     let pages = cost::measure(all, &dataset.literals, passes)?;
@@ -220,7 +196,7 @@ fn compare(
             let (ours, theirs) = (costs[number].total(), costs[reference].total());
             format!("{ours:.2} | {theirs:.2} | {}", ratio(ours, theirs))
         });
-        rows.add(cluster, &cells, &pages[number])?;
+        print_row(cluster, &cells, &pages[number])?;
     }
     Ok(())
 }
@@ -239,30 +215,4 @@ fn profile(bench: &Bench<'_>, dataset: &Dataset<'_>, ready: &Ready<'_>, name: &s
         &without_match(dataset),
         &folder.join(format!("{name}-no-match.data")),
     )
-}
-
-fn marks(table: &str) -> [String; 2] {
-    ["begin", "end"]
-        .map(|side| format!("<!-- {table}, written by `cargo xtask bench scaling`: {side} -->"))
-}
-
-/// Figures of wrong answers are not published.
-fn write(bench: &Bench<'_>, table: &str, text: &str) -> Result<()> {
-    if (bench.options.write || bench.options.rows.is_empty()) && bench.differing.get() == 0 {
-        let [begin, end] = marks(table);
-        write_tables(CLUSTERS, text, (begin.as_str(), end.as_str()))?;
-    }
-    Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_page_has_a_place_for_each_table() {
-        for mark in ["nodes", "repositories", "capacity"].into_iter().flat_map(marks) {
-            assert!(include_str!("../../../docs/cluster-benchmarks.md").contains(&mark), "{mark}");
-        }
-    }
 }
