@@ -34,13 +34,13 @@ pub(crate) fn print_verdict(verdict: &Verdict) {
     );
 }
 
-/// Writes the whole report to `path`, and its summary where the options say.
+/// Writes the whole report to `path`, and its summary where the options say. Returns the summary.
 pub(crate) fn write(
     path: &Path,
     options: &Options,
     entries: &[Entry],
     verdict: &Verdict,
-) -> Result<()> {
+) -> Result<String> {
     let recoveries = statistics::recoveries(entries);
     let summary = head(options, entries, verdict)? + &recovery(&recoveries);
     let details = faults(&recoveries) + &operations(entries);
@@ -54,7 +54,7 @@ pub(crate) fn write(
             fs::write(path, content).with_context(|| format!("cannot write {}", path.display()))?;
         }
     }
-    Ok(())
+    Ok(summary)
 }
 
 fn head(options: &Options, entries: &[Entry], verdict: &Verdict) -> Result<String> {
@@ -86,9 +86,11 @@ fn head(options: &Options, entries: &[Entry], verdict: &Verdict) -> Result<Strin
         "# Chaos report: {copies}\n\n\
          `cargo xtask chaos --seed {seed} --minutes {minutes} --nodes {nodes} --replicas {replicas}{kinds}`, with {SHARDS} shards \
          and a heartbeat timeout of {heartbeat_seconds} s.\n\n\
-         Version {version} on {cores} cores: {faults} faults, {answers} responses, {long_answers} answers of several pages,\n\
-         {greens} green statuses compared with the disks, and **{} violations**. {stepped_back} responses lacked an unacknowledged \
-         commit that an earlier one had.\n\n",
+         Version {version} ran on {cores} cores. The test injected {faults} faults, and found **{} violations**.\n\
+         It checked {answers} answers and {long_answers} long answers of several pages, and compared {greens} green statuses \
+         with the disks.\n\n\
+         In {stepped_back} answers, a new commit was missing although an earlier answer had it. That is allowed until the \
+         server\nreports the commit as indexed.\n\n",
         verdict.violations.len()
     );
     if let Some(missed) = missed_faults(entries) {
@@ -101,7 +103,7 @@ fn head(options: &Options, entries: &[Entry], verdict: &Verdict) -> Result<Strin
 }
 
 /// Returns a sentence that counts the faults whose restore or upload was not seen, if there are any.
-pub(crate) fn missed_faults(entries: &[Entry]) -> Option<String> {
+fn missed_faults(entries: &[Entry]) -> Option<String> {
     let mut kinds: BTreeMap<&str, usize> = BTreeMap::new();
     for entry in entries {
         if let Entry::Fault(fault) = entry
@@ -111,8 +113,12 @@ pub(crate) fn missed_faults(entries: &[Entry]) -> Option<String> {
         }
     }
     let counts = Vec::from_iter(kinds.iter().map(|(kind, count)| format!("{count} of `{kind}`")));
-    (!counts.is_empty())
-        .then(|| format!("Not done, as their operation was not seen: {}.", counts.join(", ")))
+    (!counts.is_empty()).then(|| {
+        format!(
+            "These faults were skipped, because they found no restore or upload to interrupt: {}.",
+            counts.join(", ")
+        )
+    })
 }
 
 fn distribution(of: &[&Recovery], seconds: fn(&Recovery) -> f64) -> Distribution {
@@ -124,7 +130,7 @@ fn recovery(recoveries: &[Recovery]) -> String {
     let (searches, green) =
         (distribution(&all, |one| one.seconds), distribution(&all, |one| one.green));
     format!(
-        "Of {} outages, {} cost no search, and {} made searches incomplete until the test ended them.\n\n\
+        "Of {} outages, {} affected no search, and {} made searches incomplete until the test ended them.\n\n\
          | seconds, without the test's waits | p50 | p95 | max |\n|---|---|---|---|\n\
          | until searches are complete | {:.1} | {:.1} | {:.1} |\n\
          | from an outage's end until green | {:.1} | {:.1} | {:.1} |\n",
@@ -147,7 +153,7 @@ fn faults(recoveries: &[Recovery]) -> String {
     }
     let mut text = String::from(
         "\n## Seconds of recovery\n\n\
-         | fault | outages | cost no search | incomplete until the end | complete: p50 | p95 | max | green: p50 | max \
+         | fault | outages | affected no search | incomplete until the end | complete: p50 | p95 | max | green: p50 | max \
          | searches | incomplete or failed |\n|---|---|---|---|---|---|---|---|---|---|---|\n",
     );
     for (kind, of) in &kinds {

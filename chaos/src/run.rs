@@ -74,10 +74,7 @@ pub(crate) fn run(options: &Options) -> Result<bool> {
     let entries = testbed.history.finish()?;
     let verdict = check::judge(&entries, rules(options.replicas));
     let path = folder.join("report.md");
-    report::write(&path, options, &entries, &verdict)?;
-    if let Some(missed) = report::missed_faults(&entries) {
-        println!("{missed}");
-    }
+    println!("\n{}", report::write(&path, options, &entries, &verdict)?);
     report::print_verdict(&verdict);
     println!("report: {}; history and logs: {}", path.display(), folder.display());
     Ok(verdict.violations.is_empty())
