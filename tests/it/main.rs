@@ -58,6 +58,7 @@ mod local;
 mod long_pipes;
 mod mcp;
 mod mcp_answers;
+mod mcp_excerpts;
 mod mcp_history;
 mod navigation;
 mod odd_names;

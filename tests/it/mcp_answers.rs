@@ -7,14 +7,14 @@ use crate::harness::{Git, Request, Server, ServerOptions};
 use crate::mcp::{Agent, plain};
 
 /// An agent whose server has indexed the repository `owner/shop`.
-struct Shop {
+pub struct Shop {
     agent: Agent,
     server: Server,
     git: Git,
 }
 
 impl Shop {
-    fn with(files: &[(&str, &str)]) -> Self {
+    pub fn with(files: &[(&str, &str)]) -> Self {
         Self::with_settings(files, &[])
     }
 
@@ -26,11 +26,11 @@ impl Shop {
         Self { agent: Agent::over_http(&server, None), server, git }
     }
 
-    fn call(&self, tool: &str, arguments: &Value) -> String {
+    pub fn call(&self, tool: &str, arguments: &Value) -> String {
         self.agent.call(tool, arguments).unwrap()
     }
 
-    fn search(&self, query: &str) -> String {
+    pub fn search(&self, query: &str) -> String {
         self.call("search", &json!({"query": query}))
     }
 
@@ -428,10 +428,9 @@ fn a_file_is_listed_as_its_outline() {
     let class = "class Cart:\n    def add(self):\n        pass\n";
     let shop = Shop::with(&[("lessor.go", LEASE), ("cart.py", class), ("a.txt", "a\nb\n")]);
     let list = |path: &str| shop.call("list", &json!({"path": path}));
-    assert_eq!(list("cart.py"), "owner/shop:cart.py (3 lines)\n1-3 class Cart\n 2-3 add()");
+    assert_eq!(list("cart.py"), "owner/shop:cart.py (3 lines)\n1-3 class Cart\n 2-3 add");
     let go = list("owner/shop:lessor.go");
-    let end =
-        "\n3-5 struct lessor\n7-13 lessor.Revoke()\n15-17 lessor.RevokeAll()\n19 fake.Revoke()";
+    let end = "\n3-5 struct lessor\n7-13 lessor.Revoke\n15-17 lessor.RevokeAll\n19 fake.Revoke";
     assert!(go.ends_with(end), "{go}");
     assert!(list("a.txt").contains("no definitions found"));
 }

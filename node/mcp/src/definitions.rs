@@ -17,7 +17,7 @@ use super::listing::{Listing, View, write};
 use super::query::{filtered, split_name, symbol, tool_query};
 use super::results::{Content, Page, Results};
 use super::rows::{self, indentation, one_line, pieces};
-use super::source::{Definition, Source};
+use super::source::{Definition, Source, is_named_after};
 
 const MAX_NAMES: usize = 10;
 /// Definitions are shown whole if there are at most this many for each name.
@@ -97,8 +97,7 @@ fn is_named(symbol: &Symbol, name: &str) -> bool {
 /// Returns `in Type`, unless the definition's line or its file names the type.
 pub fn container_heading(container: Option<&str>, path: &str, line: &str) -> Option<String> {
     let container = container.filter(|container| !line.contains(*container))?;
-    let stem = path.rsplit('/').next().and_then(|name| name.split('.').next());
-    (stem != Some(container)).then(|| format!("in {}", one_line(container)))
+    (!is_named_after(path, container)).then(|| format!("in {}", one_line(container)))
 }
 
 /// Finds the definitions of comma-separated names. If there are none, tries the names without their qualifiers, and
@@ -199,12 +198,8 @@ pub fn bodies<'a>(
             one.line == line && one.name == symbol.name && one.kind != SymbolKind::Impl
         });
         let (numbers, note) = match index {
-            Some(index)
-                if context == 0
-                    && path.ends_with(".py")
-                    && source.definitions[index].kind.is_callable() =>
-            {
-                printer.with_short_docstring(&source.definitions[index])
+            Some(index) if context == 0 && source.definitions[index].kind.is_callable() => {
+                printer.body(path, &source.definitions[index])
             }
             Some(index) => line_numbers(source, index, context),
             None => (around(line, line, context).collect(), None),
@@ -223,60 +218,49 @@ pub fn enclosing(source: &Source, path: &str, lines: impl Iterator<Item = u32>) 
             printer.add(BTreeSet::from([line]), None, None);
             continue;
         };
-        let (mut numbers, note) = line_numbers(source, index, 0);
-        numbers.insert(line);
         let definition = &source.definitions[index];
-        let container = source.container(definition).map(|one| one.name.as_str());
-        let text = printer.line(definition.line).unwrap_or_default();
-        printer.add(numbers, note, container_heading(container, path, text));
+        let (mut numbers, note) = match printer.body(path, definition) {
+            short if definition.kind.is_callable() && short.0.contains(&line) => short,
+            _ => line_numbers(source, index, 0),
+        };
+        numbers.insert(line);
+        printer.add(numbers, note, printer.heading(path, definition));
     }
-    printer.rows
-}
-
-/// Extends a passage to the whole function around its middle, if that has at most `most` lines. Otherwise the passage
-/// gets the function's name and lines.
-pub fn completed(source: &Source, mut passage: Vec<Row>, most: u32) -> Vec<Row> {
-    let mut numbers = BTreeSet::from_iter(passage.iter().filter_map(|row| row.line));
-    let owners = numbers.iter().skip(numbers.len() / 2).filter_map(|line| source.owner(*line));
-    let function =
-        owners.map(|index| &source.definitions[index]).find(|one| one.kind.is_callable());
-    let Some(function) = function else { return passage };
-    let (first, last) = (*function.extent.start(), *function.extent.end());
-    if numbers.contains(&function.line) && numbers.contains(&last) {
-        return passage;
-    }
-    if last.saturating_sub(first) >= most {
-        let scope = format!("in {} {first}-{last}", source.qualified_name(function));
-        let inner = passage.iter_mut().filter(|row| row.line >= Some(first));
-        inner.for_each(|row| row.scope = Some(scope.clone()));
-        return passage;
-    }
-    numbers.extend(first..=last);
-    let mut printer = Printer::new(source);
-    printer.add(numbers, None, None);
     printer.rows
 }
 
 /// Formats each line of a file at most once, omitting blank lines and the indentation of the enclosing definition.
-struct Printer<'a> {
+pub struct Printer<'a> {
+    source: &'a Source,
     lines: Vec<&'a str>,
     shown: BTreeSet<u32>,
-    rows: Vec<Row>,
+    pub rows: Vec<Row>,
 }
 
 impl<'a> Printer<'a> {
-    fn new(source: &'a Source) -> Self {
-        Self { lines: source.text.lines().collect(), shown: BTreeSet::new(), rows: Vec::new() }
+    pub fn new(source: &'a Source) -> Self {
+        Self {
+            source,
+            lines: source.text.lines().collect(),
+            shown: BTreeSet::new(),
+            rows: Vec::new(),
+        }
     }
 
     fn line(&self, number: u32) -> Option<&'a str> {
         self.lines.get((number as usize).checked_sub(1)?).copied()
     }
 
-    /// Returns the numbers of the lines to show of a Python function, and a remark if some are omitted.
-    fn with_short_docstring(&self, function: &Definition) -> (BTreeSet<u32>, Option<String>) {
+    pub fn heading(&self, path: &str, definition: &Definition) -> Option<String> {
+        let container = self.source.container(definition).map(|one| one.name.as_str());
+        container_heading(container, path, self.line(definition.line).unwrap_or_default())
+    }
+
+    /// Returns the numbers of the lines to show of a function, and a remark if its docstring is cut.
+    pub fn body(&self, path: &str, function: &Definition) -> (BTreeSet<u32>, Option<String>) {
         let all = function.extent.clone();
-        let Some(rest) = self.docstring_rest(function) else { return (all.collect(), None) };
+        let rest = if path.ends_with(".py") { self.docstring_rest(function) } else { None };
+        let Some(rest) = rest else { return (all.collect(), None) };
         let note = format!("(docstring goes on in lines {}-{})", rest.start(), rest.end());
         (all.filter(|line| !rest.contains(line)).collect(), Some(note))
     }
@@ -294,7 +278,7 @@ impl<'a> Printer<'a> {
         is_long.then(|| blank..=closing - 1)
     }
 
-    fn add(&mut self, mut numbers: BTreeSet<u32>, note: Option<String>, scope: Option<String>) {
+    pub fn add(&mut self, mut numbers: BTreeSet<u32>, note: Option<String>, scope: Option<String>) {
         numbers.retain(|line| self.shown.insert(*line));
         let note = note.filter(|_| numbers.len() > 1);
         let numbered = numbers.into_iter().filter_map(|line| Some((line, self.line(line)?)));

@@ -50,6 +50,7 @@ mod outline;
 mod patch;
 mod positions;
 mod query;
+mod question;
 mod references;
 mod results;
 mod rows;

@@ -17,7 +17,8 @@ use super::brevity::{Brevity, FEW_LINES, is_primary};
 use super::cursor::{Cursor, Digest, outdated};
 use super::definitions::{self, Names};
 use super::origins::{self, Described};
-use super::query::known_prefix;
+use super::query::{excludes_tests, known_prefix};
+use super::question::choose;
 use super::references::Uses;
 use super::results::{Content, Results, Section};
 use super::rows::{self, Context, one_line};
@@ -35,8 +36,6 @@ const FEW_MATCHES: usize = 10;
 const MANY_MATCHES: usize = 30;
 /// Maximum number of matching lines shown per generated file.
 const GENERATED_MATCHES: usize = 2;
-/// The best passage for a question is extended to its function if that has at most this many lines.
-const SHORT_FUNCTION: u32 = 40;
 /// Number of top results of `search` whose lines are labelled with their enclosing function.
 const FILES_WITH_SCOPES: usize = 3;
 /// With more results than this, no functions are labelled, since the agent is probably choosing among files.
@@ -185,10 +184,9 @@ impl Listing {
 struct Rank {
     section: Section,
     position: usize,
-    /// Whether it is a passage for a question, of which only the best is shown whole.
-    is_passage: bool,
+    /// Whether it is a passage for a question, other than the best.
     is_further_passage: bool,
-    /// Whether a line of the passage has more words of the question than any line of an earlier one.
+    /// Whether this passage sets a new maximum of question words in one line.
     has_best_line: bool,
     is_secondary: bool,
 }
@@ -207,6 +205,9 @@ struct Layout<'a> {
     /// The most words of a question that one line of the passages so far has.
     most_words: usize,
     has_primary: bool,
+    excludes_tests: bool,
+    /// The rows that replace the passages of the first results.
+    chosen: Vec<Vec<Row>>,
     sources: Sources,
     owners: Vec<String>,
 }
@@ -227,24 +228,72 @@ impl<'a> Layout<'a> {
             has_passage: false,
             most_words: 0,
             has_primary: false,
+            excludes_tests: excludes_tests(&results.query),
+            chosen: Vec::new(),
             sources: Sources::default(),
             owners: Vec::new(),
         }
     }
 
+    /// With `patterntype:question`, every passage is shown as the server sent it.
+    fn shortens_passages(&self) -> bool {
+        !self.query.is_question() && !matches!(self.view, View::Paths)
+    }
+
+    async fn answer_question(
+        &mut self,
+        api: &impl Api,
+        results: &mut Results,
+        answer: &mut Answer,
+    ) -> Result<(), Failure> {
+        if let Some(files) = results.leading_passages().filter(|_| self.shortens_passages()) {
+            let is_whole = matches!(self.view, View::Enclosing(_));
+            self.chosen = choose(api, &self.query, files, is_whole, answer).await?;
+            let count = files.len() as u64;
+            results.total.value = count;
+        }
+        Ok(())
+    }
+
+    /// Returns a Rust file without the matches in its tests, if it has some. The server knows tests only by their paths.
+    async fn without_tests(
+        &mut self,
+        api: &impl Api,
+        result: &FoundResult,
+        answer: &mut Answer,
+    ) -> Option<FoundResult> {
+        let applies = self.excludes_tests
+            && result.path.ends_with(".rs")
+            && result.change.is_none()
+            && result.origin.copies.is_none()
+            && !result.chunks.is_empty()
+            && self.files.is_some_and(|files| files <= MAX_FILES_FOR_SCOPES);
+        if !applies {
+            return None;
+        }
+        let source = self.sources.read(api, result, answer).await?;
+        let mut ranges = result.chunks.iter().flat_map(|chunk| &chunk.ranges);
+        ranges.find(|range| source.is_test(range.start.line))?;
+        answer.note("`-is:test` hides matches in inline tests".to_owned());
+        let mut kept = result.clone();
+        kept.chunks.retain_mut(|chunk| {
+            chunk.ranges.retain(|range| !source.is_test(range.start.line));
+            chunk.symbols.retain(|symbol| !source.is_test(symbol.range.start.line));
+            !chunk.ranges.is_empty()
+        });
+        Some(kept)
+    }
+
     /// Call this for every result, also for those that a cursor skips.
     fn rank(&mut self, result: &SearchResult, section: Section, position: usize) -> Rank {
-        // With `patterntype:question`, every passage is shown whole.
-        let is_passage = section == Section::Related
-            && !self.query.is_question()
-            && !matches!(self.view, View::Paths);
+        let is_passage = section == Section::Related && self.shortens_passages();
         let is_further_passage = is_passage && std::mem::replace(&mut self.has_passage, true);
         let is_secondary = self.has_primary && !is_primary(&result.path);
         self.has_primary |= is_primary(&result.path);
         let words = if is_passage { most_words(result) } else { 0 };
         let has_best_line = words > self.most_words;
         self.most_words = self.most_words.max(words);
-        Rank { section, position, has_best_line, is_passage, is_further_passage, is_secondary }
+        Rank { section, position, has_best_line, is_further_passage, is_secondary }
     }
 
     async fn group(
@@ -254,21 +303,22 @@ impl<'a> Layout<'a> {
         rank: Rank,
         answer: &mut Answer,
     ) -> Option<Group<Vec<Row>>> {
-        let found = (result, rank.section, self.context);
-        let mut group =
-            self.view.group(api, found, self.has_words, &mut self.sources, answer).await?;
+        if let Some(rows) = self.chosen.get_mut(rank.position) {
+            return Some(Group { title: rows::title(result), rows: std::mem::take(rows) });
+        }
+        let kept = match rank.section {
+            Section::Main => self.without_tests(api, result, answer).await,
+            _ => None,
+        };
+        if kept.as_ref().is_some_and(|kept| kept.chunks.is_empty() && !kept.ranges_cut) {
+            return None;
+        }
+        let found = (kept.as_ref().unwrap_or(result), rank.section, self.context);
+        let group = self.view.group(api, found, self.has_words, &mut self.sources, answer).await?;
         if rank.is_further_passage {
             let Group { title, rows } = best_line(result, group);
             let is_shown = rank.has_best_line && !rank.is_secondary;
             return Some(Group { title, rows: if is_shown { rows } else { Vec::new() } });
-        }
-        if rank.is_passage
-            && rank.position == 0
-            && let Some(source) = self.sources.read(api, result, answer).await
-        {
-            let most =
-                if matches!(self.view, View::Enclosing(_)) { u32::MAX } else { SHORT_FUNCTION };
-            group.rows = definitions::completed(&source, group.rows, most);
         }
         Some(if self.files == Some(1) { with_message(result, group) } else { group })
     }
@@ -309,7 +359,6 @@ impl<'a> Layout<'a> {
     ) {
         let is_wanted = match rank.position {
             _ if rank.is_further_passage => false,
-            0 if rank.is_passage => false,
             0 if self.brevity == Brevity::Keywords && self.shows_matches(rank) => true,
             position => self.view.names_scopes(rank.section, position, self.files),
         };
@@ -319,13 +368,15 @@ impl<'a> Layout<'a> {
         }
         let Some(source) = self.sources.read(api, result, answer).await else { return };
         for row in rows {
-            row.scope = row.line.and_then(|line| source.scope(line, &shown));
+            row.scope = row.line.and_then(|line| source.scope(&result.path, line, &shown));
         }
         if matches!(self.view, View::Matches { with_owners: true, .. })
             && rank.section != Section::Related
         {
             let matches = result.chunks.iter().flat_map(|chunk| &chunk.ranges);
-            let found = matches.filter_map(|range| source.owner(range.start.line));
+            let lines = matches.map(|range| range.start.line);
+            let lines = lines.filter(|line| !(self.excludes_tests && source.is_test(*line)));
+            let found = lines.filter_map(|line| source.owner(line));
             self.owners.extend(found.map(|index| source.definitions[index].name.clone()));
         }
     }
@@ -340,6 +391,7 @@ pub async fn write(
 ) -> Result<Listing, Failure> {
     let is_brief = from.map_or(answer.may_be_brief, |from| from.is_brief);
     let mut layout = Layout::new(view, &results, is_brief);
+    layout.answer_question(api, &mut results, &mut answer).await?;
     let (context, brevity) = (layout.context, layout.brevity);
     let (is_first_answer, from) = (from.is_none(), from.unwrap_or_default());
     let mut digest = Digest::default().with(&[results.query.text(), &context.to_string()]);

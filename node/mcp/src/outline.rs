@@ -40,7 +40,8 @@ pub async fn outline(
     write_group(answer, group, version.with(&["outline"]), from, shown)
 }
 
-/// Returns `FIRST-LAST NAME` for each definition except fields, indented below its container.
+/// Returns `FIRST-LAST NAME` for each function, and `FIRST-LAST KIND NAME` for other definitions except fields. Each is
+/// indented below its container.
 fn rows(source: &Source) -> Vec<String> {
     let container = |one: &Definition| source.definitions.get(one.container?);
     let functions = source.definitions.iter().filter(|one| one.kind.is_callable());
@@ -63,7 +64,7 @@ fn rows(source: &Source) -> Vec<String> {
         let (first, last) = (one.extent.start(), one.extent.end());
         let lines = if first == last { first.to_string() } else { format!("{first}-{last}") };
         rows.push(match one.kind.is_callable() {
-            true => format!("{indent}{lines} {name}()"),
+            true => format!("{indent}{lines} {name}"),
             false => format!("{indent}{lines} {} {name}", one.kind.as_str()),
         });
     }

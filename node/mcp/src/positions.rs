@@ -1,5 +1,6 @@
 //! The tools `definitions` and `references` for the name at a position, and the implementations of a name.
 
+use aeterna_index::languages::is_test;
 use aeterna_index::symbols::SymbolKind;
 use aeterna_node_api::navigation::{
     Confidence, DEFAULT_FILES, Lookup, Navigation, Place, PositionParameters,
@@ -12,7 +13,7 @@ use super::correct::first_page;
 use super::cursor::{Cursor, Digest, outdated};
 use super::definitions::{Names, container_heading, exact_query, split_list};
 use super::locate::{guess, locate};
-use super::query::{filtered, known_prefix, split_name, tool_query};
+use super::query::{excludes_tests, filtered, known_prefix, split_name, tool_query};
 use super::results::Content;
 use super::rows::{one_line, pieces};
 use super::source::Sources;
@@ -41,6 +42,8 @@ pub async fn at(
     from: Option<Cursor>,
 ) -> Result<String, Failure> {
     let candidates = positions(api, arguments, &mut answer).await?;
+    let filter = tool_query(arguments.text("filter").unwrap_or_default());
+    let prefix = known_prefix(&filter).unwrap_or_default();
     let (mut chosen, mut implementations) = (0, None);
     if arguments.wants_implementations() {
         let mut found = Vec::new();
@@ -51,7 +54,10 @@ pub async fn at(
                 break;
             }
         }
-        keep_to_repository(&mut found, &candidates[chosen], arguments, &mut answer);
+        if excludes_tests(&filter) {
+            found.retain(|place| !is_test(place.path.as_bytes()));
+        }
+        keep_to_repository(&mut found, &candidates[chosen].repo, &prefix, &mut answer);
         implementations = Some(found);
     }
     let position = &candidates[chosen];
@@ -80,7 +86,10 @@ pub async fn at(
     let mut sources = Sources::default();
     for (index, part) in parts.iter().enumerate().skip(from.results) {
         let skipped = if index == from.results { from.rows } else { 0 };
-        let group = group(api, part, &mut sources, &mut answer).await;
+        let mut group = group(api, part, &mut sources, &mut answer).await;
+        if let Some(path) = group.title.strip_prefix(&prefix) {
+            group.title = path.to_owned();
+        }
         if let Some(rows) = answer.add(group, skipped) {
             let next = Cursor { results: index, rows, digest, ..Cursor::default() };
             return Ok(answer.cut("There are more", next));
@@ -110,20 +119,11 @@ async fn find(
 }
 
 /// Leaves out the implementations in other repositories if the filter names that of the definition, and it has some.
-fn keep_to_repository(
-    found: &mut Vec<Place>,
-    definition: &PositionParameters,
-    arguments: &Arguments,
-    answer: &mut Answer,
-) {
-    let PositionParameters { repo, path, line, .. } = definition;
-    let named = arguments.text("filter").and_then(|filter| known_prefix(&tool_query(filter)));
-    let others = found.iter().filter(|place| place.repository != *repo).count();
-    if named == Some(format!("{repo}:")) && (1..found.len()).contains(&others) {
-        found.retain(|place| place.repository == *repo);
-        answer.note(format!(
-            "{others} more in other repositories: replace `filter` with `at` {repo}:{path}:{line}"
-        ));
+fn keep_to_repository(found: &mut Vec<Place>, repository: &str, prefix: &str, answer: &mut Answer) {
+    let others = found.iter().filter(|place| place.repository != repository).count();
+    if prefix.strip_suffix(':') == Some(repository) && (1..found.len()).contains(&others) {
+        found.retain(|place| place.repository == repository);
+        answer.note(format!("{others} more in other repositories: replace `filter` with `at`"));
     }
 }
 
@@ -161,6 +161,9 @@ async fn of_definitions(
         Vec::from_iter(all.flat_map(|file| names.symbols(file).map(move |one| (file, one))));
     // Constructors are named like their type.
     all.retain(|(_, symbol)| symbol.kind != SymbolKind::Constructor.as_str());
+    if all.iter().any(|one| SymbolKind::from_name(&one.1.kind).is_some_and(SymbolKind::is_type)) {
+        all.retain(|one| one.1.kind != SymbolKind::Field.as_str());
+    }
     if all.is_empty() {
         let gaps = page.found.skipped.iter().map(|gap| format!("; {}", gap.sentence()));
         let hints = page.found.alerts.iter().filter(|alert| alert.code == NOT_SIGNED_IN);
@@ -272,7 +275,8 @@ async fn group(
     if let AnswerItem::Uses(places) = part {
         let shown = places.iter().map(|place| place.line).collect();
         for place in places {
-            let scope = source.as_ref().and_then(|source| source.scope(place.line, &shown));
+            let scope =
+                source.as_ref().and_then(|source| source.scope(&place.path, place.line, &shown));
             let around = with_context(place).filter(|row| {
                 row.line.is_some_and(|line| line == place.line || !shown.contains(&line))
             });

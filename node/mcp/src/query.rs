@@ -1,7 +1,7 @@
 //! Builds and inspects the queries that the tools send.
 
 use aeterna_query::regex::escaped;
-use aeterna_query::tree::{Matcher, Node, ResultType, Scope};
+use aeterna_query::tree::{Filter, Matcher, Node, ResultType, Scope};
 use aeterna_query::{About, AnyLanguage, ConditionOn, Qualifier, Query, simplify};
 
 use super::api::Failure;
@@ -24,6 +24,15 @@ pub fn lists_files(query: &Query) -> bool {
         && query.options().is_some_and(|options| {
             options.result_type == ResultType::File && options.select.is_none()
         })
+}
+
+/// Whether `-is:test` holds for the whole query.
+pub fn excludes_tests(query: &Query) -> bool {
+    let exclusion = Node::Not(Box::new(Node::Filter(Filter::Test)));
+    match simplified(query) {
+        Some(Node::And(all)) => all.contains(&exclusion),
+        other => other == Some(exclusion),
+    }
 }
 
 pub fn selects(query: &Query) -> bool {

@@ -264,12 +264,7 @@ impl Results {
     ) -> Result<Self, Failure> {
         let mut lines = std::mem::take(&mut page.found.related);
         if kind != PastedKind::Frames {
-            // A report may lead to several functions of one file.
-            let mut files = HashSet::new();
-            lines.retain(|one| {
-                files.insert((one.repository.clone(), one.path.clone()));
-                files.len() <= MAX_PASTED
-            });
+            lines.truncate(MAX_PASTED);
         }
         let query = page.query.clone();
         if page.found.next_cursor.is_some() {
@@ -307,6 +302,13 @@ impl Results {
     pub fn append_related(&mut self, page: Page, answer: &mut Answer) {
         self.total.value += page.found.related.len() as u64;
         self.push(Section::Related, page, answer);
+    }
+
+    /// Returns the files with passages for a question, if no other results precede them.
+    pub fn leading_passages(&mut self) -> Option<&mut VecDeque<FoundResult>> {
+        let mut queues = self.queues.iter_mut();
+        let first = queues.find(|one| !one.results.is_empty() || one.next_page.is_some())?;
+        (first.section == Section::Related).then_some(&mut first.results)
     }
 
     /// Returns the generated files that match, unless no others do.

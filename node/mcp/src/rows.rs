@@ -144,7 +144,7 @@ pub fn indentation<'a>(lines: impl Iterator<Item = &'a str>) -> usize {
     lines.filter(|line| !line.trim().is_empty()).map(indent).min().unwrap_or(0)
 }
 
-fn title(result: &SearchResult) -> String {
+pub fn title(result: &SearchResult) -> String {
     let path = one_line(&result.path);
     let name = match path.is_empty() {
         true => result.repository.clone(),

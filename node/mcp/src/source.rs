@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 
 use aeterna_index::languages::Language;
 use aeterna_index::symbols::{Extractor, Limits, SymbolKind};
@@ -35,6 +36,8 @@ pub struct Definition {
 pub struct Source {
     pub text: String,
     pub definitions: Vec<Definition>,
+    /// The lines of tests and their modules, which Rust keeps beside the code.
+    tests: Vec<RangeInclusive<u32>>,
 }
 
 impl Source {
@@ -60,19 +63,35 @@ impl Source {
                 extent: line(symbol.extent.start)..=line(symbol.extent.end.saturating_sub(1)),
             }
         });
-        Ok(Self { definitions: definitions.collect(), text })
+        let (definitions, lines) = (Vec::from_iter(definitions), Vec::from_iter(text.lines()));
+        let tests = definitions.iter().filter(|one| has_test_attribute(&lines, one));
+        let tests = tests.map(|one| one.extent.clone()).collect();
+        Ok(Self { text, definitions, tests })
+    }
+
+    pub fn is_test(&self, line: u32) -> bool {
+        self.tests.iter().any(|test| test.contains(&line))
     }
 
     /// Returns the heading for a line, such as `in Parser.next 40-62`. Returns `None` if all lines from the
-    /// definition's name to this line are already shown.
-    pub fn scope(&self, line: u32, shown: &HashSet<u32>) -> Option<String> {
+    /// definition's name to this line are already shown. A type that the file is named after is left out.
+    pub fn scope(&self, path: &str, line: u32, shown: &HashSet<u32>) -> Option<String> {
         let (_, inner) = self.innermost(line, |one| one.extent.start() < one.extent.end())?;
         let mut between = inner.line.min(line)..=inner.line.max(line);
-        if between.all(|other| shown.contains(&other)) {
+        let is_obvious = |one: &Definition| {
+            one.kind.is_type() && one.kind != SymbolKind::Impl && is_named_after(path, &one.name)
+        };
+        if is_obvious(inner) || between.all(|other| shown.contains(&other)) {
             return None;
         }
-        let (first, last) = (inner.extent.start(), inner.extent.end());
-        Some(format!("in {} {first}-{last}", self.qualified_name(inner)))
+        let container = inner.container.filter(|_| !self.container(inner).is_some_and(is_obvious));
+        Some(format!("in {}", self.place(&Definition { container, ..inner.clone() })))
+    }
+
+    /// Returns the name and the lines of a definition, such as `Parser.next 40-62`.
+    pub fn place(&self, definition: &Definition) -> String {
+        let (first, last) = (definition.extent.start(), definition.extent.end());
+        format!("{} {first}-{last}", self.qualified_name(definition))
     }
 
     /// Returns the index of the definition that a line belongs to.
@@ -103,6 +122,21 @@ impl Source {
     }
 }
 
+pub fn is_named_after(path: &str, name: &str) -> bool {
+    path.rsplit('/').next().and_then(|file| file.split('.').next()) == Some(name)
+}
+
+fn has_test_attribute(lines: &[&str], definition: &Definition) -> bool {
+    let above = lines.get(..(definition.line as usize).saturating_sub(1)).unwrap_or_default();
+    let mut attributes =
+        above.iter().rev().map_while(|line| line.trim().strip_prefix("#[")?.strip_suffix(']'));
+    attributes.any(|attribute| {
+        let name = attribute.split('(').next().unwrap_or_default();
+        name.rsplit(':').next() == Some("test")
+            || ["cfg(test)", "cfg(all(test,"].iter().any(|start| attribute.starts_with(start))
+    })
+}
+
 fn is_module(definition: &Definition) -> bool {
     matches!(definition.kind, SymbolKind::Module | SymbolKind::Namespace)
 }
@@ -110,6 +144,8 @@ fn is_module(definition: &Definition) -> bool {
 #[derive(Debug, Default)]
 pub struct Sources {
     read: usize,
+    /// The last file with its repository, path and revision, since several steps may need it.
+    last: Option<([String; 3], Arc<Source>)>,
 }
 
 impl Sources {
@@ -120,7 +156,7 @@ impl Sources {
         api: &impl Api,
         result: &FoundResult,
         answer: &mut Answer,
-    ) -> Option<Source> {
+    ) -> Option<Arc<Source>> {
         if result.page.is_some() || result.path_base64.is_some() {
             return None;
         }
@@ -134,7 +170,7 @@ impl Sources {
         api: &impl Api,
         place: &Place,
         answer: &mut Answer,
-    ) -> Option<Source> {
+    ) -> Option<Arc<Source>> {
         let file = [&place.repository, &place.path, &place.commit];
         self.of_file(api, file, place.language.as_deref(), answer).await
     }
@@ -145,17 +181,22 @@ impl Sources {
         file: [&String; 3],
         language: Option<&str>,
         answer: &mut Answer,
-    ) -> Option<Source> {
+    ) -> Option<Arc<Source>> {
         let language = language.and_then(Language::from_name);
         let language = language.filter(|language| Extractor::supports(*language))?;
+        let file = file.map(String::clone);
+        if let Some((_, source)) = self.last.as_ref().filter(|last| last.0 == file) {
+            return Some(Arc::clone(source));
+        }
         if self.read == MAX_FILES {
             answer.note(format!("functions are named in the first {MAX_FILES} files only"));
             return None;
         }
         self.read += 1;
-        let [repository, path, commit] = file.map(String::clone);
+        let [repository, path, commit] = file.clone();
         let location = Location { repository, path: path.clone(), revision: Some(commit) };
-        let source = fetch(api, location, language).await;
+        let source = fetch(api, location, language).await.map(Arc::new);
+        self.last = source.as_ref().ok().map(|source| (file, Arc::clone(source)));
         let path = one_line(&path);
         source.map_err(|error| answer.note(format!("no functions shown for {path}: {error}"))).ok()
     }
@@ -174,7 +215,7 @@ mod tests {
         let text =
             "use a;\nstruct A {\n    x: u8,\n}\nimpl A {\n    fn b() {\n        c();\n    }\n}\n";
         let source = Source::parse(Language::from_name("Rust").unwrap(), text.to_owned()).unwrap();
-        let scopes = [1, 3, 6, 7].map(|line| source.scope(line, &HashSet::from([line])));
+        let scopes = [1, 3, 6, 7].map(|line| source.scope("a.rs", line, &HashSet::from([line])));
         let scopes = scopes.each_ref().map(Option::as_deref);
         assert_eq!(scopes, [None, Some("in A 2-4"), None, Some("in A.b 6-8")]);
     }

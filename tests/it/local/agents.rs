@@ -32,7 +32,8 @@ fn an_absolute_path_chooses_the_worktree_in_every_tool() {
             assert_eq!(read_main(), format!("Worktree {}\n{unchanged}", root.display()));
             let answer = agent.call(tool, &arguments).unwrap();
             let is_named = answer.starts_with(&format!("Worktree {tree}\n"));
-            assert!(is_named && answer.contains("fresh()"), "{tool}: {answer}");
+            let fresh = if tool == "list" { "1-2 fresh" } else { "fresh()" };
+            assert!(is_named && answer.contains(fresh), "{tool}: {answer}");
         }
         let relative = || agent.call("read", &json!({"file": "src/tax.py"})).unwrap();
         assert!(relative().contains("fresh()"));

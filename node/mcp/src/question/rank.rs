@@ -1,0 +1,209 @@
+//! Ranks functions and constants by BM25 for the words of a question. Rarity is measured among them, so the words that
+//! have led to their files count little.
+
+use std::cmp::Reverse;
+use std::ops::RangeInclusive;
+
+use aeterna_index::search::{is_stop_word, stemmed_parts};
+use aeterna_index::symbols::SymbolKind;
+use aeterna_node_api::search::SearchResult;
+
+use crate::query::is_word_character;
+use crate::source::{Definition, Source};
+
+const MAX_TERMS: usize = 24;
+/// A longer constant is a table or an object with methods.
+const MAX_VALUE_LINES: usize = 20;
+/// BM25's *k1* and *b*, and the length of a usual function in bytes.
+const SATURATION: f32 = 1.2;
+const LENGTH: f32 = 0.75;
+const USUAL_BYTES: f32 = 600.0;
+/// Weight of a line of comment, and of a word of the definition's name.
+const IN_COMMENT: f32 = 0.5;
+const IN_NAME: f32 = 3.0;
+/// Bonus for a name that has only words of the question.
+const WHOLE_NAME: f32 = 0.5;
+/// Bonus for the definition with the server's passage.
+const PASSAGE: f32 = 0.2;
+/// Exponent of the number of branches, which count up to a limit. Accessors have the words too, but decide nothing.
+const BRANCHING: f32 = 0.2;
+const MANY_BRANCHES: usize = 10;
+const BRANCHES: [&str; 8] = ["case", "elif", "for", "if", "match", "unless", "when", "while"];
+/// Factor for a constructor, whose name and parameters repeat those of its type.
+const CONSTRUCTOR: f32 = 0.5;
+/// Exponent of the file's score.
+const FILE: f32 = 0.4;
+
+/// Returns the stems of a question's words.
+pub fn terms(question: &str) -> Vec<String> {
+    let mut terms = Vec::new();
+    for (part, stem) in parts(question) {
+        if !is_stop_word(part) && !terms.contains(&stem) && terms.len() < MAX_TERMS {
+            terms.push(stem);
+        }
+    }
+    terms
+}
+
+fn parts(text: &str) -> impl Iterator<Item = (&str, String)> {
+    text.split(|c| !is_word_character(c)).filter(|word| !word.is_empty()).flat_map(stemmed_parts)
+}
+
+/// Returns the index of the term of each occurrence.
+fn occurrences(text: &str, terms: &[String]) -> Vec<usize> {
+    parts(text).filter_map(|part| terms.iter().position(|term| *term == part.1)).collect()
+}
+
+struct Line<'a> {
+    number: u32,
+    text: &'a str,
+    is_comment: bool,
+    terms: Vec<usize>,
+}
+
+impl Line<'_> {
+    fn weight(&self) -> f32 {
+        if self.is_comment { IN_COMMENT } else { 1.0 }
+    }
+
+    fn is_branch(&self) -> bool {
+        !self.is_comment && self.text.split([' ', '(']).any(|word| BRANCHES.contains(&word))
+    }
+}
+
+pub struct File<'a> {
+    /// Index among the server's results.
+    pub position: usize,
+    pub result: &'a SearchResult,
+    pub source: &'a Source,
+    lines: Vec<Line<'a>>,
+    passage: RangeInclusive<u32>,
+}
+
+impl<'a> File<'a> {
+    pub fn new(
+        position: usize,
+        result: &'a SearchResult,
+        source: &'a Source,
+        terms: &[String],
+    ) -> Self {
+        const QUOTES: &str = "\"\"\"";
+        let (mut lines, mut is_in_docstring) = (Vec::new(), false);
+        for (number, text) in (1..).zip(source.text.lines().map(str::trim)) {
+            let is_comment = is_in_docstring
+                || text == "*"
+                || ["//", "/*", "* ", "*/", "#", "@", QUOTES].iter().any(|it| text.starts_with(it));
+            is_in_docstring ^= text.matches(QUOTES).count() == 1;
+            lines.push(Line { number, text, is_comment, terms: occurrences(text, terms) });
+        }
+        let first = result.chunks.first().map_or(1, |chunk| chunk.start.line);
+        let count = result.chunks.first().map_or(0, |chunk| chunk.content.lines().skip(1).count());
+        Self { position, result, source, lines, passage: first..=first + count as u32 }
+    }
+
+    fn line(&self, number: u32) -> Option<&Line<'a>> {
+        self.lines.get((number as usize).checked_sub(1)?)
+    }
+
+    /// Returns the length of a line without its indentation.
+    pub fn bytes(&self, number: u32) -> usize {
+        self.line(number).map_or(0, |line| line.text.len())
+    }
+
+    /// Returns the lines of the server's passage if it is no candidate, such as a type or the file's first comment.
+    pub fn passage_outside_functions(&self) -> Option<String> {
+        let (first, last) = (self.passage.start(), self.passage.end());
+        let mut functions = self.source.definitions.iter().filter(|one| is_function(one));
+        let overlaps = functions.any(|one| one.extent.start() <= last && first <= one.extent.end());
+        (!overlaps).then(|| format!("lines {first}-{last}"))
+    }
+
+    fn is_value(&self, definition: &Definition) -> bool {
+        matches!(definition.kind, SymbolKind::Constant | SymbolKind::Variable | SymbolKind::Field)
+            && definition.extent.clone().count() <= MAX_VALUE_LINES
+            && self.line(definition.line).is_some_and(|line| line.text.contains('='))
+            && !self.source.container(definition).is_some_and(is_function)
+    }
+
+    /// Each line counts for its innermost definition, and a comment for the definition below it.
+    fn candidates(&'a self, wants_tests: bool) -> Vec<Candidate<'a>> {
+        let mut all = Vec::from_iter(&self.source.definitions);
+        all.retain(|one| is_function(one) || self.is_value(one));
+        all.retain(|one| wants_tests || !self.source.is_test(one.line));
+        all.sort_by_key(|one| Reverse(one.extent.start()));
+        let (mut is_taken, mut candidates) = (vec![false; self.lines.len() + 1], Vec::new());
+        for definition in all {
+            let above = (1..*definition.extent.start()).rev().map_while(|at| self.line(at));
+            let own = definition.extent.clone().map_while(|at| self.line(at));
+            let mut lines = Vec::from_iter(above.take_while(|line| line.is_comment).chain(own));
+            lines.retain(|line| !std::mem::replace(&mut is_taken[line.number as usize], true));
+            candidates.push(Candidate {
+                file: self,
+                definition,
+                is_function: is_function(definition),
+                lines,
+                score: 0.0,
+                best_line: definition.line,
+            });
+        }
+        candidates.reverse();
+        candidates
+    }
+}
+
+fn is_function(definition: &Definition) -> bool {
+    definition.kind.is_callable() || definition.kind == SymbolKind::Macro
+}
+
+pub struct Candidate<'a> {
+    pub file: &'a File<'a>,
+    pub definition: &'a Definition,
+    pub is_function: bool,
+    pub score: f32,
+    /// The line below the name with the rarest terms.
+    pub best_line: u32,
+    lines: Vec<&'a Line<'a>>,
+}
+
+impl Candidate<'_> {
+    fn weigh(&mut self, terms: &[String], rarities: &[f32]) {
+        let Definition { name, kind, line: head, .. } = self.definition;
+        let (mut counts, mut bytes, mut most) = (vec![0f32; terms.len()], 0f32, 0f32);
+        for line in &self.lines {
+            line.terms.iter().for_each(|term| counts[*term] += line.weight());
+            bytes += line.weight() * line.text.len() as f32;
+            let present = (0..terms.len()).filter(|term| line.terms.contains(term));
+            let worth = line.weight() * present.map(|term| rarities[term]).sum::<f32>();
+            if worth > most && line.number > *head {
+                (most, self.best_line) = (worth, line.number);
+            }
+        }
+        let in_name = occurrences(name, terms);
+        in_name.iter().for_each(|term| counts[*term] += IN_NAME);
+        let half = SATURATION * (1.0 - LENGTH + LENGTH * bytes / USUAL_BYTES);
+        let of_term = |term: usize| rarities[term] * counts[term] / (counts[term] + half);
+        let branches = self.lines.iter().filter(|line| line.is_branch()).take(MANY_BRANCHES);
+        let middle = self.file.passage.start().midpoint(*self.file.passage.end());
+        let has_passage = self.lines.iter().any(|line| line.number == middle);
+        self.score = (0..terms.len()).map(of_term).sum::<f32>()
+            * (1.0 + WHOLE_NAME * in_name.len() as f32 / parts(name).count().max(1) as f32)
+            * (1.0 + branches.count() as f32).powf(BRANCHING)
+            * (1.0 + PASSAGE * f32::from(has_passage))
+            * self.file.result.score.powf(FILE)
+            * if *kind == SymbolKind::Constructor { CONSTRUCTOR } else { 1.0 };
+    }
+}
+
+/// Returns the definitions that have a term, the best first.
+pub fn rank<'a>(files: &'a [File<'a>], terms: &[String]) -> Vec<Candidate<'a>> {
+    let wants_tests = terms.iter().any(|term| term == "test");
+    let mut all = Vec::from_iter(files.iter().flat_map(|file| file.candidates(wants_tests)));
+    let rarities = Vec::from_iter((0..terms.len()).map(|term| {
+        let having = all.iter().filter(|one| one.lines.iter().any(|it| it.terms.contains(&term)));
+        ((all.len() as f32 + 1.0) / (having.count() as f32 + 0.5)).ln()
+    }));
+    all.iter_mut().for_each(|one| one.weigh(terms, &rarities));
+    all.retain(|one| one.score > 0.0);
+    all.sort_by(|a, b| b.score.total_cmp(&a.score));
+    all
+}
