@@ -303,7 +303,7 @@ fn src_search_is_answered_in_graphql() {
     assert!(other["errors"][0]["message"].is_string() && other["data"].is_null(), "{other}");
 }
 
-fn text(pattern: &str) -> Q {
+pub fn text(pattern: &str) -> Q {
     let pattern = pattern.to_owned();
     Q { query: Some(Query::Substring(Substring { pattern, ..Substring::default() })) }
 }

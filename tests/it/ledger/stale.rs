@@ -1,7 +1,12 @@
 //! Tests of how commands, pages and the APIs of other tools name stale and missing repositories.
 
+use aeterna_proto::zoekt::webserver_service_client::WebserverServiceClient;
+use aeterna_proto::zoekt::{SearchRequest, StreamSearchRequest};
 use serde_json::json;
+use tokio::runtime::Runtime;
+use tonic::transport::Endpoint;
 
+use crate::clients;
 use crate::credentials::PLAIN;
 use crate::forges::{Forge, soon, succeeded};
 use crate::harness::{Server, ServerOptions};
@@ -22,12 +27,32 @@ fn start() -> (Forge, Server) {
     (forge, server)
 }
 
+/// Returns the notes of Zoekt's `Search` and `StreamSearch`.
+fn grpc_notes(server: &Server) -> [Option<String>; 2] {
+    Runtime::new().unwrap().block_on(async {
+        let channel = Endpoint::from_shared(server.url()).unwrap().connect().await.unwrap();
+        let mut client = WebserverServiceClient::new(channel);
+        let request = SearchRequest { query: Some(clients::text("plan")), opts: None };
+        let (headers, whole, _) = client.search(request.clone()).await.unwrap().into_parts();
+        let request = StreamSearchRequest { request: Some(request) };
+        let (mut stream, mut files) =
+            (client.stream_search(request).await.unwrap().into_inner(), 0);
+        while let Some(message) = stream.message().await.unwrap() {
+            files += message.response_chunk.unwrap().files.len();
+        }
+        assert!(files > 0 && files == whole.files.len());
+        [headers, stream.trailers().await.unwrap().unwrap_or_default()]
+            .map(|all| all.get("aeterna-stale").map(|note| note.to_str().unwrap().to_owned()))
+    })
+}
+
 #[test]
 fn a_repository_is_stale_until_it_is_fetched_or_unfollowed() {
     const NOTE: &str = "acme/app (updates have failed for ";
     let (forge, server) = start();
     let gate = || server.cli(&["search", "--require-complete", "\"forbidden\""]).code;
     assert_eq!(gate(), 1);
+    assert_eq!(grpc_notes(&server), [None, None]);
     forge.host.cut(true);
     assert_ne!(server.cli(&["repo", "sync", "acme/app", "--wait"]).code, 0);
     soon("the gate fails", || gate() == 2);
@@ -42,6 +67,10 @@ fn a_repository_is_stale_until_it_is_fetched_or_unfollowed() {
         assert!(text.contains(NOTE), "{target}: {text}");
     }
     assert!(server.post("/api/search", &json!({"Q": "plan"})).text().contains(NOTE));
+    assert_eq!(
+        grpc_notes(&server).map(|note| note.is_some_and(|note| note.contains(NOTE))),
+        [true; 2]
+    );
     succeeded(&server.cli(&["alert", "add", "plans", "plan"]));
     assert!(server.cli(&["alert", "events", "plans"]).stderr.contains(NOTE));
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aeterna_node_interop_zoekt::ZoektOptions;
+use aeterna_node_interop_zoekt::{ZoektOptions, ZoektReply};
 use aeterna_node_request::access::Authorized;
 use aeterna_node_request::in_process::{InProcess, Routes};
 use aeterna_node_request::problem::Problem;
@@ -19,6 +19,7 @@ use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::response::Response;
 use futures_util::stream::BoxStream;
+use tonic::metadata::{AsciiMetadataValue, MetadataMap};
 use tonic::{Code, Status};
 use tower::ServiceExt;
 
@@ -66,13 +67,9 @@ impl Requester {
         let options = ZoektOptions::from(request.opts.unwrap_or_default());
         let query = self.query(request.query).await.map_err(|problem| status(&problem))?;
         let reply = answer(self, query, options).await.map_err(|problem| status(&problem))?;
-        // Zoekt's messages have no field for text.
-        let stale =
-            reply.stale().and_then(|text| tonic::metadata::AsciiMetadataValue::try_from(text).ok());
+        let metadata = notes(&reply);
         let mut response = tonic::Response::new(SearchResponse::from(reply));
-        if let Some(stale) = stale {
-            response.metadata_mut().insert("aeterna-stale", stale);
-        }
+        *response.metadata_mut() = metadata;
         Ok(response)
     }
 }
@@ -118,6 +115,17 @@ impl WebserverService for Requester {
             Err(problem) => Err(status(&problem)),
         }
     }
+}
+
+/// Returns the note on stale repositories as metadata, because Zoekt's messages have no field for text.
+pub(super) fn notes(reply: &ZoektReply) -> MetadataMap {
+    let mut metadata = MetadataMap::new();
+    // A name may have any letter, but gRPC allows only ASCII here.
+    let stale = reply.stale().map(|text| text.replace(|c: char| !c.is_ascii(), "?"));
+    if let Some(stale) = stale.and_then(|text| AsciiMetadataValue::try_from(text).ok()) {
+        metadata.insert("aeterna-stale", stale);
+    }
+    metadata
 }
 
 pub fn status(problem: &Problem) -> Status {

@@ -18,9 +18,9 @@ use aeterna_proto::Message;
 use aeterna_proto::zoekt::{FileMatch, Progress, SearchResponse, Stats, StreamSearchResponse};
 use futures_util::{Stream, StreamExt};
 use tokio::runtime::Handle;
-use tonic::Status;
+use tonic::{Code, Status};
 
-use super::grpc::status;
+use super::grpc::{notes, status};
 use super::query::Query;
 use super::{Requester, plan, whole_files};
 
@@ -50,8 +50,12 @@ pub async fn stream(
         let mut response = search.run(&mut files)?;
         missing.add_to(&mut response);
         let end = ZoektReply::new(response, Vec::new(), &files.returned);
+        let trailers = notes(&end);
         // Errors are ignored, as they only mean that the client has disconnected.
-        let _ = files.send_message(end.into());
+        if files.send_message(end.into()).is_continue() && !trailers.is_empty() {
+            // tonic takes trailers only from a status, also for a stream that has succeeded.
+            let _ = files.sender.send(Err(Status::with_metadata(Code::Ok, "", trailers)));
+        }
         Ok(())
     })?;
     let messages = messages.parts(search).await?;
