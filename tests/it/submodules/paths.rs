@@ -40,10 +40,36 @@ fn a_file_is_repeated_only_for_parents_that_the_query_asks_for() {
     assert_says(&gate("path:src/ absent"), 1, &[]);
     assert_says(&gate("repo:acme/one path:inner/old.c old_use"), 1, &["submodules:yes"]);
     assert!(!gate("repo:acme/one path:inner/old.c absent").stderr.contains("no file"));
+}
 
-    let alert = |query: &str| server.cli(&["alert", "add", "copies", query]);
-    assert_says(&alert("repo:acme/one path:src/third/ copy"), 2, &["acme/one:src/third"]);
-    assert_says(&alert("path:src/ path:*.pem copy"), 0, &[]);
+#[test]
+fn an_alert_is_refused_if_only_submodules_have_its_path() {
+    let (_family, server, _) = two_parents();
+    for (filters, place) in [
+        ("repo:acme/one path:src/third/", "acme/one:src/third"),
+        ("repo:acme/one path:inner/old.c", "acme/lib:inner/old.c"),
+        ("repo:acme/one path:inner/*.c", "acme/lib:inner/old.c"),
+        ("repo:acme/one path:*.c path:src/copy.c", "acme/lib:src/copy.c"),
+        ("repo:acme/one type:diff path:inner/", "acme/lib:inner/old.c"),
+        ("path:third/inner/", "acme/lib:inner/old.c"),
+    ] {
+        assert_says(
+            &server.cli(&["alert", "add", filters, &format!("{filters} copy")]),
+            2,
+            &[place],
+        );
+    }
+    for filters in [
+        "path:src/ path:*.pem",
+        "path:inner/old.c",
+        "org:acme path:inner/",
+        "repo:acme/one path:old.c",
+        "repo:acme/one path:src/co*.c",
+        "repo:acme/one path:future/",
+        "repo:acme/one path:**/inner/old.c",
+    ] {
+        assert_says(&server.cli(&["alert", "add", filters, &format!("{filters} copy")]), 0, &[]);
+    }
 }
 
 #[test]

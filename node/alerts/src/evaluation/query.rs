@@ -127,13 +127,11 @@ pub async fn check_paths(
     }
     let request = state.request(caller, Purpose::Probe, query, SearchParameters::default())?;
     let running = Search::spawn(state, Arc::clone(caller), request.everywhere(), |search| {
-        search.only_submodule()
+        search.only_submodules()
     })?;
-    let Some(submodule) = running.finish().await? else { return Ok(()) };
-    let detail = format!(
-        "this query cannot be an alert: `path:` leads into the submodule {submodule}, and an alert does not \
-         watch submodules; name the submodule's own repository in `repo:`"
-    );
+    let Some(reason) = running.finish().await? else { return Ok(()) };
+    let detail =
+        format!("this query cannot be an alert, because alerts do not watch submodules: {reason}");
     Err(Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail))
 }
 

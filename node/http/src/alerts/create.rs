@@ -102,7 +102,9 @@ pub async fn change(
     to.name = change.name.as_deref().map_or(Ok(to.name), checked_name)?;
     if let Some(query) = change.query.as_deref().map(str::trim) {
         check_query(&state, &caller, query).await?;
-        check_paths(&state, &caller, query).await?;
+        if query != to.query {
+            check_paths(&state, &caller, query).await?;
+        }
         check_replaces_no_held(&state, &caller, query).await?;
         query.clone_into(&mut to.query);
     }

@@ -4,10 +4,15 @@ use aeterna_index::search::{Gitlinks, SubmoduleStep};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::Request;
 use aeterna_query::tree::{Filter, Matcher, Node, Scope};
-use aeterna_query::{ConditionOn, Qualifier, Query};
+use aeterna_query::{Condition, ConditionOn, Qualifier, Query};
 
 use super::may_lead_into_submodule;
 use crate::run::Search;
+
+/// Characters that end the plain start of a glob or a regular expression.
+const WILDCARDS: [char; 9] = ['*', '?', '{', '[', '(', '|', '\\', '^', '$'];
+/// Maximum number of `path:` terms of an alert that are tested; each takes up to three searches.
+const MAX_TESTED_PATHS: usize = 8;
 
 /// Returns whether a query wants the files of the repository `name` in a parent's `folder`. Otherwise it finds them in
 /// their own repository, and each parent would only repeat them.
@@ -66,30 +71,69 @@ pub(crate) fn first_listed(all: &[Gitlinks], passes: impl Fn(&str) -> bool) -> O
     all.iter().filter_map(name).min()
 }
 
+/// Returns a path, or its folders before the first wildcard. Returns `None` for a rooted path, and for one like `*.pem`,
+/// which names no folder and so is meant for future files anywhere.
+fn plain_start(path: &str) -> Option<&str> {
+    let start = match path.split_once(WILDCARDS) {
+        Some((plain, _)) => plain.trim_end_matches(|c: char| c != '/'),
+        None => path,
+    };
+    (start.contains('/') && !start.starts_with('/')).then_some(start)
+}
+
 impl Search<'_> {
-    /// Returns a submodule whose folder a `path:` contains, if that `path:` selects no other file.
-    pub fn only_submodule(&self) -> Result<Option<String>, Problem> {
+    /// Returns the reason and a remedy if a `path:` selects only files of submodules.
+    #[doc(hidden)]
+    pub fn only_submodules(&self) -> Result<Option<String>, Problem> {
         let query = self.request.query();
-        let conditions = query.conditions();
-        if !may_lead_into_submodule(&query)
-            || conditions.iter().all(|one| one.on != ConditionOn::Path)
-        {
-            return Ok(None);
-        }
-        let (_, outcome) = self.collect(&listing(*self, query.clone()))?;
-        for condition in conditions.iter().filter(|one| one.on == ConditionOn::Path) {
-            let path = query.only(condition);
-            let root = &path.tree()?.root;
-            let is_spelled = |folder: &str| spells(root, &folder.to_lowercase());
-            let Some(name) = first_listed(&outcome.submodules.listed, is_spelled) else { continue };
-            // A submodule's own entry has a path, but no content.
-            let own = query
-                .for_text(&query.repository_scope())
-                .with_filter(path.text())
-                .with_filter(&Qualifier::Content.matching("."));
-            let (files, _) = self.collect(&self.probe(own, 1).with_chunks(false))?;
-            return Ok(files.is_empty().then_some(name));
+        let paths = query.conditions().into_iter().filter(|one| one.on == ConditionOn::Path);
+        for path in paths.take(MAX_TESTED_PATHS) {
+            if let Some(reason) = self.only_submodules_at(&query, &path)? {
+                return Ok(Some(reason));
+            }
         }
         Ok(None)
+    }
+
+    fn only_submodules_at(
+        &self,
+        query: &Query,
+        condition: &Condition,
+    ) -> Result<Option<String>, Problem> {
+        const REMEDY: &str = "name the submodule's own repository in `repo:`";
+        let first_file = |query: Query| self.collect(&self.probe(query, 1).with_chunks(false));
+        let (scope, path) = (query.for_text(&query.repository_scope()), query.only(condition));
+        let (files, root) = (scope.with_filter(path.text()), &path.tree()?.root);
+        let listed = self.collect(&listing(*self, files.clone()))?.1.submodules.listed;
+        if may_lead_into_submodule(query)
+            && let Some(name) = first_listed(&listed, |folder| spells(root, &folder.to_lowercase()))
+        {
+            // A submodule's own entry has a path, but no content.
+            let (own, _) = first_file(files.with_filter(&Qualifier::Content.matching(".")))?;
+            return Ok(own
+                .is_empty()
+                .then(|| format!("`path:` leads into the submodule {name}; {REMEDY}")));
+        }
+        // A query for all repositories also watches those of the submodules.
+        let means_parent = query.names_repositories() || first_listed(&listed, |_| true).is_some();
+        let Some(start) = plain_start(&condition.value).filter(|_| means_parent) else {
+            return Ok(None);
+        };
+        let own = scope.with_filter(&Qualifier::Path.with(start));
+        let (own, outcome) = first_file(own.with_option(Qualifier::Submodules, "no"))?;
+        if !own.is_empty() || !outcome.complete {
+            return Ok(None);
+        }
+        // During an upgrade, a cluster may refuse to search submodules.
+        let Ok((mounted, _)) = first_file(files.with_option(Qualifier::Submodules, "yes")) else {
+            return Ok(None);
+        };
+        Ok(mounted.first().map(|file| {
+            format!(
+                "`path:` selects only files of submodules, such as {}:{}; {REMEDY}, or watch for new files of the \
+                 parent with a glob that starts with `**/`",
+                file.repository, file.path
+            )
+        }))
     }
 }
