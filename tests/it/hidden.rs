@@ -471,6 +471,11 @@ fn places_in_the_queue_leave_out_hidden_repositories() {
     assert_eq!(show("open/last", ADMINISTRATOR)["queuePosition"], 3);
     let listed = world.send("GET", "/api/v1/repos?name=last", "", &world.ann).json();
     assert_eq!(listed["repositories"][0]["queuePosition"], 1, "{listed}");
+    for route in ["pin", "follow"] {
+        let shown =
+            world.send("PUT", &format!("/api/v1/repos/open%2Flast/{route}"), "", &world.lea).json();
+        assert_eq!(shown["queuePosition"], 1, "{shown}");
+    }
 
     let body = json!({"url": url("approved"), "name": "open/approved", "reason": "x"}).to_string();
     let request = world.send("POST", "/api/v1/requests", &body, &world.ann).json();

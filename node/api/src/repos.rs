@@ -224,6 +224,9 @@ pub struct RepositoryReports {
     pub repositories: Vec<RepositoryReport>,
     /// Cursor of the next page; null on the last one.
     pub next_cursor: Option<String>,
+    /// For an empty list, the sign-in, role or scope that the caller lacks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub note: Option<String>,
 }
 
 /// A part of a repository, in a shard of its own.

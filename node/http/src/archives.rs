@@ -17,7 +17,7 @@ use axum::http::StatusCode;
 use serde::Deserialize;
 use utoipa::IntoParams;
 
-use super::repos::{EventParameters, NoParameters, limit_of, queued};
+use super::repos::{EventParameters, NoParameters, limit_of, queued, recount_queue_positions};
 
 const DEFAULT_DAYS: i64 = 30;
 /// Usage statistics are kept for this many days.
@@ -27,8 +27,9 @@ const MAX_REPOSITORIES: u32 = 1000;
 pub async fn shown(
     state: &ServerState,
     caller: &Actor,
-    repositories: Vec<aeterna_repo::Repository>,
+    mut repositories: Vec<aeterna_repo::Repository>,
 ) -> Result<Vec<RepositoryReport>, Problem> {
+    recount_queue_positions(state, caller, &mut repositories).await?;
     let keepings = state.manager.for_caller(caller).archive_statuses(&repositories).await?;
     let ids = Vec::from_iter(repositories.iter().map(|repository| repository.id.0));
     let exclusions = state.manager.catalog().exclusions_of_all(&ids).await;
@@ -150,9 +151,7 @@ pub async fn follow(
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<Json<RepositoryReport>, Problem> {
-    let repository = by.repository(&state, &id).await?;
-    repository.set_followed(true).await?;
-    shown_one(&state, &by.caller, repository.into_inner()).await
+    set_followed(&state, &by, &id, true).await
 }
 
 /// Stops following a repository: it stays searchable, is not polled, and never counts as stale.
@@ -167,9 +166,18 @@ pub async fn unfollow(
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<Json<RepositoryReport>, Problem> {
-    let repository = by.repository(&state, &id).await?;
-    repository.set_followed(false).await?;
-    shown_one(&state, &by.caller, repository.into_inner()).await
+    set_followed(&state, &by, &id, false).await
+}
+
+async fn set_followed(
+    state: &Arc<ServerState>,
+    by: &Authorized,
+    id: &str,
+    is_followed: bool,
+) -> Result<Json<RepositoryReport>, Problem> {
+    let repository = by.repository(state, id).await?;
+    repository.set_followed(is_followed).await?;
+    shown_one(state, &by.caller, repository.into_inner()).await
 }
 
 /// Lists the state changes of a repository, newest first, with their principals and reasons.

@@ -13,7 +13,7 @@ use aeterna_node_api::repos::{
 };
 use aeterna_node_api::visitors::OPEN_TO_VISITORS;
 use aeterna_node_follow::Forges;
-use aeterna_node_request::access::{Authorized, object_of};
+use aeterna_node_request::access::{Authorized, absence_hint, object_of};
 use aeterna_node_request::checked::CheckedRepository;
 use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::problem::{ForwardingErrors, Problem};
@@ -107,7 +107,11 @@ pub async fn list(
     let stage = stage.map_err(|error| Problem::parameter("state", error.to_string()))?;
     if stage == Some(Stage::Removing) {
         // The list omits repositories that are being removed.
-        return Ok(Json(RepositoryReports { repositories: Vec::new(), next_cursor: None }));
+        return Ok(Json(RepositoryReports {
+            repositories: Vec::new(),
+            next_cursor: None,
+            note: None,
+        }));
     }
     let after = parameters.cursor.as_deref().map(decode_cursor).transpose()?;
     let after = after.map(String::from_utf8).transpose().map_err(|_| {
@@ -124,9 +128,9 @@ pub async fn list(
     let more = found.len() > limit as usize;
     found.truncate(limit as usize);
     let next_cursor = found.last().filter(|_| more).map(|last| encode_cursor(last.name.as_bytes()));
-    recount_queue_positions(&state, &caller, &mut found).await?;
+    let note = found.is_empty().then(|| absence_hint(&state.access, &caller)).flatten();
     let repositories = shown(&state, &caller, found).await?;
-    Ok(Json(RepositoryReports { repositories, next_cursor }))
+    Ok(Json(RepositoryReports { repositories, next_cursor, note }))
 }
 
 /// Recomputes queue positions, counting only the repositories that the caller may find.
@@ -142,15 +146,6 @@ pub async fn recount_queue_positions(
         of_caller.set_queue_positions(repositories, |id| visible.contains(id)).await?;
     }
     Ok(())
-}
-
-async fn shown_to(
-    state: &ServerState,
-    caller: &Actor,
-    mut repository: aeterna_repo::Repository,
-) -> Result<Json<RepositoryReport>, Problem> {
-    recount_queue_positions(state, caller, std::slice::from_mut(&mut repository)).await?;
-    shown_one(state, caller, repository).await
 }
 
 /// Loads the readers of a repository that was just added, so that they find it as soon as the response arrives.
@@ -207,7 +202,7 @@ pub async fn add(
         let aeterna_repo::Repository { url, name, .. } = added.repository;
         return Err(ManagerError::OtherName { url, name }.into());
     }
-    Ok((StatusCode::ACCEPTED, shown_to(&state, &caller, added.repository).await?))
+    Ok((StatusCode::ACCEPTED, shown_one(&state, &caller, added.repository).await?))
 }
 
 async fn warn_of_visitors(
@@ -235,7 +230,7 @@ pub async fn show(
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<Json<RepositoryReport>, Problem> {
     let repository = by.repository(&state, &id).await?;
-    shown_to(&state, &by.caller, repository.into_inner()).await
+    shown_one(&state, &by.caller, repository.into_inner()).await
 }
 
 /// Changes the name, the branches or the excluded paths of a repository. Only new branches are indexed. The former name remains an alias
@@ -358,7 +353,7 @@ pub async fn queued(
     repository: &CheckedRepository,
 ) -> Result<(StatusCode, Json<RepositoryReport>), Problem> {
     let repository = repository.get().await?;
-    Ok((StatusCode::ACCEPTED, shown_to(state, caller, repository).await?))
+    Ok((StatusCode::ACCEPTED, shown_one(state, caller, repository).await?))
 }
 
 /// Lists the files whose content is not in the index, with the reason, by path.

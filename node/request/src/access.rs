@@ -389,26 +389,24 @@ async fn check_and_run(
     request.extensions_mut().insert(by);
     let mut response = next.run(request).await;
     if let Some(problem) = response.extensions_mut().get_mut::<Problem>() {
-        explain_not_found(state.access(), &caller, action, problem);
+        explain_not_found(state.access(), &caller, problem);
     }
     counted(response, in_progress)
 }
 
-/// Adds to the error about an unknown repository the reason that lies in the caller's sign-in or role.
-fn explain_not_found(
-    access: &Access,
-    caller: &Actor,
-    action: Option<Action>,
-    problem: &mut Problem,
-) {
-    // A check of the policies does not look for the repository in the caller's name.
-    if problem.body().code != "repository-not-found" || action == Some(Action::ViewPolicies) {
-        return;
-    }
-    let hint = match caller.is_visitor() {
+/// Returns the reason for missing repositories that lies in the caller's sign-in or role.
+pub fn absence_hint(access: &Access, caller: &Actor) -> Option<String> {
+    match caller.is_visitor() {
         true => Some(SIGN_IN_HINT.to_owned()),
         false => access.search_refusal(caller),
-    };
+    }
+}
+
+fn explain_not_found(access: &Access, caller: &Actor, problem: &mut Problem) {
+    if problem.body().code != "repository-not-found" {
+        return;
+    }
+    let hint = absence_hint(access, caller);
     // The problem may come from a request within this one.
     if let Some(hint) = hint.filter(|hint| !problem.detail().ends_with(hint.as_str())) {
         problem.body_mut().detail.extend(["; ", hint.as_str()]);

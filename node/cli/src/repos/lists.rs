@@ -1,10 +1,8 @@
 //! Lists of repositories, and of their events, transitions and files that are not indexed.
 
-use aeterna_node_api::access::Me;
 use aeterna_node_api::repos::{
     EventList, NotIndexedFile, NotIndexedList, RepositoryReports, TransitionList,
 };
-use aeterna_node_api::visitors::SIGN_IN_HINT;
 use reqwest::Method;
 
 use super::format::table;
@@ -23,7 +21,7 @@ impl RepoCommands {
     ) -> Result<Exit, CommandError> {
         let mut all = Vec::new();
         let mut cursor: Option<String> = None;
-        loop {
+        let note = loop {
             let mut request = self.client.request(Method::GET, &["api", "v1", "repos"]);
             request = request.query(&[("limit", PAGE)]);
             for (key, value) in [("name", name), ("state", state), ("cursor", cursor.as_deref())] {
@@ -35,18 +33,14 @@ impl RepoCommands {
             all.extend(page.repositories);
             cursor = page.next_cursor;
             if cursor.is_none() {
-                break;
+                break page.note;
             }
-        }
-        if all.is_empty() {
-            let me = self.client.json::<Me>(self.client.request(Method::GET, &["api", "v1", "me"]));
-            // The list is valid even if the server does not tell who has asked.
-            if me.await.is_ok_and(|me| me.sign_in == "visitor") {
-                eprintln!("note: {SIGN_IN_HINT}");
-            }
+        };
+        if let Some(note) = &note {
+            eprintln!("note: {}", printable(note.as_bytes()));
         }
         if self.json {
-            print_json(&RepositoryReports { repositories: all, next_cursor: None })?;
+            print_json(&RepositoryReports { repositories: all, next_cursor: None, note })?;
         } else {
             table(&all)?;
         }
