@@ -1,5 +1,6 @@
 //! Tests of policy changes: their preview, their warnings, and policies from git.
 
+mod authors;
 mod sets;
 
 use serde_json::{Value, json};

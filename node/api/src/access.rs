@@ -258,7 +258,7 @@ pub struct PolicyDocument {
 pub struct PolicyChanged {
     /// The version in force: the new one or, with `dryRun`, the existing one.
     pub version: u64,
-    /// Warnings about policies that are valid but probably mistaken.
+    /// Warnings about policies that are valid but probably mistaken, such as those that lock their author out.
     pub warnings: Vec<String>,
     /// With `dryRun`, what the policies would change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -275,7 +275,7 @@ pub struct PolicyPreview {
     pub decisions: Vec<DecisionChange>,
     /// Number of decisions that were compared.
     pub compared: u64,
-    /// Number of decisions that could not be compared, because their resource is gone or their
+    /// Number of decisions that could not be compared, because their resource is gone or hidden from you, or their
     /// caller used the administrator token.
     pub skipped: u64,
 }
@@ -307,6 +307,7 @@ pub struct DecisionChange {
     pub principal: String,
     /// Name of the action, such as `ReadRepository`.
     pub action: String,
+    /// Empty if the action is on the tenant or the cluster, and its object is hidden from you.
     pub resource: String,
     /// Number of times that this decision was made in the last day.
     pub times: u64,
@@ -347,6 +348,22 @@ pub struct Checked {
     pub policies: Vec<String>,
     /// A human-readable sentence that explains the decision.
     pub explanation: String,
+}
+
+/// The access decision for a hypothetical request.
+#[doc(hidden)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = Checked)]
+pub struct CheckReport {
+    pub allowed: bool,
+    /// The policies that determined the decision.
+    pub policies: Vec<String>,
+    /// A human-readable explanation of the decision.
+    pub explanation: String,
+    /// Whether only the repository's name was decided, because you find no such repository.
+    #[serde(default)]
+    pub assumed: bool,
 }
 
 /// A record of the audit log.

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use std::path::PathBuf;
 
 use aeterna_node_api::access::{
-    AuditEntry, AuditList, AuditVerified, CheckRequest, Checked, CreatedToken, Policies,
+    AuditEntry, AuditList, AuditVerified, CheckReport, CheckRequest, CreatedToken, Policies,
     PolicyChanged, PolicyRequest, PolicyVersionList, SignOutCounts, SignOutRequest, Token,
     TokenList, TokenRequest,
 };
@@ -209,7 +209,7 @@ pub async fn policy(args: &PolicyArgs) -> Result<Exit, CommandError> {
                 resource: resource.clone(),
                 documents: others,
             };
-            let checked: Checked =
+            let checked: CheckReport =
                 send(&client, Method::POST, &["policies", "check"], &request).await?;
             match args.json {
                 true => print_json(&checked)?,

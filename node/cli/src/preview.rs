@@ -47,7 +47,8 @@ pub fn preview_text(preview: &PolicyPreview) -> String {
     }
     if *skipped > 0 {
         let end = if text.ends_with('\n') { "\n" } else { "; " };
-        text.push_str(&format!("{end}{skipped} could not be compared"));
+        let causes = "resource gone or hidden from you, or administrator token used";
+        text.push_str(&format!("{end}{skipped} could not be compared ({causes})"));
     }
     if !text.ends_with('\n') {
         text.push('\n');
@@ -72,7 +73,8 @@ mod tests {
         assert_eq!(
             preview_text(&preview),
             "no permission of a role or group would change\n\
-             none of 12 decisions of the last day would change; 3 could not be compared\n"
+             none of 12 decisions of the last day would change; 3 could not be compared \
+             (resource gone or hidden from you, or administrator token used)\n"
         );
         preview.skipped = 0;
         preview.permissions.push(PermissionChange {

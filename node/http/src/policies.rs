@@ -11,13 +11,14 @@ use aeterna_access::policy::{
 };
 use aeterna_access::{Action, Actor, SignInMethod};
 use aeterna_node_api::access::{
-    CheckRequest, Checked, DecisionChange, PermissionChange, Policies, PolicyChanged,
+    CheckReport, CheckRequest, DecisionChange, PermissionChange, Policies, PolicyChanged,
     PolicyPreview, PolicyRequest, PolicyVersion, PolicyVersionList,
 };
 use aeterna_node_api::time_of;
-use aeterna_node_request::access::{Authorized, resource_of};
+use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::problem::{Problem, invalid_policies};
+use aeterna_node_request::tried::TriedRepository;
 use aeterna_node_search::saved::policy_warnings;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::{PolicyChange, PolicyChangeError, Preview};
@@ -101,7 +102,14 @@ pub async fn replace(
 ) -> Result<Json<PolicyChanged>, Problem> {
     let new = evaluator(&request.documents)?;
     state.access.check_values(&new).map_err(invalid_policies)?;
-    let warnings = policy_warnings(&state, &caller, &new).await?;
+    let mut warnings = policy_warnings(&state, &caller, &new).await?;
+    // This is no error, because a script may hand the policies over to another role.
+    warnings.extend(state.access.lockout(&caller, &new).map(|reason| {
+        format!(
+            "these policies lock you out: {reason} Once they are in force, `aeterna policy rollback` needs a caller \
+             who has that permission, or the administrator token (`access.administrator_token_file`)."
+        )
+    }));
     if request.dry_run {
         let version = state.access.policy_version().unwrap_or(0);
         let of_visitors = visitor_changes(&state, &new);
@@ -196,30 +204,32 @@ fn may_resolve_sets(state: &ServerState, caller: &Actor, policies: &PolicyEvalua
 }
 
 /// Evaluates a decision under the current or the given policies, and explains it. Changes nothing.
+///
+/// A name under which you find no repository is decided as that of a new one.
 #[utoipa::path(post, path = "/api/v1/policies/check", tag = "access", operation_id = "check_policies", request_body = CheckRequest, responses(
-    (status = 200, body = Checked),
+    (status = 200, body = CheckReport),
     (status = 400),
-    (status = 404, description = "There is no such repository"),
+    (status = 404, description = "You find no repository with this id or URL; with the administrator token, also for a name"),
 ))]
 pub async fn check(
     State(state): State<Arc<ServerState>>,
-    Authorized { caller: checks, .. }: Authorized,
+    by: Authorized,
     Parameters(NoParameters {}): Parameters<NoParameters>,
     JsonBody(request): JsonBody<CheckRequest>,
-) -> Result<Json<Checked>, Problem> {
+) -> Result<Json<CheckReport>, Problem> {
     let action: Action =
         request.action.parse().map_err(|error| Problem::parameter("action", format!("{error}")))?;
     let caller = if request.principal != VISITOR {
-        Actor::new(&checks.tenant, request.principal, SignInMethod::OpenId)
+        Actor::new(&by.caller.tenant, request.principal, SignInMethod::OpenId)
             .with_roles(request.roles)
             .with_groups(request.groups)
     } else if request.roles.is_empty() && request.groups.is_empty() {
-        Actor::visitor(None).with_tenant(&checks.tenant)
+        Actor::visitor(None).with_tenant(&by.caller.tenant)
     } else {
         return Err(Problem::parameter("principal", "visitors have no roles and no groups"));
     };
     let others = match request.documents.as_ref().map(evaluator).transpose()? {
-        Some(others) if may_resolve_sets(&state, &checks, &others) => {
+        Some(others) if may_resolve_sets(&state, &by.caller, &others) => {
             Some(state.access.with_sets(others).await?)
         }
         others => others,
@@ -232,11 +242,15 @@ pub async fn check(
         let missing = "`resource` is missing: name the repository, or the URL of the request";
         request.resource.as_deref().ok_or_else(|| Problem::parameter("resource", missing))
     };
+    let mut assumed = false;
     let decision = match action.resource() {
         ResourceKind::Repository => {
-            #[expect(clippy::disallowed_methods, reason = "only the decision is shown")]
-            let repository = state.manager.for_caller(&caller).resolve(named()?).await?;
-            decide(&resource_of(&repository))
+            let tried = TriedRepository::resolve(&state, &by, named()?).await?;
+            assumed = tried.is_assumed();
+            match &others {
+                Some(others) => Some(others.decide(&caller, action, &tried.resource(&caller))),
+                None => tried.decide(&state.access, &caller, action),
+            }
         }
         ResourceKind::Request => {
             let url = named()?;
@@ -251,10 +265,19 @@ pub async fn check(
     let Some(decision) = decision else {
         return Err(PolicyChangeError::Off.into());
     };
-    Ok(Json(Checked {
+    let mut explanation = explain(&state, &caller, &decision);
+    if assumed {
+        let kind = if caller.is_visitor() { "public" } else { "private" };
+        explanation = format!(
+            "{explanation} You find no such repository, so its name was tried as that of a new {kind} one, without \
+             topics, a description or a forge's permissions. The administrator token can check any repository."
+        );
+    }
+    Ok(Json(CheckReport {
         allowed: decision.allowed,
-        explanation: explain(&state, &caller, &decision),
         policies: decision.policies,
+        explanation,
+        assumed,
     }))
 }
 

@@ -61,7 +61,11 @@ impl Authorized {
         Ok(CheckedRepository { repository, caller: Arc::clone(&self.caller), state: state.clone() })
     }
 
-    async fn find(&self, state: &dyn Server, what: &str) -> Result<Repository, ManagerError> {
+    pub(crate) async fn find(
+        &self,
+        state: &dyn Server,
+        what: &str,
+    ) -> Result<Repository, ManagerError> {
         let repository = state.manager().for_caller(&self.caller).resolve(what).await?;
         state.access().load_readers_of(&[repository.id]).await?;
         match state.access().may_find(&self.caller, &repository) {

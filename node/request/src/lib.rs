@@ -2,6 +2,7 @@
 //!
 //! - [`access`] has the table of the permission that each route needs, and [`access::admit`] checks it.
 //! - [`checked::CheckedRepository`] is the only way from a handler to a repository; [`visible`] lists repositories.
+//! - [`tried`] has the repositories on which a caller may try policies.
 //! - [`objects`] describes a request for the audit log, and [`limits`] counts it against the caller's limits.
 //! - [`extract`] reads parameters and bodies, and [`problem::Problem`] is the error of every handler.
 //! - [`search::Request`] describes one search.
@@ -22,6 +23,7 @@ pub mod proxy;
 pub mod search;
 mod server;
 pub mod submodules;
+pub mod tried;
 pub mod visible;
 
 pub use self::server::Server;

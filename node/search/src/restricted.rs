@@ -6,7 +6,7 @@
 
 use std::ops::ControlFlow;
 
-use aeterna_access::{SignInMethod, any_actor};
+use aeterna_access::any_actor;
 use aeterna_index::search::{Explain, Progress, Ranked};
 
 pub use crate::compat::restricted::*;
@@ -15,7 +15,7 @@ use crate::state::ServerState;
 
 /// Returns whether the caller may find all repositories, regardless of the policies.
 pub fn finds_everything(state: &ServerState, caller: &any_actor!()) -> bool {
-    !state.access.is_on() || caller.to_actor().sign_in == SignInMethod::AdministratorToken
+    !state.access.applies_to(&caller.to_actor())
 }
 
 /// Replaces the engine's statistics by the number of documents found.

@@ -31,7 +31,7 @@ pub struct Preview {
     pub decisions: Vec<ChangedDecision>,
     /// Number of decisions that were repeated.
     pub compared: u64,
-    /// Number of decisions that could not be repeated, as their subject no longer exists.
+    /// Number of decisions that could not be repeated, as their subject no longer exists or is hidden from the caller.
     pub skipped: u64,
 }
 
@@ -87,11 +87,18 @@ impl Access {
         }
         let since = OffsetDateTime::now_utc() - REPLAY_PERIOD;
         let (mut known, mut skipped) = (Vec::new(), 0);
-        for (event, times) in events(catalog, &chains, since).await? {
-            match reconstruct(catalog, &event).await? {
-                Some((by, action, subject)) => known.push((event, times, by, action, subject)),
-                None => skipped += times,
+        for (mut event, times) in events(catalog, &chains, since).await? {
+            let found = reconstruct(catalog, &event).await?;
+            let Some((by, action, subject)) =
+                found.filter(|(.., subject)| self.may_replay(caller, subject))
+            else {
+                skipped += times;
+                continue;
+            };
+            if !self.may_name_object(caller, action, &event).await? {
+                event.resource.clear();
             }
+            known.push((event, times, by, action, subject));
         }
         let tenant = caller.tenant.clone();
         let work = tokio::task::spawn_blocking(move || {
@@ -109,6 +116,34 @@ impl Access {
             Preview { permissions, decisions, compared, skipped }
         });
         Ok(work.await.map_err(|error| PolicyError::Internal(error.to_string()))?)
+    }
+
+    /// A draft can test every attribute of a subject, so the caller must see it under the policies in force.
+    fn may_replay(&self, caller: &Actor, subject: &Subject) -> bool {
+        match subject {
+            Subject::Repository(repository) => {
+                !self.applies_to(caller) || self.may_find(caller, repository)
+            }
+            Subject::Request { .. } => {
+                self.allows(caller, Action::ViewRequest, &subject.resource(&caller.tenant))
+            }
+            Subject::Tenant | Subject::Cluster => true,
+        }
+    }
+
+    /// The record of a decision about the tenant or the cluster names another object, such as the added repository.
+    async fn may_name_object(
+        &self,
+        caller: &Actor,
+        action: Action,
+        event: &AuditEvent,
+    ) -> Result<bool, CatalogError> {
+        if action == Action::AddRepository && self.applies_to(caller) {
+            let added = self.manager.catalog().find_named(&event.tenant, &event.resource).await?;
+            return Ok(added.is_some_and(|record| self.may_find(caller, &record.repository)));
+        }
+        Ok(matches!(action.resource(), ResourceKind::Repository | ResourceKind::Request)
+            || self.allows(caller, Action::ViewAudit, &Resource::Tenant(&caller.tenant)))
     }
 }
 

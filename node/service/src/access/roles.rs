@@ -1,7 +1,8 @@
-//! Names the role that a caller lacks for an action. The answers depend on no resource, and so reveal none.
+//! Names the role that a caller lacks for an action, and the permission that new policies would take away. The answers
+//! depend on no repository, and so reveal none.
 
 use aeterna_access::caller::{ADMINISTRATOR, DEVELOPER, LEAD, OPERATOR};
-use aeterna_access::policy::{Holder, Permission};
+use aeterna_access::policy::{Holder, Permission, PolicyEvaluator, Resource};
 use aeterna_access::{Action, Actor};
 
 use super::Access;
@@ -34,5 +35,23 @@ impl Access {
     pub fn search_refusal(&self, caller: &Actor) -> Option<String> {
         let missing = self.missing_role(caller, Action::SearchRepository)?;
         Some(format!("you may not search or list repositories: {missing}"))
+    }
+
+    /// Returns whether policies and the permissions of forges limit a caller.
+    #[doc(hidden)]
+    pub fn applies_to(&self, caller: &Actor) -> bool {
+        self.control_of(caller).is_some()
+    }
+
+    /// Returns the reason if new policies take away a permission that their author needs to undo them.
+    #[doc(hidden)]
+    pub fn lockout(&self, author: &Actor, new: &PolicyEvaluator) -> Option<String> {
+        let in_force = self.control_of(author)?.policies.now();
+        [Action::ChangePolicies, Action::ViewPolicies]
+            .into_iter()
+            .filter(|action| in_force.decide(author, *action, &Resource::Cluster).allowed)
+            .map(|action| new.decide(author, action, &Resource::Cluster))
+            .find(|decision| !decision.allowed)
+            .map(|decision| decision.explain())
     }
 }

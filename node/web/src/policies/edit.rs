@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use aeterna_access::policy::{DEFAULT_DOCUMENT, Finding, PolicyError, PolicyEvaluator, Resource};
-use aeterna_access::{Action, SignInMethod};
+use aeterna_access::Action;
+use aeterna_access::policy::{DEFAULT_DOCUMENT, Finding, PolicyError, PolicyEvaluator};
 use aeterna_node_api::access::{PermissionChange, PolicyChanged, PolicyRequest};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::{Problem, invalid_policies};
@@ -69,22 +69,6 @@ async fn require_editable(visitor: &Visitor) -> Result<(), Problem> {
     }
 }
 
-/// Refuses policies under which the visitor could not take the change back.
-fn refuse_lockout(visitor: &Visitor, policies: &PolicyEvaluator) -> Result<(), Problem> {
-    if visitor.caller.sign_in == SignInMethod::AdministratorToken {
-        return Ok(());
-    }
-    for action in [Action::ChangePolicies, Action::ViewPolicies] {
-        let decision = policies.decide(&visitor.caller, action, &Resource::Cluster);
-        if !decision.allowed {
-            let detail =
-                format!("These policies would lock you out of this page. {}", decision.explain());
-            return Err(Problem::new(StatusCode::BAD_REQUEST, "invalid-policies", detail));
-        }
-    }
-    Ok(())
-}
-
 impl Editor {
     fn new(visitor: &Visitor, mut documents: BTreeMap<String, String>, replaces: u64) -> Self {
         if documents.is_empty() {
@@ -131,7 +115,10 @@ impl Editor {
         require_editable(visitor).await?;
         let policies = self.parse(visitor).await?;
         self.person.other_roles.extend(policies.roles().into_iter().map(str::to_owned));
-        refuse_lockout(visitor, &policies)?;
+        if let Some(reason) = visitor.state.access.lockout(&visitor.caller, &policies) {
+            let detail = format!("These policies would lock you out of this page. {reason}");
+            return Err(Problem::new(StatusCode::BAD_REQUEST, "invalid-policies", detail));
+        }
         let request = PolicyRequest {
             documents: self.documents.clone(),
             comment: self.comment.clone(),
@@ -147,7 +134,6 @@ impl Editor {
             return Err(Problem::new(StatusCode::CONFLICT, "policy-conflict", detail));
         }
         self.warnings = changed.warnings;
-        // The preview's past decisions are left out, because they depend on repositories that the visitor may not find.
         self.changes = changed.preview.map(|preview| grouped(preview.permissions));
         if button == "try" || !self.person.is_empty() || !self.repository.is_empty() {
             self.trial =

@@ -1,19 +1,16 @@
 //! Shows which repositories a person or group finds under the policies in force, and under a draft.
-//!
-//! A trial reads only repositories that the visitor finds under the policies in force. Otherwise a draft could test the
-//! names and descriptions of hidden ones. Any other name is decided as that of a new private repository.
 
 use std::sync::Arc;
 
 use aeterna_access::caller::{DEVELOPER, VISITOR};
-use aeterna_access::policy::{PolicyEvaluator, Reason, RepositoryAttributes, Resource};
+use aeterna_access::policy::{PolicyEvaluator, Reason};
 use aeterna_access::{Action, Actor, SignInMethod};
 use aeterna_node_api::access::{Token, TokenList};
 use aeterna_node_api::time_of;
 use aeterna_node_request::problem::Problem;
-use aeterna_node_request::visible::visible_repositories;
-use aeterna_node_service::access::{Access, PolicyChangeError, attributes_of};
-use aeterna_repo::{ListFilter, ManagerError, Repository};
+use aeterna_node_request::tried::{MAX_NAME_BYTES, TriedRepository};
+use aeterna_node_service::access::{Access, PolicyChangeError};
+use aeterna_repo::ManagerError;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
@@ -23,9 +20,7 @@ use crate::visitor::Visitor;
 /// Maximum number of repositories that are decided, and that are listed.
 const MAX_TRIED: usize = 5_000;
 const MAX_LISTED: usize = 50;
-/// Maximum length of the names of the person and the repository, in bytes.
-const MAX_NAME_BYTES: usize = 256;
-/// Number of repositories or tokens that are read at once.
+/// Number of tokens that are read.
 const PAGE_SIZE: u32 = 1_000;
 /// Stands for any member of a role or group.
 const SOMEONE: &str = "someone";
@@ -78,7 +73,8 @@ pub async fn run(
     let (person, source) = person_of(visitor, form).await?;
     let object = format!("policies for {}, {}", person.principal, SEARCH.name());
     visitor.check(Action::ViewPolicies, "check", &object).await?;
-    let mut repositories = own_repositories(visitor, name).await?;
+    let mut repositories =
+        TriedRepository::list(&visitor.state, &visitor.caller, name, MAX_TRIED + 1).await?;
     let has_more = repositories.len() > MAX_TRIED;
     repositories.truncate(MAX_TRIED);
     let (state, name) = (Arc::clone(&visitor.state), name.to_owned());
@@ -87,13 +83,13 @@ pub async fn run(
         let policies = draft.as_ref().unwrap_or(&in_force);
         let decider =
             Decider { access: &state.access, in_force: &in_force, policies, person: &person };
-        let mut rows: Vec<Row> = repositories.iter().map(|one| decider.stored(one)).collect();
+        let mut rows: Vec<Row> = repositories.iter().map(|one| decider.row(one)).collect();
         let found = rows.iter().filter(|row| row.after).count();
         let changed = rows.iter().filter(|row| row.before != row.after).count();
         rows.sort_by_key(|row| (row.before == row.after, row.after));
         rows.truncate(MAX_LISTED);
         if rows.is_empty() {
-            rows.push(decider.assumed(&name));
+            rows.push(decider.row(&TriedRepository::assumed(completed(&name))));
         }
         Trial {
             principal: person.principal.clone(),
@@ -110,28 +106,11 @@ pub async fn run(
     work.await.map_err(|_| Problem::internal())
 }
 
-/// Returns the first repositories that the visitor finds, and whose names contain a text.
-async fn own_repositories(visitor: &Visitor, name: &str) -> Result<Vec<Repository>, Problem> {
-    if visitor.state.access.search_refusal(&visitor.caller).is_some() {
-        return Ok(Vec::new());
-    }
-    let mut all: Vec<Repository> = Vec::new();
-    while all.len() <= MAX_TRIED {
-        let filter = ListFilter {
-            tenant: visitor.caller.tenant.clone(),
-            name: (!name.is_empty()).then(|| name.to_owned()),
-            state: None,
-            after: all.last().map(|last| last.name.clone()),
-            limit: PAGE_SIZE,
-        };
-        let page = visible_repositories(&visitor.state, &visitor.caller, filter).await?;
-        let is_last = page.len() < PAGE_SIZE as usize;
-        all.extend(page);
-        if is_last {
-            break;
-        }
-    }
-    Ok(all)
+/// Makes a whole name from the part that was entered.
+fn completed(name: &str) -> String {
+    let (owner, rest) = name.split_once('/').unwrap_or((name, ""));
+    let parts = [(owner, "owner"), (rest, "name")];
+    parts.map(|(given, any)| if given.is_empty() { any } else { given }).join("/")
 }
 
 /// Returns the caller that a form describes, and the source of their roles and groups. A name alone is looked up where
@@ -139,10 +118,7 @@ async fn own_repositories(visitor: &Visitor, name: &str) -> Result<Vec<Repositor
 async fn person_of(visitor: &Visitor, form: &PersonForm) -> Result<(Actor, &'static str), Problem> {
     let tenant = &visitor.caller.tenant;
     if form.principal == VISITOR {
-        return Ok((
-            Actor::visitor(None).with_tenant(tenant),
-            "as for everyone who has not signed in",
-        ));
+        return Ok((Actor::visitor(None).with_tenant(tenant), "visitors have neither"));
     }
     let name = if form.principal.is_empty() { SOMEONE } else { &form.principal };
     let person = Actor::new(tenant, name, SignInMethod::OpenId).with_groups(form.group_names());
@@ -193,10 +169,9 @@ struct Decider<'a> {
 }
 
 impl Decider<'_> {
-    fn stored(&self, repository: &Repository) -> Row {
-        let attributes = attributes_of(repository);
-        let row = self.by_policies(attributes);
-        let now = self.access.decide(self.person, SEARCH, &Resource::Repository(attributes));
+    fn row(&self, repository: &TriedRepository) -> Row {
+        let row = self.by_policies(repository);
+        let now = repository.decide(self.access, self.person, SEARCH);
         if now.is_none_or(|decision| decision.reason != Reason::Hidden) {
             return row;
         }
@@ -207,27 +182,8 @@ impl Decider<'_> {
         Row { before: false, after: false, reason: reason.to_owned(), ..row }
     }
 
-    fn assumed(&self, name: &str) -> Row {
-        let (owner, rest) = name.split_once('/').unwrap_or((name, ""));
-        let parts = [(owner, "owner"), (rest, "name")];
-        let name = parts.map(|(given, any)| if given.is_empty() { any } else { given }).join("/");
-        let row = self.by_policies(RepositoryAttributes {
-            id: Uuid::nil(),
-            tenant: &self.person.tenant,
-            name: &name,
-            // Visitors never find private repositories.
-            public: self.person.is_visitor(),
-            fork: false,
-            archived: false,
-            topics: &[],
-            description: "",
-            default_branch: "",
-        });
-        Row { is_assumed: true, ..row }
-    }
-
-    fn by_policies(&self, repository: RepositoryAttributes<'_>) -> Row {
-        let resource = Resource::Repository(repository);
+    fn by_policies(&self, repository: &TriedRepository) -> Row {
+        let resource = repository.resource(self.person);
         let after = self.policies.decide(self.person, SEARCH, &resource);
         let reason = match after.reason {
             Reason::Permitted => format!("permitted by {}", after.policies.join(", ")),
@@ -236,8 +192,8 @@ impl Decider<'_> {
             _ => after.explain(),
         };
         Row {
-            name: repository.name.to_owned(),
-            is_assumed: false,
+            name: repository.name().to_owned(),
+            is_assumed: repository.is_assumed(),
             before: self.in_force.decide(self.person, SEARCH, &resource).allowed,
             after: after.allowed,
             reason,

@@ -1,0 +1,116 @@
+//! The repositories on which a caller may try policies, in the API and on the page.
+//!
+//! A trial reads only repositories that the caller finds under the policies in force. Otherwise a draft could test the
+//! names and descriptions of hidden ones. Any other name is decided as that of a new repository.
+
+use aeterna_access::policy::{Decision, RepositoryAttributes, Resource};
+use aeterna_access::{Action, Actor};
+use aeterna_node_service::access::Access;
+use aeterna_repo::{ListFilter, ManagerError, Repository};
+use uuid::Uuid;
+
+use crate::Server;
+use crate::access::{Authorized, resource_of};
+use crate::problem::Problem;
+use crate::visible::visible_repositories;
+
+/// Maximum length of a name in a trial, in bytes.
+pub const MAX_NAME_BYTES: usize = 256;
+/// Number of repositories that are read at once.
+const PAGE_SIZE: u32 = 1_000;
+
+/// A repository that the caller finds, or a name alone.
+pub struct TriedRepository {
+    name: String,
+    stored: Option<Repository>,
+}
+
+impl TriedRepository {
+    pub fn assumed(name: String) -> Self {
+        Self { name, stored: None }
+    }
+
+    fn found(repository: Repository) -> Self {
+        Self { name: repository.name.clone(), stored: Some(repository) }
+    }
+
+    /// Finds a repository by id, name or URL. An unknown name is an error only for a caller who finds everything.
+    pub async fn resolve(state: &dyn Server, by: &Authorized, what: &str) -> Result<Self, Problem> {
+        let may_assume = is_name(what) && state.access().applies_to(&by.caller);
+        match by.find(state, what).await {
+            Ok(repository) => Ok(Self::found(repository)),
+            Err(ManagerError::NotFound { .. }) if may_assume => Ok(Self::assumed(what.to_owned())),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Returns the first repositories that the caller finds, and whose names contain a text.
+    pub async fn list(
+        state: &dyn Server,
+        caller: &Actor,
+        text: &str,
+        limit: usize,
+    ) -> Result<Vec<Self>, Problem> {
+        let mut all: Vec<Self> = Vec::new();
+        let mut has_more = state.access().search_refusal(caller).is_none();
+        while has_more && all.len() < limit {
+            let filter = ListFilter {
+                tenant: caller.tenant.clone(),
+                name: (!text.is_empty()).then(|| text.to_owned()),
+                state: None,
+                after: all.last().map(|last| last.name.clone()),
+                limit: PAGE_SIZE,
+            };
+            let page = visible_repositories(state, caller, filter).await?;
+            has_more = page.len() == PAGE_SIZE as usize;
+            all.extend(page.into_iter().map(Self::found));
+        }
+        all.truncate(limit);
+        Ok(all)
+    }
+
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    pub fn is_assumed(&self) -> bool {
+        self.stored.is_none()
+    }
+
+    pub fn resource<'a>(&'a self, person: &'a Actor) -> Resource<'a> {
+        match &self.stored {
+            Some(repository) => resource_of(repository),
+            None => Resource::Repository(RepositoryAttributes {
+                id: Uuid::nil(),
+                tenant: &person.tenant,
+                name: &self.name,
+                // Visitors never find private repositories.
+                public: person.is_visitor(),
+                fork: false,
+                archived: false,
+                topics: &[],
+                description: "",
+                default_branch: "",
+            }),
+        }
+    }
+
+    /// Like [`Access::decide`], but no forge's permissions apply to a name alone.
+    pub fn decide(&self, access: &Access, person: &Actor, action: Action) -> Option<Decision> {
+        let resource = self.resource(person);
+        let is_admitted = !person.is_visitor() || access.has_visitors();
+        match self.is_assumed() && is_admitted {
+            true => Some(access.policies_in_force()?.decide(person, action, &resource)),
+            false => access.decide(person, action, &resource),
+        }
+    }
+}
+
+/// Returns whether a text has the form `owner/name`, unlike an id, a URL or a path.
+fn is_name(text: &str) -> bool {
+    let is_part = |part: &str| {
+        part.starts_with(|c: char| c != '.')
+            && part.chars().all(|c| c.is_alphanumeric() || "._-".contains(c))
+    };
+    text.len() <= MAX_NAME_BYTES && text.contains('/') && text.split('/').all(is_part)
+}

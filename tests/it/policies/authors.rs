@@ -1,0 +1,106 @@
+//! Tests of the role `administrator`, which writes policies and finds no repository.
+
+use serde_json::{Value, json};
+
+use crate::access::{ADMINISTRATOR, Guarded, signed};
+use crate::harness::Git;
+
+fn start() -> (Git, Guarded, String) {
+    let guarded = Guarded::start();
+    let ada = guarded.token("default", "ada", "administrator");
+    (Git::with_files("shop", &[("a.txt", b"needle\n")]), guarded, ada)
+}
+
+fn let_ada_find_everything(guarded: &Guarded) {
+    guarded.with_policy(r#"permit (principal == Aeterna::User::"ada", action, resource);"#);
+}
+
+#[test]
+fn a_check_does_not_depend_on_a_hidden_repository() {
+    let (shop, guarded, ada) = start();
+    let probe = json!({"a": r#"permit (principal, action, resource is CodeSearch::Repository)
+                               when { resource.defaultBranch == "main" };"#});
+    let check = |token: &str, resource: &str| {
+        [&Value::Null, &probe].map(|documents| {
+            let body = json!({
+                "principal": "ann", "roles": ["developer"], "action": "ReadRepository",
+                "resource": resource, "documents": documents,
+            });
+            let request = signed("POST", "/api/v1/policies/check", token).json(&body);
+            let answer = request.send(guarded.server.address).json();
+            let keys = ["allowed", "assumed", "code", "detail", "explanation"];
+            Value::from_iter(keys.map(|key| (key, answer[key].clone())))
+        })
+    };
+    let both = || [check(&ada, "owner/shop"), check(&ada, &shop.url())];
+    let before = both();
+    assert_eq!(check(ADMINISTRATOR, "owner/shop")[0]["code"], "repository-not-found");
+    guarded.add(ADMINISTRATOR, &shop.url());
+    assert_eq!(both(), before);
+
+    let words = "policy check --principal ann --role developer --action ReadRepository --resource owner/shop";
+    let ran = guarded.cli(&ada, &Vec::from_iter(words.split(' ')));
+    assert!(ran.code == 0 && ran.stdout.contains("a new private one"), "{ran:?}");
+    let [_, hidden] = check(&ada, "owner/shop");
+    assert!(hidden["allowed"] == false && hidden["assumed"] == true, "{hidden}");
+    let_ada_find_everything(&guarded);
+    let [_, found] = check(&ada, "owner/shop");
+    assert!(found["allowed"] == true && found["assumed"] == false, "{found}");
+}
+
+#[test]
+fn a_dry_run_names_no_hidden_repository() {
+    let (shop, guarded, ada) = start();
+    let lee = guarded.token("default", "lee", "lead");
+    let request =
+        signed("POST", "/api/v1/requests", &lee).json(&json!({"url": shop.url(), "reason": "x"}));
+    assert!(request.send(guarded.server.address).status < 300);
+    guarded.add(&lee, &shop.url());
+    guarded.output(&lee, &["repo", "sync", "owner/shop"]);
+    let naming_shop = |token: &str| {
+        let body = json!({"documents": {"a": "// nothing"}, "dryRun": true});
+        let answer = signed("PUT", "/api/v1/policies", token)
+            .json(&body)
+            .send(guarded.server.address)
+            .json();
+        let decisions = answer["preview"]["decisions"].as_array().unwrap();
+        assert!(decisions.iter().any(|one| one["action"] == "AddRepository"), "{answer}");
+        decisions.iter().filter(|one| one.to_string().contains("shop")).count()
+    };
+    assert_eq!([naming_shop(&ada), naming_shop(ADMINISTRATOR)], [0, 3]);
+    let_ada_find_everything(&guarded);
+    assert_eq!(naming_shop(&ada), 3);
+}
+
+#[test]
+fn policies_that_lock_their_author_out_are_stored_with_a_warning() {
+    let (_, guarded, ada) = start();
+    let built_in = guarded.output(&ada, &["policy", "show"]);
+    let file = guarded.server.data().join("draft.cedar");
+    let warns = |token: &str, action: &str, flags: &[&str]| {
+        let forbid =
+            format!(r#"forbid (principal, action == CodeSearch::Action::"{action}", resource);"#);
+        std::fs::write(&file, format!("{built_in}\n{forbid}")).unwrap();
+        let ran = guarded.cli(token, &[&["policy", "set", file.to_str().unwrap()], flags].concat());
+        assert_eq!(ran.code, 0, "{ran:?}");
+        ran.stderr.contains(&format!("lock you out: {action} is denied"))
+    };
+    assert!(!warns(&ada, "ViewAudit", &["--dry-run"]));
+    assert!(!warns(ADMINISTRATOR, "ChangePolicies", &["--dry-run"]));
+    assert!(warns(&ada, "ViewPolicies", &["--dry-run"]));
+    assert!(warns(&ada, "ChangePolicies", &[]));
+    let roll_back = |token: &str| guarded.cli(token, &["policy", "rollback", "0"]).code;
+    assert_eq!([roll_back(&ada), roll_back(ADMINISTRATOR)], [2, 0]);
+}
+
+#[test]
+fn an_empty_list_of_repositories_names_the_missing_role() {
+    let (_, guarded, ada) = start();
+    let listed = guarded.cli(&ada, &["repo", "list"]);
+    assert!(
+        listed.code == 0 && listed.stderr.contains("the role `developer` or `lead`"),
+        "{listed:?}"
+    );
+    let ann = guarded.token("default", "ann", "developer");
+    assert!(!guarded.cli(&ann, &["repo", "list"]).stderr.contains("note:"));
+}
