@@ -74,12 +74,15 @@ impl Source {
     }
 
     /// Returns the heading for a line, such as `in Parser.next 40-62`. Returns `None` if all lines from the
-    /// definition's name to this line are already shown. A type that the file is named after is left out.
+    /// definition's name to this line are already shown. An enclosing type that the file is named after is left out.
     pub fn scope(&self, path: &str, line: u32, shown: &HashSet<u32>) -> Option<String> {
         let (_, inner) = self.innermost(line, |one| one.extent.start() < one.extent.end())?;
         let mut between = inner.line.min(line)..=inner.line.max(line);
         let is_obvious = |one: &Definition| {
-            one.kind.is_type() && one.kind != SymbolKind::Impl && is_named_after(path, &one.name)
+            one.extent.contains(&line)
+                && one.kind.is_type()
+                && one.kind != SymbolKind::Impl
+                && is_named_after(path, &one.name)
         };
         if is_obvious(inner) || between.all(|other| shown.contains(&other)) {
             return None;

@@ -10,6 +10,7 @@ use crate::clients;
 use crate::credentials::PLAIN;
 use crate::forges::{Forge, soon, succeeded};
 use crate::harness::{Server, ServerOptions};
+use crate::mcp::Agent;
 
 fn start() -> (Forge, Server) {
     let forge = Forge::start();
@@ -71,6 +72,8 @@ fn a_repository_is_stale_until_it_is_fetched_or_unfollowed() {
         grpc_notes(&server).map(|note| note.is_some_and(|note| note.contains(NOTE))),
         [true; 2]
     );
+    let found = Agent::over_http(&server, None).call("search", &json!({"query": "plan"})).unwrap();
+    assert!(found.contains("Note: stale: ") && found.contains(NOTE), "{found}");
     succeeded(&server.cli(&["alert", "add", "plans", "plan"]));
     assert!(server.cli(&["alert", "events", "plans"]).stderr.contains(NOTE));
 
