@@ -99,7 +99,8 @@ class Side:
 
 def ratio(ours: float, reference: float, unit: str = "ms") -> str:
     decimals = 2 if unit == "ms" else 0
-    return f"{ours:.{decimals}f} ÷ {reference:.{decimals}f} {unit} = {ours / reference:.2f}"
+    quotient = f" = {ours / reference:.2f}" if reference else ""
+    return f"{ours:.{decimals}f} ÷ {reference:.{decimals}f} {unit}{quotient}"
 
 
 def segment_counts(*groups: list[Side]) -> list[str]:
