@@ -422,3 +422,24 @@ fn a_sentence_returns_all_matches_of_each_file_unless_fewer_are_asked_for() {
     assert_eq!(ranges(&format!("{sentence} count:all"), ""), 250);
     assert_eq!(ranges("the wheel is a timer", ""), 250);
 }
+
+#[test]
+fn code_comes_before_its_declarations() {
+    let server = Server::shared("questions-declarations", || {
+        let files = [
+            (
+                "src/text.d.ts",
+                "/** Escapes special characters. */\nexport function escapeCharacters(text: string): string;\n",
+            ),
+            (
+                "src/text.js",
+                "export function escapeCharacters(text) {\n  return text.replace(SPECIAL, entity);\n}\n",
+            ),
+        ];
+        Git::with_files("markup", &files.map(|(path, text)| (path, text.as_bytes())))
+    });
+    let answer =
+        server.search("patterntype:question how are special characters escaped", "").json();
+    assert_eq!(answer["related"][0]["path"], "src/text.js", "{answer}");
+    assert_eq!(answer["related"][1]["path"], "src/text.d.ts", "{answer}");
+}

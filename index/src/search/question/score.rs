@@ -60,12 +60,14 @@ pub(super) fn kind_signals(
     let language = language.copied().flatten().map(|language| language.language_type());
     let flags = path.map_or(document.flags, |path| segment.view.flags_of(&document, path));
     let has = |flag: u8| flags & flag != 0;
+    // A file of declarations has the words of the code that it describes, and none of its logic.
+    let is_declarations = path.is_some_and(|path| path.ends_with(b".d.ts"));
     let is_prose = has(flag::DOCUMENTATION) || language == Some(LanguageType::Prose);
     Signals {
         test: f32::from(has(flag::TEST) && !question.wants_tests),
         documentation: f32::from(is_prose && !question.wants_documentation),
         data: f32::from(!is_prose && language != Some(LanguageType::Programming)),
-        vendored: f32::from(has(flag::VENDORED)),
+        vendored: f32::from(has(flag::VENDORED) || is_declarations),
         generated: f32::from(has(flag::GENERATED)),
         ..Signals::default()
     }
