@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use super::header::Severity;
+use super::header::{Severity, is_exception};
 use super::log_line::LogMessage;
 use super::word_count;
 use crate::frames::has_frame;
@@ -52,6 +52,7 @@ impl Outline {
         let (mut outline, mut prose) = (Self::default(), Prose::default());
         let (mut seen, mut previous, mut is_reversed) = (HashSet::new(), "", false);
         let mut logged: Option<Severity> = None;
+        let (mut has_exception, mut source_depth) = (false, None);
         for line in text.lines().filter(|line| !line.trim().is_empty()) {
             // People put the error of a trace in bold.
             let bold = line.strip_prefix("**").and_then(|rest| rest.strip_suffix("**"));
@@ -65,9 +66,18 @@ impl Outline {
             let is_unindented = !previous.contains("  File ")
                 && message.severity != Severity::Error
                 && !message.text.contains(": ");
-            let is_source = previous.contains("\", line ")
-                && (line.contains("    ") || is_unindented)
-                && !has_place;
+            let begins_source =
+                previous.contains("\", line ") && (line.contains("    ") || is_unindented);
+            // Python 3.13 prints all lines of a statement.
+            let depth = indentation(line);
+            source_depth = match source_depth {
+                _ if has_place => None,
+                None => (begins_source && depth > indentation(previous)).then_some(depth),
+                Some(first) => (depth >= first && message.header.is_empty()).then_some(first),
+            };
+            let is_source = begins_source && !has_place || source_depth.is_some();
+            // Its text may be no message, as in `KeyError: 3`.
+            has_exception |= message.header.split(' ').any(is_exception);
             outline.has_trace |= has_place && (is_frame || !message.is_log || line.contains(r"\n"));
             is_reversed |= line.contains("\", line ") || line.contains("most recent call last");
             if previous.contains(" panicked at ") {
@@ -98,7 +108,7 @@ impl Outline {
         // Python's fault handler prints the frames in the other order.
         is_reversed &= !text.contains("most recent call first");
         outline.ends_with_failure =
-            is_reversed && outline.has_trace && !outline.messages.is_empty();
+            is_reversed && outline.has_trace && (has_exception || !outline.messages.is_empty());
         Self { author: prose.author(), ..outline }
     }
 
@@ -111,6 +121,10 @@ impl Outline {
             ..self.messages.first().cloned().unwrap_or_default()
         }
     }
+}
+
+fn indentation(line: &str) -> usize {
+    line.len() - line.trim_start().len()
 }
 
 /// Returns whether the text of a line in a trace is a frame or a part of one, and no message.
@@ -141,7 +155,9 @@ impl Prose {
     fn add(&mut self, line: &str, may_be_prose: bool) {
         self.lines += 1;
         let text = line.trim();
-        let is_bold = text.strip_prefix("**").is_some_and(|it| it.starts_with(char::is_alphabetic));
+        let is_bold = text
+            .strip_prefix("**")
+            .is_some_and(|it| it.starts_with(char::is_alphabetic) && it.contains("**"));
         self.is_personal |=
             is_bold || text.contains("```") || HEADINGS.iter().any(|mark| text.starts_with(mark));
         self.is_in_fence ^= text.matches("```").count() == 1;

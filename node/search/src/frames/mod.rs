@@ -14,6 +14,7 @@ pub(crate) mod source;
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 
+use aeterna_index::languages::is_vendored;
 use aeterna_node_api::frames::{FRAME_MOVED, FRAMES_LEFT_OUT, Frame, frames};
 use aeterna_node_api::question::RELATED_INCOMPLETE;
 use aeterna_node_api::search::{SearchNotice, SearchResult};
@@ -69,7 +70,10 @@ pub(crate) struct Trace {
 /// Looks up the frames of the pasted text. The error is the reason for a failure.
 pub(crate) fn find(side: &Side<'_>) -> Result<Trace, String> {
     let outline = side.pasted.outline();
-    let frames = distinct(&frames(side.pasted.without_colours()), outline.ends_with_failure);
+    let text = side.pasted.without_colours();
+    let frames = distinct(&with_first_function(frames(text)), outline.ends_with_failure);
+    // A place alone, such as `cart.py:2`, is most likely of this version.
+    let is_of_crash = !outline.messages.is_empty() || text.contains(" panicked at ");
     let paths: Vec<PrintedPath> = frames.iter().map(PrintedPath::new).collect();
     let mut lookup = Lookup::new(side);
     let files = lookup.files(&frames, &paths)?;
@@ -111,8 +115,7 @@ pub(crate) fn find(side: &Side<'_>) -> Result<Trace, String> {
         if found.alerts.len() < MAX_MOVED {
             found.alerts.extend(places.first().and_then(|place| moved(frame, place)));
         }
-        // A place alone, such as `cart.py:2`, is most likely of this version.
-        let is_of_run = frame.function.is_some() || !outline.messages.is_empty();
+        let is_of_run = frame.function.is_some() || is_of_crash;
         let doubted = places.first().filter(|it| is_of_run && it.evidence <= Evidence::Unknown);
         unconfirmed.extend(doubted.map(|it| format!("line {} of `{}`", it.line, it.result.path)));
         found.related.extend(places.into_iter().map(|place| place.result));
@@ -137,6 +140,17 @@ pub(crate) fn find(side: &Side<'_>) -> Result<Trace, String> {
     let incomplete = |reason| alert(RELATED_INCOMPLETE, format!("frames may be missing: {reason}"));
     found.alerts.extend(failure.map(incomplete));
     Ok(Trace { found, evidence, lost })
+}
+
+/// Rust and Node print the place of a crash without its function, and repeat it in the trace below.
+fn with_first_function(mut frames: Vec<Frame>) -> Vec<Frame> {
+    if let [first, others @ ..] = &mut frames[..]
+        && first.function.is_none()
+    {
+        let same = others.iter().find(|it| it.line == first.line && it.path.ends_with(&first.path));
+        first.function = same.and_then(|it| it.function.clone());
+    }
+    frames
 }
 
 /// Returns one frame for each place. Of neighbours, that is the outermost: a runtime prints a built-in function with the
@@ -171,6 +185,13 @@ fn candidates<'a>(paths: &[PrintedPath], files: &'a [SearchResult]) -> Vec<Vec<C
         for one in &mut *fitting {
             let voters = voters.get(&(one.file.repository_id.as_str(), path.is_of_library()));
             one.votes = voters.map_or(0, |all| all.len() - usize::from(all.contains(path)));
+        }
+        // A copy's path has more of the printed folders than the original's.
+        let is_copy = |one: &Candidate<'_>| is_vendored(one.file.path.as_bytes());
+        let is_original =
+            |one: &Candidate<'_>| one.fit.is_named && one.fit.trust == Trust::Sure && !is_copy(one);
+        if !path.is_vendored && fitting.iter().any(is_original) {
+            fitting.retain(|one| one.fit.is_named || !is_copy(one));
         }
         fitting.sort_by_key(|one| Reverse(one.score()));
         fitting.truncate(MAX_CANDIDATES);
@@ -267,4 +288,30 @@ fn moved(frame: &Frame, place: &Place) -> Option<SearchNotice> {
         "line {printed} of `{name}` does not fit its frame, as the trace is of another version; showing line {line}{other}"
     );
     Some(alert(FRAME_MOVED, message))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json};
+
+    use super::*;
+
+    #[test]
+    fn a_vendored_copy_comes_first_only_if_the_trace_names_one() {
+        let file = |repository: &str, path: &str| -> SearchResult {
+            let result = json!({
+                "type": "content", "repository": repository, "repositoryId": repository, "commit": "", "branches": [],
+                "path": path, "pathRanges": [], "indexedAt": "", "chunks": [], "matchCount": 0, "score": 0,
+            });
+            from_value(result).unwrap()
+        };
+        let files = [file("acme/shop", "vendor/acme.io/till/tx.go"), file("acme/till", "tx.go")];
+        for (place, expected) in [
+            ("acme.io/till@v1.4.0/tx.go:12", "acme/till"),
+            ("/src/shop/vendor/acme.io/till/tx.go:12", "acme/shop"),
+        ] {
+            let paths = [PrintedPath::new(&frames(place)[0])];
+            assert_eq!(candidates(&paths, &files)[0][0].file.repository, expected, "{place}");
+        }
+    }
 }

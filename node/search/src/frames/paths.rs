@@ -40,6 +40,8 @@ pub(super) struct PrintedPath {
     parts: Vec<String>,
     /// Of a library, the number of parts from the package's own folder on.
     in_package: Option<usize>,
+    /// Whether the program ran its own copy of the library.
+    pub(super) is_vendored: bool,
 }
 
 impl PrintedPath {
@@ -55,6 +57,7 @@ impl PrintedPath {
         Self {
             parts: folders.chain([parts[last].to_owned()]).collect(),
             in_package: library.map(|(_, package)| parts.len() - package.min(last)),
+            is_vendored: parts[..last].iter().any(|part| part.contains("vendor")),
         }
     }
 

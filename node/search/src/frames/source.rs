@@ -14,6 +14,8 @@ use crate::pasted::is_comment;
 pub(super) const EVERY_LINE: &str = "^(?:(?s:.)|(?-u:.))";
 /// Shorter lines, such as `pass`, occur too often to identify a place.
 const MIN_SOURCE_BYTES: usize = 8;
+/// Maximum number of lines with a frame's text whose functions are checked.
+const MAX_EQUAL_LINES: usize = 20;
 
 /// How well a file agrees with a frame, from worst to best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -125,7 +127,7 @@ impl Source {
         definitions: impl FnOnce() -> Result<Vec<Symbol>, String>,
     ) -> Result<(u32, Evidence), String> {
         let printed = frame.line.unwrap_or_default();
-        if let Some(line) = frame.source.as_ref().and_then(|it| self.with_text(it, printed)) {
+        if let Some(line) = self.with_text(frame) {
             return Ok((line, Evidence::SameText));
         }
         let index = self.index_of(printed);
@@ -166,7 +168,9 @@ impl Source {
     }
 
     /// Finds the line that a text shows after a log's prefix, or before what followed its line break.
-    fn with_text(&self, shown: &str, printed: u32) -> Option<u32> {
+    /// If several lines have the text, it must be the printed line or one in the frame's function.
+    fn with_text(&self, frame: &Frame) -> Option<u32> {
+        let (shown, printed) = (frame.source.as_deref()?, frame.line.unwrap_or_default());
         let is_shown = |line: &&Line| {
             let text = line.text.trim();
             let is_first = shown.strip_prefix(text).is_some_and(|rest| {
@@ -177,11 +181,19 @@ impl Source {
             text == shown && line.start.line == printed
                 || text.len() >= MIN_SOURCE_BYTES && (text == shown || is_first || is_last)
         };
-        let found = self.lines.iter().filter(is_shown);
-        let best = found.min_by_key(|line| {
-            (std::cmp::Reverse(line.text.trim().len()), line.start.line.abs_diff(printed))
-        });
-        best.map(|line| line.start.line)
+        let mut found: Vec<&Line> = self.lines.iter().filter(is_shown).collect();
+        let longest = found.iter().map(|line| line.text.trim().len()).max()?;
+        found.retain(|line| line.text.trim().len() == longest);
+        found.sort_by_key(|line| line.start.line.abs_diff(printed));
+        let mut numbers = found.iter().map(|line| line.start.line).take(MAX_EQUAL_LINES);
+        let is_mentioned = |name: &&str| self.lines.iter().any(|line| has_word(&line.text, name));
+        match frame.function.as_deref().filter(|_| found.len() > 1).filter(is_mentioned) {
+            Some(name) => numbers.find(|line| {
+                *line == printed
+                    || self.index_of(*line).is_some_and(|at| self.is_indented_under(at, name))
+            }),
+            None => numbers.next(),
+        }
     }
 
     /// Returns whether a line, or one of the less indented lines that it is nested in, has a name. This needs no
@@ -195,7 +207,8 @@ impl Source {
             }
             // The name may be on an earlier line of a long signature.
             let is_continuation = text.starts_with([')', '{', '>']) || text.starts_with("where");
-            if has_word(text, name) {
+            // A parameter or its type may have the name of a function.
+            if behind_word(text, name).any(|rest| !rest.starts_with([',', ')'])) {
                 return true;
             }
             limit = depth + usize::from(is_continuation);
@@ -305,9 +318,15 @@ fn indentation(text: &str) -> usize {
 }
 
 fn has_word(text: &str, word: &str) -> bool {
-    let is_letter = |c: char| c.is_alphanumeric() || c == '_';
-    text.match_indices(word).any(|(at, _)| {
-        !text[..at].ends_with(is_letter) && !text[at + word.len()..].starts_with(is_letter)
+    behind_word(text, word).next().is_some()
+}
+
+/// Returns the rest of a text behind each occurrence of a whole word.
+fn behind_word<'t>(text: &'t str, word: &'t str) -> impl Iterator<Item = &'t str> {
+    text.match_indices(word).filter_map(move |(at, _)| {
+        let is_letter = |c: char| c.is_alphanumeric() || c == '_';
+        let rest = &text[at + word.len()..];
+        (!text[..at].ends_with(is_letter) && !rest.starts_with(is_letter)).then_some(rest)
     })
 }
 
