@@ -3,9 +3,7 @@
 import argparse
 import html
 import json
-import os
 import re
-import signal
 import statistics
 import sys
 from collections.abc import Iterator
@@ -17,10 +15,10 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from corpus import git, init_repository, kept, write_repository
-from organisation import FAILURES
 from organisation_corpus import regular_files
 from organisation_servers import copy_data
 from servers import Deployment, require
+from startup import absolute, new_parser, run
 
 LISTING = Path(__file__).parent.parent / "organisation/reports.tsv"
 # Public copies of the reports, by the extension of their project's code.
@@ -29,7 +27,16 @@ ARCHIVES = {
     ".py": ("PyRepair/maniple", "3e00b240c6b64107fd2957d80092991c1b3bd21e"),
     ".rs": ("zaniebot/unmaintain-rendered", "6cc16f3c960005c82d1919c3672071126afa1b07"),
 }
-COLUMNS = ("function first", "function in 5 results", "file first", "file in 5 results", "file in 5 files", "file anywhere")
+COLUMNS = (
+    "function first",
+    "function in 5 passages",
+    "function in 5 results",
+    "function begins one of 5 results",
+    "file first",
+    "file in 5 passages",
+    "file in 5 results",
+    "file anywhere",
+)
 
 
 @dataclass(frozen=True)
@@ -129,17 +136,28 @@ class Sources:
             yield server
 
 
+def passages(result: Any) -> list[tuple[str, int]]:
+    """Returns the path and first marked line of each passage. A chunk without a definition continues one that is above it."""
+    lines: list[int] = []
+    for chunk in result["chunks"]:
+        if not lines or chunk["symbols"] or chunk["start"]["line"] < lines[-1]:
+            lines += [mark["start"]["line"] for mark in chunk["ranges"][:1]]
+    return [(result["path"], line) for line in lines or [0]]
+
+
 def judged(report: Report, results: list[Any]) -> tuple[bool, ...]:
-    """Returns a value for each of COLUMNS. A result stands for the function of its first marked line."""
+    """Returns a value for each of COLUMNS."""
 
-    def is_changed(result: Any) -> bool:
-        lines = [mark["start"]["line"] for chunk in result["chunks"] for mark in chunk["ranges"]]
-        return any(one.path == result["path"] and line in one.lines for one in report.changed for line in lines[:1])
+    def has_function(places: list[tuple[str, int]]) -> bool:
+        return any(one.path == path and line in one.lines for one in report.changed for path, line in places)
 
-    paths = [result["path"] for result in results]
-    selections = (paths[:1], paths[:5], list(dict.fromkeys(paths))[:5], paths)
-    files = (any(one.path in selected for one in report.changed) for selected in selections)
-    return (any(map(is_changed, results[:1])), any(map(is_changed, results[:5])), *files)
+    def has_file(places: list[tuple[str, int]]) -> bool:
+        return any(one.path == path for one in report.changed for path, _ in places)
+
+    firsts = [passages(result)[0] for result in results]
+    shown = [place for result in results[:5] for place in passages(result)]
+    selections = (shown[:1], shown[:5], shown)
+    return (*map(has_function, (*selections, firsts[:5])), *map(has_file, (*selections, firsts)))
 
 
 def measure(name: str, server: Deployment, sources: Sources, half: str) -> None:
@@ -160,30 +178,23 @@ def measure(name: str, server: Deployment, sources: Sources, half: str) -> None:
         print(f"| {name}, {group} | {len(values)} | {counts} | {statistics.median(times[group]):.0f} |")
 
 
-def main() -> None:
-    def path(text: str) -> Path:
-        return Path(text).resolve()
-
-    work = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "aeterna/bench/reports").resolve()
-    parser = argparse.ArgumentParser(prog="cargo xtask bench reports", description=__doc__, allow_abbrev=False)
-    add = parser.add_argument
-    add("--aeterna", type=path, required=True, metavar="FILE", help="program to measure; without it, xtask builds the release binary")
-    add("--baseline", type=path, metavar="FILE", help="earlier program to compare with; both search its index")
-    add("--half", choices=("tuning", "held-out"), default="tuning", help="reports to paste; default: %(default)s")
-    add("--repositories", type=path, metavar="DIR", help="existing clones, as OWNER/NAME.git; default: fetch them")
-    add("--work", type=path, default=work, metavar="DIR", help="folder for data that later runs reuse; default: %(default)s")
-    options = parser.parse_args()
-    for number in (signal.SIGINT, signal.SIGTERM):
-        signal.signal(number, lambda received, _: sys.exit(128 + received))
+def measure_programs(options: argparse.Namespace) -> bool:
     sources = Sources(options.repositories, options.work)
     print(f"| program | reports | {' | '.join(COLUMNS)} | processor p50, ms |\n{'|---' * (len(COLUMNS) + 3)}|")
-    try:
-        for name, program in (("baseline", options.baseline), ("aeterna", options.aeterna)):
-            if program:
-                with sources.serve(program, options.baseline or program) as server:
-                    measure(name, server, sources, options.half)
-    except FAILURES as error:
-        sys.exit(f"reports: {error}")
+    for name, program in (("baseline", options.baseline), ("aeterna", options.aeterna)):
+        if program:
+            with sources.serve(program, options.baseline or program) as server:
+                measure(name, server, sources, options.half)
+    return True
+
+
+def main() -> None:
+    parser = new_parser("reports", __doc__, work="reports")
+    add = parser.add_argument
+    add("--baseline", type=absolute, metavar="FILE", help="earlier program to compare with; both search its index")
+    add("--half", choices=("tuning", "held-out"), default="tuning", help="reports to paste; default: %(default)s")
+    add("--repositories", type=absolute, metavar="DIR", help="existing clones, as OWNER/NAME.git; default: fetch them")
+    run("reports", measure_programs, parser.parse_args())
 
 
 if __name__ == "__main__":

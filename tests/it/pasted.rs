@@ -244,6 +244,9 @@ fn till() -> Git {
         ),
         ("till/lane.go", "package till\nfunc Open() {\n\tlanes[1] = true\n}\n"),
         ("till/lane.js", "function close(lane) {\n  return lane.light;\n}\n"),
+        ("till/door.py", "def lock():\n    raise Stuck()\n\ndef unlock():\n    raise Stuck()\n"),
+        ("till/belt.rs", "fn start() {\n    run();\n}\nfn stop() {\n    halt().unwrap();\n}\n"),
+        ("till/sign.go", "package till\nfunc New(it *ui.Lamp) {\n\tOpen()\n}\nfunc Lamp() {\n}\n"),
         ("vouchers.yaml", "voucher:\n  cents: rounded\n"),
         (
             "emulator/errors.py",
@@ -276,7 +279,20 @@ fn frames_that_fit_come_before_other_code_with_the_words_of_the_error() {
     let renamed = format!(
         "{outer}\n  File \"/srv/till/balance.py\", line 7, in weigh\nFullError: the scale cannot carry this load"
     );
+    let without_words = python.replace(error, "KeyError: 3");
+    let long_statement =
+        python.replace("mean(items)", "mean(\n        items,\n        **options,\n    )");
     for (text, path, line) in [
+        (without_words.as_str(), "till/receipt.py", 8),
+        (long_statement.as_str(), "till/receipt.py", 8),
+        ("File \"/srv/till/door.py\", line 3, in unlock\n    raise Stuck()", "till/door.py", 5),
+        (
+            "thread 'main' panicked at till/belt.rs:2:9:\nstack backtrace:\n   0: core::panicking::panic\n      \
+             at /rustc/a1/library/core/src/panicking.rs:7:5\n   1: till::belt::stop\n      at ./till/belt.rs:2:9",
+            "till/belt.rs",
+            4,
+        ),
+        ("goroutine 1 [running]:\ntill.Lamp()\n\t/src/till/sign.go:3 +0x2b", "till/sign.go", 5),
         (python.as_str(), "till/receipt.py", 8),
         (notebook.as_str(), "till/receipt.py", 8),
         (pytest.as_str(), "till/receipt.py", 8),
@@ -314,28 +330,31 @@ fn frames_that_fit_come_before_other_code_with_the_words_of_the_error() {
 #[test]
 fn a_report_leads_to_several_functions_of_a_file_and_keeps_the_other_files() {
     let server = Server::shared("pasted-till", till);
-    let answer = server
-        .search("The cents of a voucher are rounded down\nI expected more of them.", "")
-        .json();
+    let report = "The cents of a voucher are rounded down\nI expected more of them.";
+    let answer = server.search(report, "").json();
     let related = answer["related"].as_array().unwrap();
-    let chunks_of = |name: &str| {
-        let mut all = related.iter().map(|one| &one["chunks"]);
-        all.find(|chunks| chunks[0]["symbols"][0]["name"] == name)
-    };
-    assert_eq!(chunks_of("round_voucher"), Some(&related[0]["chunks"]), "{answer}");
-    assert_eq!(chunks_of("greet"), None);
+    let receipts: Vec<_> = related.iter().filter(|one| one["path"] == "till/receipt.py").collect();
+    assert_eq!(receipts.len(), 1, "{answer}");
+    let chunks = receipts[0]["chunks"].as_array().unwrap();
+    let names: Vec<_> = chunks.iter().filter_map(|it| it["symbols"][0]["name"].as_str()).collect();
+    assert_eq!(names, ["round_voucher", "print_receipt"]);
     assert!(related.iter().any(|one| one["path"] == "vouchers.yaml"), "{answer}");
     assert!(related.is_sorted_by(|a, b| a["score"].as_f64() >= b["score"].as_f64()), "{answer}");
 
     let offset = |position: &Value| position["offset"].as_u64().unwrap() as usize;
-    let ranges = related[0]["chunks"][0]["ranges"].as_array().unwrap().iter();
+    let ranges = chunks[0]["ranges"].as_array().unwrap().iter();
     let marked: Vec<_> =
         ranges.map(|one| &RECEIPT[offset(&one["start"])..offset(&one["end"])]).collect();
     assert_eq!(marked, ["round_voucher", "round", "voucher", "cents"]);
 
-    let long = chunks_of("print_receipt").unwrap_or_else(|| panic!("{answer}"));
-    assert_eq!(long[0]["content"], "def print_receipt(paper):\n");
-    assert_eq!(long[1]["ranges"][0]["start"]["line"], 41);
+    assert_eq!(chunks[1]["content"], "def print_receipt(paper):\n");
+    assert_eq!(chunks[2]["ranges"][0]["start"]["line"], 41);
+
+    let report = "The cents of a voucher are rounded on paper\nI saw it when the till writes them.";
+    let page = server.get(&format!("/search?q={}", escape(report))).text();
+    let file = page.split("<article").skip(1).find(|it| it.contains("receipt.py")).unwrap();
+    let places = [10, 41, 4].map(|line| file.find(&format!("#L{line}\"")));
+    assert!(places[0].is_some() && places.is_sorted(), "{file}");
 }
 
 #[test]
@@ -346,6 +365,7 @@ fn doubts_about_a_position_are_reported_and_syntax_is_not() {
         ("09:54:36 INFO [main:Stock@66] - CLOSED", "frame-moved", false),
         ("level=info caller=main.go:2 msg=\"nobody prints this\"", "frame-unconfirmed", true),
         ("main.go:2", "frame-unconfirmed", false),
+        ("thread 'main' panicked at main.go:2:5:", "frame-unconfirmed", true),
         ("10:22:31 ERROR the mail could not be sent", "lowercase-operator", false),
         ("the mail could not be sent", "lowercase-operator", false),
         ("mail not sent", "lowercase-operator", true),

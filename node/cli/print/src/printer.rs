@@ -289,11 +289,12 @@ impl<W: Write> Printer<W> {
             Some(best) => best.contains(&line),
             None => take_one(&mut left),
         };
-        let mut written = 0;
+        let (mut written, mut has_context) = (0, false);
         for chunk in result.chunks.iter().map(Chunk::readable) {
             let content = bytes_of(&chunk.content, chunk.content_base64.as_deref());
             let lines = chosen.of(lines(&chunk, &content), &mut is_shown);
-            if written > 0 && lines.iter().any(|line| line.matched.is_empty()) {
+            has_context |= lines.iter().any(|line| line.matched.is_empty());
+            if written > 0 && has_context && !lines.is_empty() {
                 paint(&mut self.out, DIM, self.colors, b"--")?;
                 self.out.write_all(b"\n")?;
             }

@@ -19,7 +19,7 @@ use crate::frames::source::Source;
 
 /// Number of files that are read.
 const FILES: usize = 5;
-/// Number of results before those of the remaining files.
+/// Number of the best functions that are shown. Each remaining file shows one passage.
 const FUNCTIONS: usize = 5;
 /// BM25's *k1* and *b*, and the length of a usual function in bytes.
 const SATURATION: f32 = 1.8;
@@ -55,8 +55,8 @@ struct Candidate<'a> {
     score: f32,
 }
 
-/// Returns the best functions, and then one result for each other file. `files` are ordered by their scores. `cited` are
-/// the lines of the report's frames and messages, the likeliest first.
+/// Returns one result for each file, whose chunks are its functions, the best first. `files` are ordered by their scores.
+/// `cited` are the lines of the report's frames and messages, the likeliest first.
 pub(super) fn rank(
     side: &Side<'_>,
     keywords: &Keywords<'_>,
@@ -67,7 +67,7 @@ pub(super) fn rank(
     let words = keywords.frequencies.iter().copied();
     let mut terms = Terms::new(words.filter(|(word, _)| !word.eq_ignore_ascii_case(project)));
     let mut lookup = Lookup::new(side);
-    let (best_files, other_files) = files.split_at(files.len().min(FILES));
+    let best_files = &files[..files.len().min(FILES)];
     let read: Vec<_> =
         best_files.iter().map(|it| side.unless_failed(read(&mut lookup, it))).collect();
     let mut passages = Vec::new();
@@ -82,19 +82,38 @@ pub(super) fn rank(
     candidates.sort_by(|a, b| b.score.total_cmp(&a.score));
 
     let least = candidates.first().map_or(0.0, |best| WORTH_SHOWING * best.score);
-    let mut results: Vec<SearchResult> = Vec::new();
+    let mut shown: Vec<SearchResult> = Vec::new();
     for Candidate { file, passage, cited, score } in candidates {
-        let is_new = !results.iter().any(|known| is_same_file(known, file));
-        if is_new || results.len() < FUNCTIONS && score >= least {
-            let shown = passage.and_then(|it| it.shown(&mut terms, &scorer.weights, cited));
-            let shown = shown.or_else(|| is_new.then(|| file.clone()));
-            results.extend(shown.map(|result| SearchResult { score, ..result }));
+        let is_new = !shown.iter().any(|known| is_same_file(known, file));
+        if is_new || shown.len() < FUNCTIONS && score >= least {
+            shown.extend(match passage {
+                Some(passage) => passage.shown(&mut terms, &scorer.weights, cited),
+                None => Some(file.clone()),
+            });
         }
     }
-    let last = results.last().map_or(0.0, |result| result.score);
-    results.extend(
-        other_files.iter().map(|it| SearchResult { score: it.score.min(last), ..it.clone() }),
-    );
+    by_file(files, &shown)
+}
+
+/// Joins the passages of each file, so that its further functions displace no other file. The files with the best
+/// functions come first. They keep their order, which predicts the changed file better than one function's score.
+fn by_file(files: &[SearchResult], passages: &[SearchResult]) -> Vec<SearchResult> {
+    let mut results = files.to_vec();
+    results.sort_by_key(|file| !passages.iter().take(FUNCTIONS).any(|it| is_same_file(it, file)));
+    let mut score = f32::MAX;
+    for result in &mut results {
+        score = score.min(result.score);
+        let own = passages.iter().filter(|it| is_same_file(it, result)).cloned();
+        let joined = own.reduce(|mut all, next| {
+            all.match_count += next.match_count;
+            all.chunks.extend(next.chunks);
+            all
+        });
+        if let Some(joined) = joined {
+            *result = joined;
+        }
+        result.score = score;
+    }
     results
 }
 

@@ -3,7 +3,7 @@
 use aeterna_node_api::bytes_of;
 use aeterna_node_api::change_lines::short_commit;
 use aeterna_node_api::origin::{FoundResult, PullRequest};
-use aeterna_node_api::search::{Count, ForgePage, Relation, ResultType};
+use aeterna_node_api::search::{Chunk, Count, ForgePage, Relation, ResultType};
 use aeterna_query::regex::escaped;
 use aeterna_query::{Qualifier, Query};
 use askama::Template;
@@ -130,8 +130,11 @@ impl Listing {
             HEADING_BYTES + in_links + origin + 6 * result.repository.len() + 4 * result.path.len()
         };
         let mut left = bytes.saturating_sub(results.iter().map(heading).sum());
-        for (files_left, result) in (1..=results.len()).rev().zip(results) {
-            let share = (left / files_left).max(FILE_BYTES.min(left));
+        let parts = |result: &FoundResult| self.parts(result).count().max(1);
+        let mut parts_left: usize = results.iter().map(parts).sum();
+        for result in results {
+            let share = (left / parts_left * parts(&result)).max(FILE_BYTES.min(left));
+            parts_left -= parts(&result);
             let mut room = Room { lines, bytes: share };
             let is_same = |group: &mut Group| group.repository == result.outer_repository();
             let mut group = groups.pop_if(is_same).unwrap_or_else(|| Group {
@@ -151,6 +154,12 @@ impl Listing {
             groups.push(group);
         }
         groups
+    }
+
+    /// Returns the groups of chunks that each get the room of one file. Places, such as the functions for a bug report,
+    /// are already chosen and ordered.
+    fn parts<'r>(&self, result: &'r FoundResult) -> std::slice::Chunks<'r, Chunk> {
+        result.chunks.chunks(if self.kind == Kind::Places { 1 } else { usize::MAX })
     }
 
     /// Returns the query whose matches the page of a file marks. Pasted text has none.
@@ -203,7 +212,13 @@ fn hit(result: &FoundResult, listing: &Listing, narrowed: Option<&Query>, room: 
     room.bytes = room.bytes.saturating_sub(copies.as_ref().map_or(0, |list| list.bytes));
     let language = result.language.as_deref().unwrap_or_default();
     let snippets = Snippets { page: &page, language, is_passage, is_brief: narrowed.is_some() };
-    let (mut chunks, is_cut) = snippets.chosen_for(query.text(), &result.chunks, room);
+    let (mut chunks, mut is_cut, lines) = (Vec::new(), result.ranges_cut, room.lines);
+    for part in listing.parts(result) {
+        room.lines = lines;
+        let (chosen, lacks_lines) = snippets.chosen_for(query.text(), part, room);
+        chunks.extend(chosen);
+        is_cut |= lacks_lines;
+    }
     if chunks.is_empty() {
         chunks.extend(result.symbol.as_ref().map(|symbol| vec![definition(symbol, &page)]));
     }
@@ -211,7 +226,6 @@ fn hit(result: &FoundResult, listing: &Listing, narrowed: Option<&Query>, room: 
         line.defines = result.dependencies_in(line.number).or(line.defines.take());
     }
     let first = best(&chunks);
-    let is_cut = is_cut || result.ranges_cut;
     let lacks_parent = is_pinned && result.origin.submodule.is_none();
     let is_selectable = result.page.is_none() && result.path_base64.is_none() && !lacks_parent;
     let all = narrowed
@@ -265,8 +279,10 @@ fn from_parent(query: &Query, result: &FoundResult) -> Query {
 fn split_at_gaps(chunks: Vec<Vec<Line>>) -> Vec<Vec<Line>> {
     let mut runs: Vec<Vec<Line>> = Vec::new();
     for line in chunks.into_iter().flatten() {
-        let continues =
-            |run: &mut Vec<Line>| run.last().is_some_and(|last| last.number + 1 >= line.number);
+        let continues = |run: &mut Vec<Line>| {
+            run.last()
+                .is_some_and(|last| matches!(line.number.checked_sub(last.number), Some(0 | 1)))
+        };
         let mut run = runs.pop_if(continues).unwrap_or_default();
         run.push(line);
         runs.push(run);
