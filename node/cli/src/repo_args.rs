@@ -166,7 +166,7 @@ pub enum RepoCommand {
         #[command(flatten)]
         repository: NamedArgs,
     },
-    /// Undo `unfollow`.
+    /// Poll a repository again after `unfollow`.
     Follow {
         #[command(flatten)]
         repository: NamedArgs,
