@@ -51,6 +51,7 @@ WEBHOOK_SECONDS = 15
 # Time without changes at the end of each phase.
 SETTLED_SECONDS = 600
 MAX_FIRST_READING_SECONDS = 3 * DAY
+REPOSITORIES_PER_SHARD = 50
 
 
 class Clock:
@@ -432,7 +433,7 @@ def measure(name: str, options: argparse.Namespace, folder: Path) -> dict[str, s
             if options.nodes == 1:
                 nodes.start_single()
             else:
-                nodes.start_cluster(options.nodes, 2 * options.nodes)
+                nodes.start_cluster(options.nodes, max(2 * options.nodes, options.repositories // REPOSITORIES_PER_SHARD))
                 nodes.wait_for("a green cluster", nodes.is_green)
             run, rows = Run(options, nodes, model), {}
             for phase in [run.read_first, run.pause] if options.only_pause else [run.read_first, run.follow, run.pause]:
