@@ -44,6 +44,8 @@ pub(super) fn misdate(
                 ("LD_PRELOAD", &library),
                 ("CHAOS_CLOCK_SECONDS", &offset.to_string()),
                 ("AETERNA_ADMIN_TOKEN_FILE", &token_file),
+                // With access control, the default would refuse the test's git server.
+                ("AETERNA_GIT_ALLOW_PRIVATE_ADDRESSES", "true"),
             ])?;
             lasting::wait("the node with the wrong clock has not started", || {
                 victim.cluster().is_some()
