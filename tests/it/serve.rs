@@ -40,7 +40,7 @@ fn the_last_line_is_a_command_that_finds_something() {
 fn the_command_names_the_public_url() {
     let url = "http.public_url=https://search.example.com";
     let line = Server::start_with(&ServerOptions::set(&[url])).next_line(SOON).unwrap();
-    assert!(line.contains(" --server https://search.example.com "), "{line}");
+    assert!(line.ends_with(" repo list --server https://search.example.com"), "{line}");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! `serve --index`: adds or syncs repositories at the start, shows their progress, and prints an example search.
+//! `serve --index`: adds or syncs repositories at the start, shows their progress, and prints a command to try.
 
 use std::io::{self, IsTerminal, Write};
 use std::sync::Arc;
@@ -51,12 +51,15 @@ pub async fn run(manager: Arc<RepoManager>, urls: Vec<String>, server: String) {
     for job in jobs.collect::<Vec<_>>() {
         ready.extend(job.await.ok().flatten());
     }
-    let example = match ready.first() {
-        Some(name) => example(&manager, name).await,
-        None => "fn main lang:rust".to_owned(),
+    let next = match ready.first() {
+        Some(name) => {
+            let query = example(&manager, name).await;
+            format!("{} {}", command("search", &server), shell_quoted(&query))
+        }
+        None => command("repo list", &server),
     };
     // The parent process may have closed the output.
-    let _ = writeln!(io::stdout(), "{}", command(&example, &server));
+    let _ = writeln!(io::stdout(), "{next}");
     if io::stderr().is_terminal() {
         follow_background(&manager).await;
     }
@@ -174,10 +177,10 @@ async fn example(manager: &Arc<RepoManager>, name: &str) -> String {
     found.await.ok().flatten().unwrap_or(everything)
 }
 
-/// Returns a search command that can be pasted into the shell that started the server.
-fn command(query: &str, server: &str) -> String {
+/// Returns a command that can be pasted into the shell that started the server.
+fn command(name: &str, server: &str) -> String {
     let usual = client_config::server_of_environment().is_none()
         && client_config::server().is_ok_and(|usual| usual == server);
     let server = if usual { String::new() } else { format!(" --server {server}") };
-    format!("{} search{server} {}", program(), shell_quoted(query))
+    format!("{} {name}{server}", program())
 }
