@@ -30,6 +30,8 @@ impl Forges {
     pub(super) async fn follow(&self) {
         let mut last_error = String::new();
         loop {
+            let right_clock = self.wait_for_right_clock("apply the changes of forges");
+            let Some(()) = self.stop.run_until_cancelled(right_clock).await else { return };
             match self.follow_all().await {
                 Ok(()) => last_error.clear(),
                 Err(error) => {

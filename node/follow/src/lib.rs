@@ -185,6 +185,12 @@ impl Forges {
         );
     }
 
+    async fn wait_for_right_clock(&self, work: &str) {
+        if let Some(cluster) = &self.cluster {
+            cluster.wait_for_right_clock(work).await;
+        }
+    }
+
     /// Returns the secrets that sign a connection's webhooks. During a rotation of keys there are
     /// two.
     pub async fn webhook_secrets(&self, connection: Uuid) -> Result<Vec<Secret>, ManagerError> {

@@ -110,6 +110,7 @@ impl Forges {
     async fn lease_next(&self, open: &AtomicUsize, paused: &AtomicUsize) -> Connection {
         let catalog = self.manager.catalog();
         loop {
+            self.wait_for_right_clock("scan forges").await;
             let most = (MAX_CONCURRENT_SCANS + paused.load(Ordering::Relaxed)).min(MAX_OPEN_SCANS);
             if open.load(Ordering::Relaxed) < most {
                 match catalog.lease_connection(after(LEASE)).await {

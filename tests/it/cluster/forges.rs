@@ -1,10 +1,11 @@
 use std::collections::BTreeSet;
+use std::process::Command;
 
 use serde_json::{Value, json};
 
 use crate::credentials::{PLAIN, SECRETS, add_password};
 use crate::forges::{Forge, succeeded};
-use crate::harness::Cluster;
+use crate::harness::{Cluster, run};
 
 /// Returns a repository with its own clone URL, because repositories with the same URL are added only once.
 fn repository(forge: &Forge, id: u32) -> Value {
@@ -56,4 +57,40 @@ fn each_node_adds_the_repositories_of_its_shards() {
     }
     let owners: BTreeSet<usize> = names.iter().map(|name| cluster.owner_of(0, name)).collect();
     assert_eq!(owners, BTreeSet::from([0, 1]));
+}
+
+#[test]
+fn a_node_with_a_wrong_clock_leaves_the_schedule_of_scans_alone() {
+    let forge = Forge::start();
+    forge.has(&[]);
+    let (_database, _proxy, setting) = super::database::database();
+    let mut cluster = Cluster::start(2, &[PLAIN, "cluster.shards=2", &setting]);
+    cluster.all_settled();
+    let add_credential = cluster.client(0, &["credential", "add", &forge.host.name()]);
+    succeeded(&add_password(add_credential, SECRETS[0]));
+    succeeded(&cluster.cli(0, &["connect", &forge.url()]));
+    let year_of = |cluster: &Cluster, field: &str| {
+        let list = cluster.get(0, "/api/v1/connections").json();
+        list["connections"][0][field].as_str().map(|time| time[..4].parse::<u32>().unwrap())
+    };
+    cluster.wait_until("listed", || year_of(&cluster, "listedAt").is_some());
+    let year = year_of(&cluster, "listedAt").unwrap();
+
+    let folder = tempfile::tempdir().unwrap();
+    let [source, library] = ["clock.c", "clock.so"].map(|name| folder.path().join(name));
+    std::fs::write(&source, include_str!("../../../chaos/src/preload/clock.c")).unwrap();
+    succeeded(&run(Command::new("cc").args(["-shared", "-fPIC", "-o"]).args([&library, &source])));
+    cluster.kill(1);
+    cluster.environment.extend([
+        ("LD_PRELOAD".to_owned(), library.display().to_string()),
+        ("CHAOS_CLOCK_SECONDS".to_owned(), (3 * 365 * 86_400).to_string()),
+    ]);
+    cluster.start_again(1);
+    for work in ["scan forges", "apply the changes of forges", "evaluate alerts", "deliver alerts"]
+    {
+        cluster.wait_until(work, || {
+            assert!(year_of(&cluster, "nextLookAt").unwrap() <= year + 1);
+            cluster.log(1).contains(&format!("this node does not {work}, because its clock"))
+        });
+    }
 }

@@ -22,6 +22,7 @@ use aeterna_access::credential::ClientGrant;
 use aeterna_node_api::alerts::AlertEventReport;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::Access;
+use aeterna_node_service::cluster::Cluster;
 use aeterna_node_service::config::Config;
 use aeterna_node_service::telemetry::Metrics;
 use aeterna_repo::RepoManager;
@@ -42,6 +43,7 @@ pub const TESTS_PER_HOUR: u64 = 20;
 pub struct Alerts {
     manager: Arc<RepoManager>,
     access: Arc<Access>,
+    cluster: Option<Arc<Cluster>>,
     metrics: Arc<Metrics>,
     config: Config,
     /// URL of this server for links in messages, without a trailing slash.
@@ -84,6 +86,7 @@ impl Alerts {
         Self {
             manager: Arc::clone(&state.manager),
             access: Arc::clone(&state.access),
+            cluster: state.cluster.clone(),
             metrics: Arc::clone(&state.metrics),
             config: config.clone(),
             server: state.url.clone(),

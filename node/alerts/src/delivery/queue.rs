@@ -42,6 +42,10 @@ pub async fn run(alerts: &Arc<Alerts>, stop: &CancellationToken) {
     let mut running = Running::default();
     let mut is_failing = false;
     while !stop.is_cancelled() {
+        if let Some(cluster) = &alerts.cluster {
+            let right_clock = cluster.wait_for_right_clock("deliver alerts");
+            let Some(()) = stop.run_until_cancelled(right_clock).await else { break };
+        }
         let started = start_due(alerts, &mut running).await;
         if let (Err(error), false) = (&started, is_failing) {
             tracing::warn!(%error, "alerts are not delivered until the catalog answers");

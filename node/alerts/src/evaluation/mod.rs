@@ -63,6 +63,10 @@ async fn evaluate_pushes(state: Arc<ServerState>, changed: &Notify) {
     let mut tasks = JoinSet::new();
     let queries = Arc::new(Queries::default());
     loop {
+        if let Some(cluster) = &state.cluster {
+            let right_clock = cluster.wait_for_right_clock("evaluate alerts");
+            let Some(()) = state.stop.asked.run_until_cancelled(right_clock).await else { return };
+        }
         if scheduler.waiting.is_empty() {
             scheduler.refill(&state).await;
         }

@@ -7,6 +7,7 @@ mod backups;
 mod busy;
 mod certificates;
 mod changes;
+mod clock;
 mod disk_owner;
 mod disk_probe;
 mod error;
