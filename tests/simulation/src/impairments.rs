@@ -1,5 +1,7 @@
 //! Breaks a part of one node, or the same part of all, and checks the cluster while that lasts.
 
+use std::time::Duration;
+
 use aeterna_testkit::Random;
 
 use crate::calls::number_of;
@@ -8,6 +10,9 @@ use crate::machine::cloned;
 use crate::network::host_name;
 use crate::node::HEARTBEAT_TIMEOUT;
 use crate::scenarios::{pass, wait_until};
+
+/// After an outage of most nodes, none is declared impaired for this long.
+const COMMON_RECOVERY: Duration = Duration::from_secs(15);
 
 #[derive(Clone, Copy, Debug)]
 enum Part {
@@ -77,6 +82,7 @@ pub fn impair(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()> {
 
 /// Makes every access to one node's Raft log wait.
 pub fn hang_disk(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()> {
+    pass(cluster, COMMON_RECOVERY)?;
     let any = rng.index(cluster.slots.len());
     let node = leader(cluster).filter(|_| rng.permille(500)).unwrap_or(any);
     impair_one(cluster, Part::Disk, node)
