@@ -66,7 +66,8 @@ fn start_search(cluster: &Cluster, node: usize, target: &str) -> (TcpStream, Vec
 
 #[test]
 fn a_long_answer_goes_on_when_an_owner_is_killed_while_it_is_read() {
-    let settings = ["cluster.replicas=2", "search.held_bytes=1048576"];
+    // A hedged call could replace the owner before its connection breaks.
+    let settings = ["cluster.replicas=2", "search.held_bytes=1048576", "cluster.hedge_percent=0"];
     let cluster = Cluster::start(3, &settings);
     cluster.settled(0, 3);
     let git = large_repository("repository0");
