@@ -38,7 +38,7 @@ impl Proposals {
 
     /// Returns the leader, from this node's log or else from the last answer of another node.
     pub fn leader(&self) -> Option<RaftNode> {
-        self.consensus.status().leader.or_else(|| self.known())
+        self.consensus.status().leader.filter(|_| !self.is_replaced()).or_else(|| self.known())
     }
 
     /// Sends a command to the leader. If there is no leader, retries until the deadline.

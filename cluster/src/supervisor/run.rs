@@ -157,7 +157,7 @@ impl Supervisor {
         self.memory.lock().health().impaired()
     }
 
-    /// Returns whether the group has taken this node's vote, although its own log still names it as a voter.
+    /// Returns whether the group has removed this node, although its own log still names it as a member.
     #[doc(hidden)]
     pub fn is_replaced(&self) -> bool {
         self.proposals.is_replaced()

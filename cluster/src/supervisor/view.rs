@@ -24,14 +24,16 @@ pub struct RaftView {
 }
 
 impl RaftView {
-    /// Returns whether gossip shows that the group has taken this node's vote while it was away. The group sends it
+    /// Returns whether gossip shows that the group has removed this voter or learner. The group sends it
     /// nothing more, so its own log never says so. `map_version` is that of this log: a peer with an older map may
     /// belong to the group from before a recovery.
+    ///
+    /// Gossip names no learners, so one that lags behind a change of the members counts as removed until it catches up.
     pub(super) fn is_replaced(&self, peers: &PeersView, map_version: u64) -> bool {
         let current = peers.values().filter(|peer| peer.alive() && peer.map_version >= map_version);
         let newest =
             current.filter_map(|peer| peer.electorate.as_ref()).max_by_key(|known| known.since);
-        self.voters.contains_key(&self.id)
+        (self.voters.contains_key(&self.id) || self.learners.contains_key(&self.id))
             && newest.is_some_and(|newest| {
                 newest.since > self.electorate.since
                     && newest.sets.iter().all(|voters| !voters.contains(&self.id))

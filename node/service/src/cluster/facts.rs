@@ -98,8 +98,8 @@ impl Cluster {
         leads(status) && !self.has_hung_disk()
     }
 
-    /// Returns whether the group has taken this node's vote, although its own log does not say so.
-    pub(super) fn has_lost_vote(&self, status: &consensus::Status) -> bool {
+    /// Returns whether the group has removed this node, although its own log does not say so.
+    pub(super) fn is_removed_from_group(&self, status: &consensus::Status) -> bool {
         status.removed || self.supervisor.is_replaced()
     }
 
@@ -112,7 +112,7 @@ impl Cluster {
 
     fn group_facts(&self) -> GroupFacts {
         let status = self.consensus.status();
-        if self.has_lost_vote(&status) {
+        if self.is_removed_from_group(&status) {
             return GroupFacts::default();
         }
         GroupFacts {

@@ -134,7 +134,7 @@ impl Cluster {
 
     fn raft(&self) -> Raft {
         let status = self.consensus.status();
-        if !status.is_member() || self.has_lost_vote(&status) {
+        if !status.is_member() || self.is_removed_from_group(&status) {
             return raft_from_gossip("outside", &self.peers());
         }
         if status.role == Role::Waiting || self.has_hung_disk() {
@@ -143,10 +143,10 @@ impl Cluster {
         // A leader without the support of a majority cannot decide anything.
         let is_alone = status.is_leader() && !leads(&status);
         let lost_voters = self.lost_voters(&status);
-        let leader = match self.impairment() {
-            // The leader's calls may not arrive here.
-            Some(_) => raft_from_gossip("", &self.peers()).leader,
-            None => status.leader_node.filter(|_| !is_alone).map(|node| node.name.to_string()),
+        // The leader's calls may not arrive at an impaired node. A learner holds no elections, so it never forgets a leader.
+        let leader = match self.impairment().is_some() || status.role == Role::Learner {
+            true => raft_from_gossip("", &self.peers()).leader,
+            false => status.leader_node.filter(|_| !is_alone).map(|node| node.name.to_string()),
         };
         Raft {
             role: format!("{:?}", status.role).to_ascii_lowercase(),

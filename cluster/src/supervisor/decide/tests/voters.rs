@@ -165,6 +165,27 @@ fn a_voter_learns_from_gossip_that_it_was_replaced() {
 }
 
 #[test]
+fn a_learner_learns_from_gossip_that_it_was_removed() {
+    let electorate = |since, ids: [u64; 3]| Electorate {
+        since,
+        sets: vec![ids.map(RaftId).into()],
+        is_settled: true,
+    };
+    let mut world = TestCluster::settled(4, 8);
+    (world.raft.id, world.raft.electorate) = (RaftId(103), electorate(5, [100, 101, 102]));
+    world.raft.learners.insert(RaftId(103), member(3));
+    for (gossiped, is_removed) in [
+        (electorate(5, [100, 101, 102]), false),
+        (electorate(6, [100, 101, 102]), true),
+        (electorate(7, [100, 101, 103]), false),
+    ] {
+        let peer = world.peers.get_mut(&name(1)).unwrap();
+        (peer.electorate, peer.map_version) = (Some(gossiped), world.map.version());
+        assert_eq!(world.raft.is_replaced(&world.peers, world.map.version()), is_removed);
+    }
+}
+
+#[test]
 fn two_lost_voters_with_one_replacement_leave_no_even_number() {
     let mut world = TestCluster::settled(8, 8);
     let voters = world.voters();
