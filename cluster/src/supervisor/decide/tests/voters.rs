@@ -140,13 +140,12 @@ fn the_vote_of_a_dead_node_moves_when_its_copies_do() {
     }
 }
 
+fn electorate(since: u64, ids: [u64; 3]) -> Electorate {
+    Electorate { since, sets: vec![ids.map(RaftId).into()], is_settled: true }
+}
+
 #[test]
 fn a_voter_learns_from_gossip_that_it_was_replaced() {
-    let electorate = |since, ids: [u64; 3]| Electorate {
-        since,
-        sets: vec![ids.map(RaftId).into()],
-        is_settled: true,
-    };
     let mut world = TestCluster::settled(4, 8);
     (world.raft.leads, world.raft.electorate) = (false, electorate(5, [100, 101, 102]));
     let current = world.map.version();
@@ -166,12 +165,8 @@ fn a_voter_learns_from_gossip_that_it_was_replaced() {
 
 #[test]
 fn a_learner_learns_from_gossip_that_it_was_removed() {
-    let electorate = |since, ids: [u64; 3]| Electorate {
-        since,
-        sets: vec![ids.map(RaftId).into()],
-        is_settled: true,
-    };
     let mut world = TestCluster::settled(4, 8);
+    assert_eq!(world.voters(), [100, 101, 102]);
     (world.raft.id, world.raft.electorate) = (RaftId(103), electorate(5, [100, 101, 102]));
     world.raft.learners.insert(RaftId(103), member(3));
     for (gossiped, is_removed) in [
