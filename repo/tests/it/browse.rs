@@ -1,6 +1,7 @@
 use aeterna_repo::{Repository, TreeKind};
+use sqlx::sqlite::SqlitePool;
 
-use crate::support::{Node, Origin, add};
+use crate::support::{Node, Origin, add, sync};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn files_and_folders_are_read_and_nothing_else() {
@@ -83,5 +84,29 @@ async fn a_file_that_is_too_large_for_blame_is_refused() {
     let error = repositories.blame(id, None, b"dump.sql").await.unwrap_err();
     assert_eq!(error.code(), "file-too-large", "{error}");
     assert!(repositories.blame(id, None, b"empty").await.unwrap().lines.is_empty());
+    manager.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_push_stays_readable_when_the_database_loses_it() {
+    let (origin, node) = (Origin::with_file("file", "first"), Node::new());
+    let manager = node.open().await;
+    let id = add(&manager, &origin.url(), &["HEAD"]).await.id;
+    let catalog = format!("sqlite://{}", node.data.path().join("catalog.db").display());
+    let pool = SqlitePool::connect(&catalog).await.unwrap();
+    let save = "CREATE TABLE saved AS \
+        SELECT indexed_at, commit_id FROM codesearch_repositories, codesearch_revisions";
+    sqlx::raw_sql(save).execute(&pool).await.unwrap();
+    origin.write("file", b"second");
+    let pushed = origin.commit("second");
+    sync(&manager, id).await;
+
+    let go_back = "UPDATE codesearch_repositories SET indexed_at = (SELECT indexed_at FROM saved); \
+        UPDATE codesearch_revisions SET commit_id = (SELECT commit_id FROM saved)";
+    sqlx::raw_sql(go_back).execute(&pool).await.unwrap();
+    for revision in [None, Some("main"), Some(pushed.as_str())] {
+        assert_eq!(manager.file(id, revision, b"file").await.unwrap().content, b"second");
+    }
+    assert_eq!(manager.file(id, Some("main~1"), b"file").await.unwrap().content, b"first");
     manager.shutdown().await;
 }

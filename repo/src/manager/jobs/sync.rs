@@ -290,7 +290,9 @@ impl SyncJob<'_> {
         if job.request != REQUEST_WITHOUT_FETCH && !lacks_wiki {
             inner.failures.note(&inner.catalog, id, false).await?;
         }
+        let sent_at = crate::catalog::now();
         catalog.set_indexed_except(id, (&facts, &unindexed), parts.as_ref(), job.request).await?;
+        inner.reconciler.note_recorded(id, sent_at);
         if lacks_wiki {
             inner.catalog.keep_failure(id).await?;
             inner.failures.note(&inner.catalog, id, true).await?;

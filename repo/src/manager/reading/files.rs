@@ -160,7 +160,8 @@ impl Operations<'_> {
     }
 
     /// Prepares reading `path` at a revision. The revisions come from the catalog, so a copy that is behind allows the
-    /// same commits as the owner. A running job's commit can be read by its id as soon as searches return it.
+    /// same commits as the owner. A running job's commit can be read by its id as soon as searches return it. If the
+    /// catalog has lost a push, the owner goes by its index.
     pub(super) async fn read_request(
         &self,
         id: RepositoryId,
@@ -170,9 +171,16 @@ impl Operations<'_> {
         let inner = &self.manager.inner;
         inner.ownership.check_readable(id)?;
         let mut repository = self.existing(id).await?.repository;
-        if let Some(commit) = revision.filter(|_| repository.state == State::Indexing)
+        let held = || inner.index.shard_of(id).ok().and_then(|shard| shard.revisions(id));
+        if inner.reconciler.lacks_last_job(&repository)
+            && inner.ownership.owns_repository(id)
+            && let Some(held) = held()
+        {
+            repository.revisions =
+                held.into_iter().map(|(name, commit)| Revision { name, commit }).collect();
+        } else if let Some(commit) = revision.filter(|_| repository.state == State::Indexing)
             && !repository.revisions.iter().any(|recorded| recorded.commit == commit)
-            && let Some(held) = inner.index.shard_of(id).ok().and_then(|shard| shard.revisions(id))
+            && let Some(held) = held()
             && let Some((name, commit)) = held.into_iter().find(|(_, held)| held == commit)
         {
             repository.revisions.push(Revision { name, commit });

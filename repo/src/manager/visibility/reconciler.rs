@@ -46,6 +46,8 @@ pub(crate) struct Reconciler {
     /// Indexed by shard.
     turns: Vec<tokio::sync::Mutex<()>>,
     jobs: Mutex<HashMap<RepositoryId, JobState>>,
+    /// The earliest `indexed_at` that a record can have after this node's last job, in milliseconds.
+    recorded: Mutex<HashMap<RepositoryId, i64>>,
     /// Owned repositories whose record could not be read, or whose attributes could not be written.
     unfinished: Mutex<HashSet<RepositoryId>>,
     pub(crate) has_unfinished: Notify,
@@ -64,8 +66,8 @@ impl Reconciler {
         visibility: Arc<Visibility>,
     ) -> Self {
         let turns = (0..index.count()).map(|_| tokio::sync::Mutex::new(())).collect();
-        let (jobs, unfinished, has_unfinished) = Default::default();
-        Self { index, cluster, visibility, turns, jobs, unfinished, has_unfinished }
+        let (jobs, recorded, unfinished, has_unfinished) = Default::default();
+        Self { index, cluster, visibility, turns, jobs, recorded, unfinished, has_unfinished }
     }
 
     /// Waits for the turn at one shard, or at all.
@@ -87,6 +89,16 @@ impl Reconciler {
         self.unfinished.lock().iter().copied().collect()
     }
 
+    /// Notes that the catalog has accepted a job's result, which was sent at `sent_at`.
+    pub(crate) fn note_recorded(&self, id: RepositoryId, sent_at: i64) {
+        self.recorded.lock().insert(id, sent_at);
+    }
+
+    /// Returns whether a record lacks a result that the catalog has accepted from this node, as after a failover.
+    pub(crate) fn lacks_last_job(&self, repository: &Repository) -> bool {
+        repository.indexed_at.map(millis) < self.recorded.lock().get(&repository.id).copied()
+    }
+
     /// Shows what the index of a copy has, for lack of a catalog.
     pub(crate) fn trust_index(&self, shard: &Shard) {
         for info in shard.repositories() {
@@ -97,6 +109,7 @@ impl Reconciler {
     /// Hides a repository that was removed or deleted, or whose shard is closed. Returns whether it was visible.
     fn hide(&self, id: RepositoryId) -> bool {
         self.jobs.lock().remove(&id);
+        self.recorded.lock().remove(&id);
         self.unfinished.lock().remove(&id);
         self.visibility.hide(id)
     }
