@@ -2,6 +2,7 @@
 
 use std::time::Instant;
 
+use aeterna_xtask::workload::Kind;
 use anyhow::{Result, ensure};
 
 use super::subject::{self, PATIENCE};
@@ -53,6 +54,11 @@ fn change(testbed: &Testbed, probes: &mut [Remote]) -> Result<Remote> {
 
 fn expect_agreement(testbed: &Testbed, probes: &[Remote], forgotten: &str) -> Result<()> {
     let mut client = Patient::new(testbed, CLIENT, PATIENCE);
+    // The readers seldom hit the seconds before the lost push is recorded again. The checks judge every attempt.
+    for kind in [Kind::File, Kind::Blame, Kind::Definition] {
+        let wrong = client.read(&probes[1], kind);
+        ensure!(wrong.is_none(), "the {} of the lost push stays {wrong:?}", kind.name());
+    }
     let agrees = |answer: &Answer| {
         matches!(answer, Answer::Found { repositories, .. } if !repositories.contains_key(forgotten))
             && probes.iter().all(|probe| has_current_answer(probe, &SEARCH, answer))
