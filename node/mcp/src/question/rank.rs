@@ -1,5 +1,4 @@
-//! Ranks functions and constants by BM25 for the words of a question. Rarity is measured among them, so the words that
-//! have led to their files count little.
+//! Ranks functions and constants for the words of a question.
 
 use std::cmp::Reverse;
 use std::ops::RangeInclusive;
@@ -7,6 +6,7 @@ use std::ops::RangeInclusive;
 use aeterna_index::search::{is_stop_word, stemmed_parts};
 use aeterna_index::symbols::SymbolKind;
 use aeterna_node_api::search::SearchResult;
+use aeterna_node_scoring::{Bm25, Counts, rarities};
 
 use crate::query::is_word_character;
 use crate::source::{Definition, Source};
@@ -14,21 +14,13 @@ use crate::source::{Definition, Source};
 const MAX_TERMS: usize = 24;
 /// A longer constant is a table or an object with methods.
 const MAX_VALUE_LINES: usize = 20;
-/// BM25's *k1* and *b*, and the length of a usual function in bytes.
-const SATURATION: f32 = 1.2;
-const LENGTH: f32 = 0.75;
-const USUAL_BYTES: f32 = 600.0;
-/// Weight of a line of comment, and of a word of the definition's name.
-const IN_COMMENT: f32 = 0.5;
-const IN_NAME: f32 = 3.0;
+const BM25: Bm25 = Bm25 { saturation: 1.2, length: 0.75, comment: 0.5 };
 /// Bonus for a name that has only words of the question.
 const WHOLE_NAME: f32 = 0.5;
 /// Bonus for the definition with the server's passage.
 const PASSAGE: f32 = 0.2;
-/// Exponent of the number of branches, which count up to a limit. Accessors have the words too, but decide nothing.
+/// Exponent of the number of ways through a function. Accessors have the words too, but decide nothing.
 const BRANCHING: f32 = 0.2;
-const MANY_BRANCHES: usize = 10;
-const BRANCHES: [&str; 8] = ["case", "elif", "for", "if", "match", "unless", "when", "while"];
 /// Factor for a constructor, whose name and parameters repeat those of its type.
 const CONSTRUCTOR: f32 = 0.5;
 /// Exponent of the file's score.
@@ -59,16 +51,6 @@ struct Line<'a> {
     text: &'a str,
     is_comment: bool,
     terms: Vec<usize>,
-}
-
-impl Line<'_> {
-    fn weight(&self) -> f32 {
-        if self.is_comment { IN_COMMENT } else { 1.0 }
-    }
-
-    fn is_branch(&self) -> bool {
-        !self.is_comment && self.text.split([' ', '(']).any(|word| BRANCHES.contains(&word))
-    }
 }
 
 pub struct File<'a> {
@@ -137,11 +119,14 @@ impl<'a> File<'a> {
             let own = definition.extent.clone().map_while(|at| self.line(at));
             let mut lines = Vec::from_iter(above.take_while(|line| line.is_comment).chain(own));
             lines.retain(|line| !std::mem::replace(&mut is_taken[line.number as usize], true));
+            let mut counts = Counts::default();
+            lines.iter().for_each(|it| counts.add_line(&BM25, it.text, it.is_comment, &it.terms));
             candidates.push(Candidate {
                 file: self,
                 definition,
                 is_function: is_function(definition),
                 lines,
+                counts,
                 score: 0.0,
                 best_line: definition.line,
             });
@@ -163,31 +148,28 @@ pub struct Candidate<'a> {
     /// The line below the name with the rarest terms.
     pub best_line: u32,
     lines: Vec<&'a Line<'a>>,
+    counts: Counts,
 }
 
 impl Candidate<'_> {
     fn weigh(&mut self, terms: &[String], rarities: &[f32]) {
         let Definition { name, kind, line: head, .. } = self.definition;
-        let (mut counts, mut bytes, mut most) = (vec![0f32; terms.len()], 0f32, 0f32);
+        let mut most = 0f32;
         for line in &self.lines {
-            line.terms.iter().for_each(|term| counts[*term] += line.weight());
-            bytes += line.weight() * line.text.len() as f32;
             let present = (0..terms.len()).filter(|term| line.terms.contains(term));
-            let worth = line.weight() * present.map(|term| rarities[term]).sum::<f32>();
+            let rarity: f32 = present.map(|term| rarities[term]).sum();
+            let worth = BM25.line_weight(line.is_comment) * rarity;
             if worth > most && line.number > *head {
                 (most, self.best_line) = (worth, line.number);
             }
         }
         let in_name = occurrences(name, terms);
-        in_name.iter().for_each(|term| counts[*term] += IN_NAME);
-        let half = SATURATION * (1.0 - LENGTH + LENGTH * bytes / USUAL_BYTES);
-        let of_term = |term: usize| rarities[term] * counts[term] / (counts[term] + half);
-        let branches = self.lines.iter().filter(|line| line.is_branch()).take(MANY_BRANCHES);
+        self.counts.add_name(&in_name);
         let middle = self.file.passage.start().midpoint(*self.file.passage.end());
         let has_passage = self.lines.iter().any(|line| line.number == middle);
-        self.score = (0..terms.len()).map(of_term).sum::<f32>()
+        self.score = BM25.score(&self.counts, rarities)
             * (1.0 + WHOLE_NAME * in_name.len() as f32 / parts(name).count().max(1) as f32)
-            * (1.0 + branches.count() as f32).powf(BRANCHING)
+            * self.counts.paths().powf(BRANCHING)
             * (1.0 + PASSAGE * f32::from(has_passage))
             * self.file.result.score.powf(FILE)
             * if *kind == SymbolKind::Constructor { CONSTRUCTOR } else { 1.0 };
@@ -198,10 +180,7 @@ impl Candidate<'_> {
 pub fn rank<'a>(files: &'a [File<'a>], terms: &[String]) -> Vec<Candidate<'a>> {
     let wants_tests = terms.iter().any(|term| term == "test");
     let mut all = Vec::from_iter(files.iter().flat_map(|file| file.candidates(wants_tests)));
-    let rarities = Vec::from_iter((0..terms.len()).map(|term| {
-        let having = all.iter().filter(|one| one.lines.iter().any(|it| it.terms.contains(&term)));
-        ((all.len() as f32 + 1.0) / (having.count() as f32 + 0.5)).ln()
-    }));
+    let rarities = rarities(&Vec::from_iter(all.iter().map(|one| &one.counts)), terms.len());
     all.iter_mut().for_each(|one| one.weigh(terms, &rarities));
     all.retain(|one| one.score > 0.0);
     all.sort_by(|a, b| b.score.total_cmp(&a.score));

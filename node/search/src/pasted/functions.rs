@@ -1,17 +1,17 @@
 //! Ranks the functions of the files that fit a bug report best.
 //!
 //! A function's score is its BM25 for all words of the report, relative to the best, plus the votes of the lines that the
-//! report cites. Rarity is measured among these functions, so the words that have led to their files count little. The
-//! weights were chosen on the tuning half of `cargo xtask bench reports`.
+//! report cites. The weights were chosen on the tuning half of `cargo xtask bench reports`.
 
 use std::collections::HashSet;
 use std::rc::Rc;
 
 use aeterna_node_api::search::{SearchResult, Symbol};
+use aeterna_node_scoring::{USUAL_BYTES, rarities};
 
 use super::evidence::{first_line, is_code, is_same_file};
 use super::keywords::Keywords;
-use super::passages::{Passage, cut};
+use super::passages::{BM25, Passage, cut};
 use super::side::Side;
 use super::terms::Terms;
 use crate::frames::lookup::Lookup;
@@ -21,14 +21,9 @@ use crate::frames::source::Source;
 const FILES: usize = 5;
 /// Number of the best functions that are shown. Each remaining file shows one passage.
 const FUNCTIONS: usize = 5;
-/// BM25's *k1* and *b*, and the length of a usual function in bytes.
-const SATURATION: f32 = 1.8;
-const LENGTH: f32 = 0.4;
-const USUAL_BYTES: f32 = 600.0;
-/// More code has more bugs. This is the exponent of its length and of its branches, which count up to these limits.
+/// More code has more bugs. This is the exponent of the ways through it, and of its length up to this limit.
 const SIZE: f32 = 0.15;
 const LONG_BYTES: f32 = 2_000.0;
-const MANY_BRANCHES: usize = 10;
 /// Factors for a passage that is no function, and for a test.
 const OTHER_PASSAGE: f32 = 0.4;
 const TEST: f32 = 0.3;
@@ -144,10 +139,9 @@ impl<'a> Scorer<'a> {
         cited: &'a [&'a SearchResult],
     ) -> Self {
         let all = || passages.iter().flatten();
-        let (total, mut counts) = (all().count() as f32, vec![0f32; terms.emphases.len()]);
-        all().flat_map(|one| one.frequencies.keys()).for_each(|term| counts[*term] += 1.0);
-        let rarities = counts.iter().map(|count| ((total + 1.0) / (count + 0.5)).ln());
-        let weights: Vec<f32> = rarities.zip(&terms.emphases).map(|(a, b)| a * b).collect();
+        let rarities =
+            rarities(&Vec::from_iter(all().map(|one| &one.counts)), terms.emphases.len());
+        let weights: Vec<f32> = rarities.iter().zip(&terms.emphases).map(|(a, b)| a * b).collect();
         let best = all().map(|one| of_text(one, &weights)).fold(f32::MIN_POSITIVE, f32::max);
         let quoted = report.lines().map(str::trim).filter(|line| line.len() >= MIN_QUOTED_BYTES);
         Self { weights, best, quoted: quoted.collect(), cited }
@@ -189,14 +183,12 @@ impl<'a> Scorer<'a> {
 }
 
 fn of_text(passage: &Passage<'_>, weights: &[f32]) -> f32 {
-    let half = SATURATION * (1.0 - LENGTH + LENGTH * passage.length / USUAL_BYTES);
-    let terms = passage.frequencies.iter();
-    let sum: f32 = terms.map(|(term, count)| weights[*term] * count / (count + half)).sum();
+    let counts = &passage.counts;
     let kind = match passage.is_function {
         _ if passage.is_test => TEST,
         true => 1.0,
         false => OTHER_PASSAGE,
     };
-    let paths = (1 + passage.branches.min(MANY_BRANCHES)) as f32;
-    sum * kind * (paths * passage.code.min(LONG_BYTES) / USUAL_BYTES).powf(SIZE)
+    let size = counts.paths() * counts.code_bytes().min(LONG_BYTES) / USUAL_BYTES;
+    BM25.score(counts, weights) * kind * size.powf(SIZE)
 }

@@ -1,21 +1,18 @@
 //! Cuts a file into the passages of questions, counts a report's terms in them, and chooses the lines to show.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 use aeterna_index::search::whole_passages;
 use aeterna_node_api::search::{SearchResult, Symbol};
+use aeterna_node_scoring::{Bm25, Counts};
 use aeterna_query::SymbolKind;
 
 use super::evidence::is_comment;
 use super::terms::{Occurrence, Terms};
 use crate::frames::source::Source;
 
-/// Weight of a line of comment. The documentation of a setter has more of a report's words than the code with the bug.
-const IN_COMMENT: f32 = 0.25;
-/// A term in the name of the definition counts as this many further occurrences.
-const IN_NAME: f32 = 3.0;
-const BRANCHES: [&str; 8] = ["case", "elif", "for", "if", "match", "unless", "when", "while"];
+/// Comments count little: the documentation of a setter has more of a report's words than the code with the bug.
+pub(super) const BM25: Bm25 = Bm25 { saturation: 1.8, length: 0.4, comment: 0.25 };
 const SHOWN_LINES: usize = 9;
 /// Number of lines that are shown before the best one.
 const LEADING_LINES: usize = 2;
@@ -34,12 +31,7 @@ pub(super) struct Passage<'a> {
     pub is_function: bool,
     /// Whether it follows the start of a module of tests, as in Rust.
     pub is_test: bool,
-    pub frequencies: BTreeMap<usize, f32>,
-    /// Bytes without indentation: of the code, and of all lines by their weights.
-    pub code: f32,
-    pub length: f32,
-    /// Number of lines with a condition or a loop.
-    pub branches: usize,
+    pub counts: Counts,
 }
 
 /// Returns nothing for a file without definitions.
@@ -80,10 +72,7 @@ pub(super) fn cut<'a>(
             definition: definition.map(|(line, _, symbol)| (*line, *symbol)),
             is_function: function.is_some(),
             is_test,
-            frequencies: BTreeMap::new(),
-            code: 0.0,
-            length: 0.0,
-            branches: 0,
+            counts: Counts::default(),
         };
         passage.count(terms);
         passages.push(passage);
@@ -112,29 +101,15 @@ fn comments<'t>(lines: impl Iterator<Item = &'t str>) -> Vec<bool> {
     flags.collect()
 }
 
-fn weight_of(is_comment: bool) -> f32 {
-    if is_comment { IN_COMMENT } else { 1.0 }
-}
-
 impl Passage<'_> {
     fn count(&mut self, terms: &mut Terms) {
-        let mut add = |text: &str, weight: f32| {
-            for one in terms.find(text) {
-                *self.frequencies.entry(one.term).or_default() += weight;
-            }
-        };
+        let mut find = |text: &str| Vec::from_iter(terms.find(text).iter().map(|one| one.term));
         for (index, is_comment) in self.lines.clone().zip(self.comments.iter().copied()) {
             let line = self.source.text(index).trim();
-            add(line, weight_of(is_comment));
-            self.length += weight_of(is_comment) * line.len() as f32;
-            if !is_comment {
-                self.code += line.len() as f32;
-                self.branches +=
-                    usize::from(line.split([' ', '(']).any(|it| BRANCHES.contains(&it)));
-            }
+            self.counts.add_line(&BM25, line, is_comment, &find(line));
         }
         if let Some((_, symbol)) = self.definition {
-            add(&symbol.name, IN_NAME);
+            self.counts.add_name(&find(&symbol.name));
         }
     }
 
@@ -154,7 +129,7 @@ impl Passage<'_> {
         cited: Option<u32>,
     ) -> Option<SearchResult> {
         let source = self.source;
-        let mut marked: Vec<usize> = self.frequencies.keys().copied().collect();
+        let mut marked = self.counts.terms();
         marked.sort_by(|a, b| weights[*b].total_cmp(&weights[*a]));
         marked.truncate(MARKED_TERMS);
         let mut find = |index: usize| -> Vec<Occurrence> {
@@ -166,7 +141,7 @@ impl Passage<'_> {
         let worths = (head..self.lines.end).map(|index| {
             let found = find(index);
             let present = marked.iter().filter(|term| found.iter().any(|one| one.term == **term));
-            let weight = weight_of(self.comments[index - self.lines.start]);
+            let weight = BM25.line_weight(self.comments[index - self.lines.start]);
             (index, weight * present.map(|term| weights[*term]).sum::<f32>())
         });
         let best = cited.or(worths.min_by(|a, b| b.1.total_cmp(&a.1)).map(|(index, _)| index))?;
