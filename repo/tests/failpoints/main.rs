@@ -6,6 +6,7 @@
 
 mod archives;
 mod batches;
+mod handovers;
 mod parts;
 
 use std::path::Path;

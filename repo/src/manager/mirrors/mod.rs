@@ -44,7 +44,7 @@ use crate::git::{self, GitError, Mirror, ObjectDb};
 use crate::manager::state::inner::Inner;
 use crate::manager::state::mirror_queue::{Needs, Outcome};
 use crate::repository::Repository;
-use crate::shards::ShardState;
+use crate::shards::{ShardHandle, ShardState};
 use crate::{ManagerError, spans};
 
 /// Threads that run passes on a cluster node, so that one large mirror does not hold up the others.
@@ -64,7 +64,11 @@ enum Role {
 
 fn role(inner: &Inner, id: RepositoryId) -> Option<Role> {
     let Some(cluster) = &inner.cluster else { return Some(Role::Owner) };
-    let held = cluster.held(inner.index.number_of(id))?;
+    role_for(&*cluster.held(inner.index.number_of(id))?)
+}
+
+/// Returns `None` while the shard's passes must stay in the queue.
+fn role_for(held: &ShardHandle) -> Option<Role> {
     let is_copy = held.with_copy_state(|_| ()).is_some();
     match held.state() {
         ShardState::Serving => Some(Role::Owner),

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use aeterna_index::RepositoryId;
 use gix::hash::ObjectId;
 
-use super::recorded_commits;
+use super::{recorded_commits, role_for};
 use crate::git::{GitError, Mirror, ObjectDb};
 use crate::manager::state::inner::Inner;
 use crate::manager::state::mirror_queue::{MirrorLock, Outcome};
@@ -215,13 +215,16 @@ pub(crate) async fn wait_until_stored(
 /// can fetch what is missing.
 pub(crate) async fn flush(inner: &Inner, shard: u32) {
     let ids = inner.mirrors.exchanging(inner.ownership.in_shard(shard));
-    if ids.is_empty() {
-        return;
-    }
-    let is_paused = inner.pauses.current().is_some();
-    let (queue, began) = (inner.mirrors.clone(), Instant::now());
+    let held = inner.cluster.as_ref().and_then(|cluster| cluster.held(shard));
+    let Some(held) = held.filter(|_| !ids.is_empty()) else { return };
+    let (queue, pauses, began) = (inner.mirrors.clone(), inner.pauses.clone(), Instant::now());
     let flushed = blocking::run("flush-mirrors", move || {
-        let stop = || is_paused || began.elapsed() >= FLUSH_TIMEOUT;
+        // The shard may be fenced, or the disk may fill, at any time. No pass runs then.
+        let stop = || {
+            role_for(&held).is_none()
+                || pauses.current().is_some()
+                || began.elapsed() >= FLUSH_TIMEOUT
+        };
         let asked: Vec<_> = ids.into_iter().map(|id| (id, queue.request_now(id))).collect();
         let mut has_all = true;
         for pass in asked {
