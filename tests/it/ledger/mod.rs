@@ -13,9 +13,11 @@ use crate::harness::{Cluster, Database, Git, Reply, escape, run};
 use crate::pull_requests::fake_pull_request;
 
 const TIME: &str = "2026-01-02T03:04:05Z";
-const SETTINGS: [&str; 7] = [
+const SETTINGS: [&str; 8] = [
     PLAIN,
     "git.allow_private_addresses=true",
+    // The held fetches must wait until the test ends. A second attempt would succeed.
+    "git.stall_timeout_seconds=3600",
     "cluster.shards=6",
     "cluster.part_bytes=10000",
     "indexing.workers=4",
