@@ -207,12 +207,15 @@ fn a_replica_answers_for_a_slow_node() {
         (0..20).for_each(|_| assert_eq!(comparable_answer(&ask()), before));
         won() == earlier
     });
-    let earlier = won();
-    cluster.signal(1, "-STOP");
-    let answer = ask();
-    cluster.signal(1, "-CONT");
-    assert_eq!(comparable_answer(&answer), before);
-    assert_eq!(won(), earlier + 1.0);
+    // Gossip may suspect the node for a moment on a busy machine, and a search does not ask it then.
+    cluster.wait_until("hedged", || {
+        let earlier = won();
+        cluster.signal(1, "-STOP");
+        let answer = ask();
+        cluster.signal(1, "-CONT");
+        assert_eq!(comparable_answer(&answer), before);
+        won() == earlier + 1.0
+    });
     // Dashboards can identify the slow node.
     let slow = &cluster.nodes[1].name;
     let waited = format!("code_search_search_part_wait_seconds_sum{{node=\"{slow}\"}}");

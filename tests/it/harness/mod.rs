@@ -129,10 +129,26 @@ pub fn back_off(waiting_since: Instant) {
     std::thread::sleep(pause.clamp(Duration::from_millis(20), Duration::from_millis(250)));
 }
 
-/// Sends a signal such as `-TERM` to a process of the tests.
+/// Sends a signal such as `-TERM` to a process of the tests. After `-STOP`, waits until the process has stopped.
 pub fn send_signal(pid: impl Into<u64>, signal: &str) {
+    let pid = pid.into();
     // Minimal systems only have the shell's built-in `kill`.
-    let line = format!("kill {signal} {}", pid.into());
-    let sent = Command::new("sh").args(["-c", &line]).status().unwrap();
+    let sent = Command::new("sh").args(["-c", &format!("kill {signal} {pid}")]).status().unwrap();
     assert!(sent.success());
+    // Linux gives the signal to one thread. Until that thread gets a processor, the others still answer requests.
+    let begun = Instant::now();
+    while signal == "-STOP" && has_unstopped_thread(pid) {
+        assert!(begun.elapsed() < SETTLED, "process {pid} has not stopped");
+        back_off(begun);
+    }
+}
+
+/// Returns false on systems without `/proc`.
+fn has_unstopped_thread(pid: u64) -> bool {
+    let threads = std::fs::read_dir(format!("/proc/{pid}/task"));
+    threads.into_iter().flatten().flatten().any(|thread| {
+        let status = std::fs::read_to_string(thread.path().join("status")).unwrap_or_default();
+        let state = status.lines().find_map(|line| line.strip_prefix("State:"));
+        state.is_some_and(|state| state.trim_start().starts_with(['R', 'S', 'D']))
+    })
 }
