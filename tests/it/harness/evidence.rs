@@ -57,7 +57,8 @@ fn install_hook() {
         let usual = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |panic| {
             if !panic.payload_as_str().is_some_and(|message| message.contains(LEFT_OUT)) {
-                eprintln!("{}", report());
+                // The message stands on both sides of the report, as a long output may be cut at either end.
+                eprintln!("{panic}\n{}", report());
             }
             usual(panic);
         }));
