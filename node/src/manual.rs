@@ -70,8 +70,6 @@ pub static PAGES: &[Page] = pages![
     ];
     None => [
         "chaos"
-        "chaos-report"
-        "chaos-report-copies"
         "dependencies"
         "decisions/README"
         "decisions/0001-own-trigram-lists"

@@ -197,12 +197,14 @@ fn documentation_comes_with_the_program() {
     let list = run(&mut aeterna(&["docs"]));
     assert!(list.stdout.contains("access\tAccess control\n"), "{list:?}");
     assert!(!list.stdout.contains("chaos") && !list.stdout.contains("decisions"), "{list:?}");
-    let unlisted = run(&mut aeterna(&["docs", "chaos-report"]));
-    assert!(unlisted.stdout.starts_with("# Chaos report"), "{unlisted:?}");
+    let unlisted = run(&mut aeterna(&["docs", "chaos"]));
+    assert!(unlisted.stdout.starts_with("# How failures are tested\n"), "{unlisted:?}");
     let page = run(&mut aeterna(&["docs", "access"]));
     assert!(page.stdout.starts_with("# Access control\n"), "{page:?}");
     for (former, current) in [
         ("alerts", "runbooks"),
+        ("chaos-report", "chaos"),
+        ("chaos-report-copies", "chaos"),
         ("migrations", "structure"),
         ("query-compatibility", "query-language"),
     ] {

@@ -33,8 +33,10 @@ pub fn sections(manual: &[Page]) -> Vec<Section<'_>> {
 }
 
 /// Former names of pages, each with the current one. Links and scripts still use them.
-const RENAMED: [(&str, &str); 3] = [
+const RENAMED: [(&str, &str); 5] = [
     ("alerts", "runbooks"),
+    ("chaos-report", "chaos"),
+    ("chaos-report-copies", "chaos"),
     ("migrations", "structure"),
     ("query-compatibility", "query-language"),
 ];
