@@ -80,7 +80,10 @@ impl World {
                 Git::with_files(&format!("v{number}"), &[("src/a.rs", file(number).as_bytes())]);
             // One repository has more candidates than a page of results needs.
             if number == 1 {
-                let bulk = |number| format!("bulk {number}\n").repeat(500);
+                // Together, the files have more matches than Sourcegraph's API shows.
+                let bulk = |number| {
+                    format!("bulk {number}\n").repeat(2) + &format!("sand {number}\n").repeat(498)
+                };
                 let files = (0..300).map(|one| (format!("tests/bulk_{one}.txt"), bulk(one)));
                 files.for_each(|(path, text)| git.write(&path, text.as_bytes()));
                 // These are more than the sample of an estimate holds.
@@ -276,8 +279,7 @@ fn variants(target: &str, body: &str, url: &str) -> Vec<(String, String)> {
 fn comparable(reply: &Reply) -> String {
     let mut text = format!("{}\n", reply.status);
     let answer = reply.text();
-    // The number of progress events depends on timing.
-    let events = answer.split_inclusive("\n\n").filter(|event| !is_progress(event));
+    let events = answer.split_inclusive("\n\n").filter(|event| !depends_on_timing(event));
     for line in events.flat_map(str::lines) {
         let (name, data) = match line.strip_prefix("data: ") {
             Some(data) => ("data: ", data),
@@ -294,16 +296,25 @@ fn comparable(reply: &Reply) -> String {
     text
 }
 
-/// Returns whether an event reports progress, and checks that its count of candidates reveals no unverified documents.
-fn is_progress(event: &str) -> bool {
-    let Some(data) = event.strip_prefix("event: progress\ndata: ") else { return false };
+/// Returns whether an event is a keepalive or an interim report of progress, and checks that it reveals nothing.
+fn depends_on_timing(event: &str) -> bool {
+    let Some(data) = event.strip_prefix("event: progress\ndata: ") else { return event == ":\n\n" };
     let data: Value = serde_json::from_str(data).unwrap();
-    if data["candidates"].is_null() {
-        // Sourcegraph's progress event is always sent exactly once, so it can be compared.
-        return false;
+    // Only Sourcegraph's events have `done`. Those before the last one are keepalives.
+    match data["done"].as_bool() {
+        Some(true) => return false,
+        Some(false) => assert_eq!([&data["matchCount"], &data["repositoriesCount"]], [0, 0]),
+        None => assert_eq!(data["candidates"], data["verified"]),
     }
-    assert_eq!(data["candidates"], data["verified"]);
     true
+}
+
+/// Returns both texts from shortly before their first difference, on one line.
+fn first_difference(one: &str, other: &str) -> String {
+    let same = one.chars().zip(other.chars()).take_while(|(one, other)| one == other).count();
+    let excerpt =
+        |text: &str| String::from_iter(text.chars().skip(same.saturating_sub(40)).take(120));
+    format!("{:?} became {:?}", excerpt(one), excerpt(other))
 }
 
 fn forget(value: &mut Value) {
@@ -361,13 +372,18 @@ fn answers_do_not_depend_on_a_hidden_repository() {
         let mut own = without.iter().filter(|(request, _)| request.starts_with(caller));
         assert!(own.any(|(_, answer)| answer.contains("\"estimated\":true")), "{caller}");
     }
-    assert!(without.iter().any(|(_, answer)| answer.contains("\"pullRequest\":{")));
+    for part in ["\"pullRequest\":{", "\"reason\":\"display\""] {
+        assert!(without.iter().any(|(_, answer)| answer.contains(part)), "{part}");
+    }
+    let page = world.send("GET", "/api/v1/search?q=bulk&explain=true", "", ADMINISTRATOR).json();
+    let counted = ["verified", "candidates"].map(|name| page["explain"][name].as_u64().unwrap());
+    assert!(counted[0] < counted[1], "a page needs all candidates: {counted:?}");
     world.hide_on(&forge);
     world.add(&world.secret, "secret/plans");
     // After the merge, the hidden repository shares a segment with all other repositories.
     world.merge_segments();
     for ((request, without), (_, with)) in without.into_iter().zip(world.answers()) {
-        assert_eq!(with, without, "{request}");
+        assert!(with == without, "{request}: {}", first_difference(&without, &with));
     }
 }
 
