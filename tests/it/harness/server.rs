@@ -20,6 +20,8 @@ const START: Duration = Duration::from_secs(60);
 const STOP: Duration = Duration::from_secs(60);
 /// Timeout for the jobs of small repositories, which allows for a busy machine.
 pub const SETTLED: Duration = Duration::from_secs(120);
+/// On a busy machine, a large search of a debug build may exceed the default, and its answer would be incomplete.
+const SEARCH_TIMEOUT: (&str, &str) = ("AETERNA_SEARCH_TIMEOUT_SECONDS", "60");
 
 #[derive(Clone, Debug, Default)]
 pub struct ServerOptions {
@@ -105,7 +107,8 @@ impl Server {
         let mut log = std::fs::OpenOptions::new();
         let log = log.create(true).append(true).open(log_of(data)).unwrap();
         let mut command = aeterna(&["serve", "--listen", "127.0.0.1:0", "--data"]);
-        command.arg(data).args(&options.arguments).envs(options.environment.iter().cloned());
+        command.arg(data).args(&options.arguments);
+        command.envs([SEARCH_TIMEOUT]).envs(options.environment.iter().cloned());
         if let Some(folder) = &options.folder {
             command.current_dir(folder);
         }
