@@ -30,7 +30,7 @@ struct Figures {
 /// Target for the time of a search with policies, as a multiple of the time without policies.
 const SEARCH: f64 = 1.1;
 
-/// Output of `index/examples/visible.rs`. Each time is the mean over several queries of the query's median time.
+/// Output of `engine/index/examples/visible.rs`. Each time is the mean over several queries of the query's median time.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Searches {

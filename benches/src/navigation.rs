@@ -9,7 +9,7 @@ use anyhow::{Context, Result, bail};
 
 const EXAMPLE: &str = "navigation";
 const GO_ORACLE: &str = "benches/navigation/oracle.go";
-/// The columns that `syntax/examples/navigation` prints.
+/// The columns that `engine/syntax/examples/navigation` prints.
 const HEADER: &str = "| folder | uses | first, by name | first | precision, by name | precision | recall \
                       | sure: precision | sure: recall | locals: first |\n|---|---|---|---|---|---|---|---|---|---|";
 

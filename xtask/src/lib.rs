@@ -4,7 +4,7 @@
 //! ([`build`]), installs missing programs ([`tools`]), and runs them as [`children`], to which signals are forwarded.
 //! `test` and `check` do not change the source tree, and `fix` does. `bench` prints its measurements.
 //!
-//! The public modules serve the programs in `benches/`, `chaos/` and `packaging/`.
+//! The public modules serve the programs in `benches/`, `chaos/` and `deploy/packaging/`.
 //!
 //! # Example
 //!

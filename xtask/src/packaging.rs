@@ -1,4 +1,4 @@
-//! `cargo xtask package` and `cargo xtask image`: builds and runs the program in `packaging/`.
+//! `cargo xtask package` and `cargo xtask image`: builds and runs the program in `deploy/packaging/`.
 
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;

@@ -3,19 +3,16 @@
 use std::env;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 
 /// Returns the root of the repository in which cargo runs this program. The path at compile time may be another clone,
-/// because clones can share a target folder. The packages that call this, such as `xtask/`, are all directly
-/// below the root.
+/// because clones can share a target folder.
 pub fn workspace() -> Result<PathBuf> {
-    let xtask = env::var_os("CARGO_MANIFEST_DIR").context("run this as `cargo xtask`")?;
-    let xtask = Path::new(&xtask);
-    let root = xtask.parent().context("xtask's folder has no parent")?;
-    if !root.join("Cargo.toml").is_file() {
-        bail!("{} is not a clone of this project", root.display());
-    }
-    Ok(root.to_owned())
+    let package = env::var_os("CARGO_MANIFEST_DIR").context("run this as `cargo xtask`")?;
+    let package = Path::new(&package);
+    let root = package.ancestors().find(|folder| folder.join("xtask/Cargo.toml").is_file());
+    root.map(Path::to_owned)
+        .with_context(|| format!("{} is not in a clone of this project", package.display()))
 }
 
 /// Returns the folder for files that are slow to create but safe to delete: installed tools, corpora, and indexes of

@@ -52,7 +52,7 @@ fn install_merged_fixture(config: &ManagerConfig) {
     fs::remove_dir_all(&shard).unwrap();
     fs::create_dir(&shard).unwrap();
     let data = Path::new(&std::env::var("CARGO_MANIFEST_DIR").unwrap())
-        .join("../index/tests/it/data/joined_contents");
+        .join("../engine/index/tests/it/data/joined_contents");
     for file in fs::read_dir(data).unwrap().map(Result::unwrap) {
         fs::copy(file.path(), shard.join(file.file_name())).unwrap();
     }

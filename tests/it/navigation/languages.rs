@@ -1,4 +1,4 @@
-//! The rules of languages that depend on the index's symbols and searches. `syntax/tests/navigation` has all others.
+//! The rules of languages that depend on the index's symbols and searches. `engine/syntax/tests/navigation` has all others.
 
 use super::{places, target};
 use crate::harness::{Git, Server};

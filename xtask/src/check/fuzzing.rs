@@ -21,18 +21,8 @@ const INPUT_DEADLINE_SECONDS: u32 = 20;
 const MEMORY_LIMIT: u32 = 2048;
 
 /// Folders with code that the targets run.
-const FUZZED: [&str; 10] = [
-    "backoff",
-    "dependencies",
-    "files",
-    "query",
-    "syntax",
-    "index",
-    "cluster",
-    "proto",
-    "tests/fuzz",
-    "tests/fuzz-targets",
-];
+const FUZZED: [&str; 6] =
+    ["support", "engine", "cluster", "proto", "tests/fuzz", "tests/fuzz-targets"];
 /// File in the target folder with the [`sources`] of the last successful run.
 const PASSED: &str = "passed";
 

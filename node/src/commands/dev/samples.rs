@@ -27,14 +27,14 @@ macro_rules! samples {
 pub const SAMPLES: &[Sample] = samples![
     "access" in "access/src": "audit.rs" "token.rs";
     "codec" in "cluster/src": "codec.rs" "name.rs";
-    "forges" in "forge/src": "gerrit.rs" "pages.rs";
+    "forges" in "repo/forge/src": "gerrit.rs" "pages.rs";
     "git" in "repo/git/src": "commit_graph.rs" "pushed.rs";
     "gossip" in "cluster/src/gossip": "discovery.rs" "transport.rs";
     "health" in "cluster/src/health": "checks.rs" "diagnosis.rs";
-    "index" in "index/src/segment": "contents.rs" "sieve.rs";
+    "index" in "engine/index/src/segment": "contents.rs" "sieve.rs";
     "peers" in "cluster/src/peers": "calls.rs" "channel.rs";
     "placement" in "cluster/src/placement": "balance.rs" "ring.rs";
-    "query" in "query/src": "parse.rs" "tree.rs";
+    "query" in "engine/query/src": "parse.rs" "tree.rs";
     "raft" in "cluster/src/consensus": "members.rs" "network.rs";
     "supervisor" in "cluster/src/supervisor": "drain.rs" "leader.rs";
 ];

@@ -25,7 +25,7 @@ struct Target {
 
 const BLACK_BOX: Target = Target { package: "aeterna-tests", name: "it", folder: "tests" };
 const ENGINE: Target =
-    Target { package: "aeterna-index-tests", name: "index", folder: "index/tests" };
+    Target { package: "aeterna-index-tests", name: "index", folder: "engine/index/tests" };
 const TARGETS: [&Target; 2] = [&BLACK_BOX, &ENGINE];
 
 /// Prefixes of the black-box tests that must not be left out.

@@ -1,4 +1,4 @@
-//! The word vectors that are compiled into the program. `index/embedding/README.md` describes their format.
+//! The word vectors that are compiled into the program. `engine/index/embedding/README.md` describes their format.
 
 use std::sync::LazyLock;
 

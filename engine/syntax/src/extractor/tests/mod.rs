@@ -55,7 +55,7 @@ fn every_grammar_has_a_linguist_language() {
 
 #[test]
 fn the_documentation_lists_every_language() {
-    let page = include_str!("../../../../docs/languages.md");
+    let page = include_str!("../../../../../docs/languages.md");
     for method in ["grammar", "scripts", "patterns"] {
         let (_, section) = page.split_once(&format!("\n### By {method}\n")).unwrap();
         let (_, list) = section.split_once("\nLanguages: ").unwrap();

@@ -23,7 +23,7 @@ fn queries_mean_what_the_table_says() {
 }
 
 fn page() -> PathBuf {
-    Path::new(&std::env::var("CARGO_MANIFEST_DIR").unwrap()).join("../docs/query-language.md")
+    Path::new(&std::env::var("CARGO_MANIFEST_DIR").unwrap()).join("../../docs/query-language.md")
 }
 
 #[test]

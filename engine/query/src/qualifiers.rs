@@ -227,7 +227,7 @@ mod tests {
     #[test]
     fn every_name_is_in_the_reference() {
         let folder = std::env::var("CARGO_MANIFEST_DIR").unwrap();
-        let page = std::fs::read_to_string(format!("{folder}/../docs/query-language.md"));
+        let page = std::fs::read_to_string(format!("{folder}/../../docs/query-language.md"));
         let page = page.unwrap();
         for (name, _) in NAMES {
             let is_listed = |line: &str| {

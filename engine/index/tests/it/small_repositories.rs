@@ -16,7 +16,7 @@ use crate::support::{
     settle,
 };
 
-const LICENSE: &[u8] = include_bytes!("../../../LICENSE");
+const LICENSE: &[u8] = include_bytes!("../../../../LICENSE");
 /// Number of repositories that are indexed between two rounds of merging.
 const AT_ONCE: usize = 200;
 

@@ -1,4 +1,4 @@
-//! Generates queries, valid or not. The tests of the planner in `index/` include this file too.
+//! Generates queries, valid or not. The tests of the planner in `engine/index/` include this file too.
 
 use aeterna_query::tree::{Node, Pattern};
 use proptest::prelude::*;

@@ -1,4 +1,4 @@
-//! Splits a text into the words of the embedding. `index/embedding/corpus.py` does the same for training.
+//! Splits a text into the words of the embedding. `engine/index/embedding/corpus.py` does the same for training.
 
 /// Number of letters that a word keeps. They fit into 64 bits.
 const MAX_LETTERS: usize = 12;

@@ -1,6 +1,6 @@
 """Cuts source files into pairs of a comment and the code that it describes, and chooses the vocabulary.
 
-`index/src/search/question/embedding/words.rs` must find the same words in a text, and split unknown words alike.
+`engine/index/src/search/question/embedding/words.rs` must find the same words in a text, and split unknown words alike.
 """
 
 import collections
