@@ -1,6 +1,7 @@
 //! Runs cargo, and finds the programs that it has built.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -13,16 +14,13 @@ use crate::{children, paths};
 pub(crate) const AETERNA: &str = "aeterna";
 const BENCH: &str = "aeterna-bench";
 
-/// Selects the packages and features of all tests. Another selection would build some crates a second time. Fail points
-/// and known mistakes do nothing until a test turns them on.
-pub(crate) const AS_TESTED: [&str; 3] = [
-    "--workspace",
-    "--features",
-    "aeterna-index/failpoints,aeterna-repo/failpoints,aeterna-simulation/mistakes",
-];
+pub(crate) const WORKSPACE: [&str; 1] = ["--workspace"];
+/// Fail points and known mistakes do nothing until a test turns them on.
+const TESTED_FEATURES: &str =
+    "--features=aeterna-index/failpoints,aeterna-repo/failpoints,aeterna-simulation/mistakes";
 
 /// Makes cargo compile the workspace's crates with clippy, which saves compiling them again for the lints.
-pub(crate) const WITH_CLIPPY: (&str, &str) = ("RUSTC_WORKSPACE_WRAPPER", "clippy-driver");
+const WITH_CLIPPY: (&str, &str) = ("RUSTC_WORKSPACE_WRAPPER", "clippy-driver");
 
 /// The programs of a build, and the compiler's warnings.
 #[derive(Debug, Default, PartialEq)]
@@ -99,8 +97,14 @@ impl Artifacts {
 /// dev-dependencies enable, which is another variant.
 pub(crate) fn as_tested(root: &Path, subcommand: &str) -> Command {
     let mut command = cargo(root);
-    command.arg(subcommand).args(AS_TESTED).envs([WITH_CLIPPY]);
+    select_as_tested(command.arg(subcommand), &WORKSPACE);
     command
+}
+
+/// Makes a command of cargo or nextest use the shared variant. The options in `packages` must give every crate the
+/// features of [`WORKSPACE`]; otherwise, cargo builds some crates a second time.
+pub(crate) fn select_as_tested(command: &mut Command, packages: &[impl AsRef<OsStr>]) {
+    command.args(packages).arg(TESTED_FEATURES).envs([WITH_CLIPPY]);
 }
 
 pub(crate) fn everything(root: &Path) -> Result<Artifacts> {
@@ -177,6 +181,26 @@ pub(crate) fn run(command: &mut Command) -> Result<Artifacts> {
     let status = children::run_by_line(command, |line| artifacts.add(line))?;
     children::succeeded(command, status)?;
     Ok(artifacts)
+}
+
+/// Returns the crates that a build would compile, each with its features and profile. The stable `cargo tree` merges
+/// some variants of a crate for the host and for the target.
+#[cfg(test)]
+pub(crate) fn unit_graph(build: &mut Command) -> Vec<serde_json::Value> {
+    build.args(["--unit-graph", "-Zunstable-options", "--locked"]);
+    build.env("RUSTC_BOOTSTRAP", "1").env("CARGO_CACHE_RUSTC_INFO", "0");
+    let graph: serde_json::Value = serde_json::from_str(&children::output(build).unwrap()).unwrap();
+    graph["units"].as_array().unwrap().clone()
+}
+
+/// Returns a line for each unit of [`unit_graph`], by which builds can be compared.
+#[cfg(test)]
+pub(crate) fn units(build: &mut Command) -> BTreeSet<String> {
+    let describe = |unit: &serde_json::Value| {
+        let parts = ["pkg_id", "mode", "features", "profile"].map(|key| unit[key].to_string());
+        parts.join(" ")
+    };
+    unit_graph(build).iter().map(describe).collect()
 }
 
 #[cfg(test)]

@@ -11,7 +11,9 @@ use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail};
+use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::signal::{Signal, kill, killpg};
+use nix::sys::time::TimeValLike;
 use nix::unistd::Pid;
 use parking_lot::Mutex;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
@@ -49,18 +51,37 @@ pub(crate) fn forward_signals() -> Result<()> {
 /// Prints a section title, and starts timing the section.
 pub fn section(title: &str) -> Section {
     println!("\n== {title}");
-    Section { title: title.to_owned(), started: Instant::now() }
+    Section { title: title.to_owned(), started: Instant::now(), processor: processor_time() }
 }
 
 pub struct Section {
     title: String,
     started: Instant,
+    processor: Duration,
+}
+
+/// The elapsed time of some work, and the processor time of its child processes.
+#[derive(Clone, Copy)]
+pub struct Times {
+    pub elapsed: Duration,
+    pub processor: Duration,
 }
 
 impl Section {
-    pub fn done(self) {
-        println!("-- {}: {}", self.title, seconds(self.started.elapsed()));
+    pub fn done(self) -> Times {
+        let (elapsed, processor) = (self.started.elapsed(), processor_time() - self.processor);
+        println!("-- {}: {}", self.title, seconds(elapsed));
+        Times { elapsed, processor }
     }
+}
+
+/// Returns the processor time of all children that were waited for, including the children that they waited for.
+pub(crate) fn processor_time() -> Duration {
+    // The call only fails for invalid arguments.
+    getrusage(UsageWho::RUSAGE_CHILDREN).map_or(Duration::ZERO, |usage| {
+        let time = usage.user_time() + usage.system_time();
+        Duration::from_micros(time.num_microseconds().unsigned_abs())
+    })
 }
 
 /// Formats a duration as `1.2 s` or `3 min 4 s`.
@@ -107,7 +128,20 @@ pub fn output_bytes(command: &mut Command) -> Result<Vec<u8>> {
 
 /// Returns the output of `command`, whether it succeeds or not.
 pub fn any_output(command: &mut Command) -> Result<Output> {
-    Running::start(command.stdout(Stdio::piped()).stderr(Stdio::piped()))?.wait_with_output()
+    let (running, stdout, stderr) = read_output(command)?;
+    Ok(Output { status: running.wait()?, stdout, stderr })
+}
+
+/// Starts `command`, and reads its standard output and its errors to their ends. The caller waits for its status.
+pub(crate) fn read_output(command: &mut Command) -> Result<(Running, Vec<u8>, Vec<u8>)> {
+    let mut running = Running::start(command.stdout(Stdio::piped()).stderr(Stdio::piped()))?;
+    let (stdout, stderr) = (running.child.stdout.take(), running.child.stderr.take());
+    let (stdout, stderr) = std::thread::scope(|scope| {
+        let errors = scope.spawn(|| read_all(stderr));
+        (read_all(stdout), errors.join())
+    });
+    let stderr = stderr.map_err(|_| anyhow!("the reader of a child's errors panicked"))??;
+    Ok((running, stdout?, stderr))
 }
 
 /// Fails with the command line in the message, unless `status` is a success.
@@ -193,18 +227,6 @@ impl Running {
         let status = self.child.wait().context("cannot wait for a child")?;
         self.forget();
         Ok(status)
-    }
-
-    fn wait_with_output(mut self) -> Result<Output> {
-        let stdout = self.child.stdout.take();
-        let stderr = self.child.stderr.take();
-        let (stdout, stderr) = std::thread::scope(|scope| {
-            let errors = scope.spawn(|| read_all(stderr));
-            (read_all(stdout), errors.join())
-        });
-        let stderr = stderr.map_err(|_| anyhow!("the reader of a child's errors panicked"))??;
-        let status = self.wait_by_reference()?;
-        Ok(Output { status, stdout: stdout?, stderr })
     }
 
     /// Sends `signal` only to the child, and waits for at most `timeout` until it has exited. Then kills its group.

@@ -62,7 +62,16 @@ use clap::{Parser, Subcommand};
 #[command(name = "cargo xtask", bin_name = "cargo xtask", max_term_width = 100)]
 struct Arguments {
     #[command(subcommand)]
-    command: Task,
+    command: Kind,
+}
+
+#[derive(Subcommand)]
+enum Kind {
+    #[command(flatten)]
+    Task(Task),
+    /// Run one test for `test`, and record its processor time
+    #[command(hide = true)]
+    Measure(test::costs::Options),
 }
 
 #[derive(Subcommand)]
@@ -102,8 +111,17 @@ enum Task {
 
 /// Runs the task that the command line names.
 pub fn run() -> ExitCode {
-    let arguments = Arguments::parse();
-    exit_code_of(|| match arguments.command {
+    match Arguments::parse().command {
+        Kind::Task(task) => exit_code_of(|| run_task(task)),
+        // It forwards no signals, because they reach its whole process group.
+        Kind::Measure(options) => {
+            test::costs::measure(&options).unwrap_or_else(|error| failure(&error))
+        }
+    }
+}
+
+fn run_task(task: Task) -> Result<()> {
+    match task {
         Task::Test(options) => test::run(&options),
         Task::Install => test::install(),
         Task::Soak(options) => soak::run(&options),
@@ -118,21 +136,23 @@ pub fn run() -> ExitCode {
         Task::Image(options) => packaging::run("image", &options),
         Task::Package(options) => packaging::run("package", &options),
         Task::Kubernetes(options) => kubernetes::run(&options),
-    })
+    }
 }
 
 /// Runs `task` while signals are forwarded to its children. Prints its error, and returns the program's exit code.
 pub fn exit_code_of(task: impl FnOnce() -> Result<()>) -> ExitCode {
     match children::forward_signals().and_then(|()| task()) {
         Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("error: {error:#}");
-            match children::interrupted() {
-                // Shells use this exit code for a program that a signal ended.
-                Some(signal) => ExitCode::from(128 + signal),
-                None => ExitCode::FAILURE,
-            }
-        }
+        Err(error) => failure(&error),
+    }
+}
+
+fn failure(error: &anyhow::Error) -> ExitCode {
+    eprintln!("error: {error:#}");
+    match children::interrupted() {
+        // Shells use this exit code for a program that a signal ended.
+        Some(signal) => ExitCode::from(128 + signal),
+        None => ExitCode::FAILURE,
     }
 }
 
@@ -144,7 +164,9 @@ mod tests {
     fn the_benchmark_gets_its_own_options() {
         for words in [&["--help"][..], &["-h"], &["cluster", "--help"], &["--only", "index"], &[]] {
             let parsed = Arguments::try_parse_from([&["xtask", "bench"][..], words].concat());
-            let Task::Bench(options) = parsed.unwrap().command else { panic!("another task") };
+            let Kind::Task(Task::Bench(options)) = parsed.unwrap().command else {
+                panic!("another task")
+            };
             assert_eq!(options.arguments, words);
         }
     }

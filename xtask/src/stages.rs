@@ -1,7 +1,5 @@
 //! Runs the stages of a command such as `cargo xtask check`, and sums them up.
 
-use std::time::Instant;
-
 use anyhow::{Result, bail};
 use clap::ValueEnum;
 
@@ -20,7 +18,6 @@ pub(crate) fn run<Stage: ValueEnum + Copy + PartialEq>(
         let name = stage.to_possible_value().map(|value| value.get_name().to_owned());
         let name = name.unwrap_or_default();
         let section = children::section(&format!("{command}: {name}"));
-        let started = Instant::now();
         let outcome = match run_stage(*stage) {
             Ok(()) => "passed",
             Err(error) if children::interrupted().is_some() => return Err(error),
@@ -30,8 +27,7 @@ pub(crate) fn run<Stage: ValueEnum + Copy + PartialEq>(
                 "FAILED"
             }
         };
-        section.done();
-        summary.push(format!("{name:<16}{outcome}  {}", children::seconds(started.elapsed())));
+        summary.push(format!("{name:<16}{outcome}  {}", children::seconds(section.done().elapsed)));
     }
     println!("\n== {command}\n{}", summary.join("\n"));
     if !failed.is_empty() {

@@ -10,6 +10,8 @@ use aeterna_access::http_client::{self, Guard, Route, Trust};
 use aeterna_access::network::AddressPolicy;
 use aeterna_access::token::Secret;
 use aeterna_access::{trusted, without_secrets};
+use aeterna_repo_boxed::boxed;
+use aeterna_repo_send_sync::SendSync;
 use parking_lot::Mutex;
 use reqwest::header::{ETAG, HeaderMap, LINK};
 use reqwest::{Client, Method, StatusCode};
@@ -69,6 +71,7 @@ pub struct ClientOptions {
     pub answers: Option<ResponseCache>,
 }
 
+#[derive(SendSync)]
 pub(crate) struct Http {
     client: Client,
     kind: Kind,
@@ -87,13 +90,14 @@ pub(crate) struct Http {
     member_lists: MemberLists,
 }
 
-struct Reply {
+pub(crate) struct Reply {
     /// Whether the status is 304 (Not Modified): the cached body is valid, and `body` is empty.
     is_unchanged: bool,
     headers: HeaderMap,
     body: Vec<u8>,
 }
 
+#[boxed]
 impl Http {
     pub(crate) fn new(address: &Address, access: ClientOptions) -> Result<Self, ForgeError> {
         let mut base = base_of(address);
@@ -273,7 +277,7 @@ impl Http {
     }
 
     /// Reads a URL of the API, from the cache if the forge reports no change.
-    async fn read(&self, url: &Url) -> Result<Option<Reply>, ForgeError> {
+    pub async fn read(&self, url: &Url) -> Result<Option<Reply>, ForgeError> {
         // A cached page with a cursor could never lead to a page that was added after it.
         let answers = self.answers.as_ref().filter(|_| !pages::has_cursor(url));
         let kept = answers.map(|all| (all, cache::key(url, self.login.lock().as_ref())));

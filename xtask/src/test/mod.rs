@@ -3,22 +3,25 @@
 //! Tests of servers often wait. Work that only computes, such as the simulation, runs beside them at the lowest
 //! priority, so it uses the idle processors and does not delay them.
 
+pub(crate) mod costs;
 mod nextest;
 mod quick;
 mod selection;
 mod services;
 mod summary;
 
+use std::ffi::OsStr;
 use std::path::Path;
 use std::process::Command;
 use std::time::Instant;
 
 use anyhow::{Result, anyhow, ensure};
 
+use self::costs::Costs;
 use self::selection::Selection;
 use self::services::Services;
 use self::summary::{Summary, capture};
-use crate::build::{self, AETERNA, Artifacts};
+use crate::build::{self, AETERNA, Artifacts, WORKSPACE};
 use crate::{chaos, children, paths, simulate};
 
 const XTASK: &str = "aeterna-xtask";
@@ -80,8 +83,10 @@ pub(crate) fn install() -> Result<()> {
 fn run_quick(root: &Path, started: Instant) -> Result<()> {
     let mut summary = Summary::default();
     let built = summary.timed("building", || quick::build(root))?;
-    let report = summary.timed(QUICK_TESTS, || quick::run(root, &built))?;
+    let costs = Costs::start(&std::env::current_exe()?, &build::target_folder(root)?)?;
+    let report = summary.timed(QUICK_TESTS, || quick::run(root, &built, &costs))?;
     summary.note(report.check())?;
+    costs.print()?;
     let outcome = summary.conclude(started);
     report.print();
     println!(
@@ -96,55 +101,61 @@ fn run_all(root: &Path, options: &Options, summary: &mut Summary) -> Result<()> 
     } else {
         chaos::check_privileges().err().map(|error| format!("{error:#}"))
     };
-    let built = build_and_install(root, no_chaos.is_none())?;
+    let built = summary.timed("building, and installing programs", || {
+        build_and_install(root, no_chaos.is_none())
+    })?;
     if options.check {
         summary.note(built.deny_warnings())?;
     }
     let (xtask, aeterna) = (built.program(XTASK)?, built.program(AETERNA)?);
+    let costs = Costs::start(&xtask, &build::target_folder(root)?)?;
     let commands = background_commands(root, &built, options)?;
     std::thread::scope(|scope| {
         let start = |(title, command)| scope.spawn(move || capture(title, command));
         let background = Vec::from_iter(commands.into_iter().map(start));
         let mut excluded = format!("binary(={MISTAKES})");
         if options.quick {
-            let report = summary.timed(QUICK_TESTS, || quick::run_before_nextest(root, &built))?;
+            let report =
+                summary.timed(QUICK_TESTS, || quick::run_before_nextest(root, &built, &costs))?;
             summary.note(report.check())?;
             report.print();
             excluded = format!("{excluded} | {}", report.filterset());
         }
         let services = Services::start(Some(&aeterna))?;
-        let mut tests = nextest::run_as_tested(root)?;
+        let mut tests = nextest::run_as_tested(root, &WORKSPACE)?;
         tests.args(["--all-targets", "--filterset", &format!("not ({excluded})")]);
-        services.set_variables(&mut tests);
-        summary.run(TESTS, &mut tests)?;
-        drop(services);
+        services.set_variables(tests.arg(costs.nextest_option()?));
+        // The servers' processor time counts once they have stopped.
+        let outcome = summary.timed(TESTS, || {
+            let outcome = children::run(&mut tests);
+            drop(services);
+            outcome
+        });
+        summary.note(outcome)?;
         if no_chaos.is_none() {
             let chaos = built.program(chaos::PROGRAM)?;
             summary.run("chaos", &mut chaos::short_run(&xtask, &aeterna, &chaos))?;
         }
         for run in background {
-            summary.report(&run.join().map_err(|_| anyhow!("a background test panicked"))??)?;
+            summary.report(run.join().map_err(|_| anyhow!("a background test panicked"))??)?;
         }
         anyhow::Ok(())
     })?;
     if let Some(reason) = no_chaos {
         println!("\n== the chaos run was left out: {reason}");
     }
-    Ok(())
+    costs.print()
 }
 
 /// Builds on another thread while this one installs the programs that the tests need.
 fn build_and_install(root: &Path, with_chaos: bool) -> Result<Artifacts> {
-    let section = children::section("building, and installing programs");
-    let built = std::thread::scope(|scope| {
+    std::thread::scope(|scope| {
         let building = scope.spawn(|| build::everything(root));
         install()
             .and_then(|()| if with_chaos { chaos::prepare() } else { Ok(()) })
             .inspect_err(|error| eprintln!("error: {error:#}\nwaiting for the build to end"))?;
         building.join().map_err(|_| anyhow!("the build panicked"))?
-    })?;
-    section.done();
-    Ok(built)
+    })
 }
 
 /// Returns the commands that can run at the lowest priority, because they have no deadlines, each with its title.
@@ -166,7 +177,7 @@ fn background_commands(
     let mut simulation = Command::new(built.program(simulate::PROGRAM)?);
     simulation.args(simulate::ARGUMENTS_IN_TESTS);
     commands.push(("simulation", at_lowest_priority(root, &simulation)));
-    commands.push((DOC_TESTS, at_lowest_priority(root, &doc_tests(root))));
+    commands.push((DOC_TESTS, at_lowest_priority(root, &doc_tests(root, &WORKSPACE))));
     Ok(commands)
 }
 
@@ -179,8 +190,9 @@ fn at_lowest_priority(folder: &Path, command: &Command) -> Command {
 }
 
 /// Returns the command for the doc tests, which nextest cannot run. Further arguments go to the tests.
-fn doc_tests(root: &Path) -> Command {
-    let mut command = build::as_tested(root, "test");
+fn doc_tests(root: &Path, packages: &[impl AsRef<OsStr>]) -> Command {
+    let mut command = build::cargo(root);
+    build::select_as_tested(command.arg("test"), packages);
     command.args(["--doc", "--no-fail-fast", "--", "--include-ignored"]);
     command
 }
@@ -201,16 +213,16 @@ fn run_selected(root: &Path, options: &Options, summary: &mut Summary) -> Result
     if !plan.targets.is_empty() {
         let aeterna = plan.needs_aeterna.then(|| build::aeterna(root)).transpose()?;
         run_tests(options, aeterna.as_deref(), summary, || {
-            let mut command = nextest::run_as_tested(root)?;
+            let mut command = nextest::run_as_tested(root, &plan.packages)?;
             command.args(plan.cargo_arguments()).args(["--filterset", &plan.filterset()]);
             command.args(selection.nextest_arguments());
             Ok(command)
         })?;
     }
-    if let Some(filters) = &plan.doc_filters {
+    if plan.has_doc_tests {
         for _ in 0..options.repeat.unwrap_or(1) {
-            summary
-                .run(DOC_TESTS, doc_tests(root).args(filters).args(selection.test_arguments()))?;
+            let mut command = doc_tests(root, &plan.packages);
+            summary.run(DOC_TESTS, command.args(selection.test_arguments()))?;
         }
     }
     Ok(())
@@ -242,7 +254,7 @@ fn run_tests(
                 running.push(scope.spawn(move || capture(&title, command)));
             }
             running.into_iter().try_for_each(|run| {
-                summary.report(&run.join().map_err(|_| anyhow!("a run of the tests panicked"))??)
+                summary.report(run.join().map_err(|_| anyhow!("a run of the tests panicked"))??)
             })
         })?;
     }

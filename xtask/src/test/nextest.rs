@@ -1,11 +1,12 @@
 //! Commands for cargo-nextest, which runs each test in its own process. Its settings are in `.config/nextest.toml`.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::Result;
 
-use crate::build::{AS_TESTED, WITH_CLIPPY};
+use crate::build;
 use crate::tools::{self, CondaTool};
 
 pub(super) fn install() -> Result<PathBuf> {
@@ -22,8 +23,8 @@ pub(super) fn run(root: &Path) -> Result<Command> {
 }
 
 /// Like [`run`], for the build that tests and checks share.
-pub(super) fn run_as_tested(root: &Path) -> Result<Command> {
+pub(super) fn run_as_tested(root: &Path, packages: &[impl AsRef<OsStr>]) -> Result<Command> {
     let mut command = run(root)?;
-    command.args(AS_TESTED).envs([WITH_CLIPPY]);
+    build::select_as_tested(&mut command, packages);
     Ok(command)
 }

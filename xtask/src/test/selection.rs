@@ -1,12 +1,13 @@
 //! Translates arguments of `cargo test` into the targets to build and run.
 //!
 //! Cargo resolves features for the selected packages only, so `cargo test -p CRATE` compiles many dependencies a second
-//! time. Here, cargo always gets the whole workspace and a list of targets. It cannot name a single library that way,
-//! so it builds the unit tests of all libraries, of which only the selected ones run.
+//! time. With `--workspace --lib`, it compiles the unit tests of all libraries instead. So cargo gets the selected
+//! packages, and all packages without a library: these add their features, but no target. `tests/features/` is such a
+//! package, and enables the features that the others lack.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail};
 use clap::Parser;
 use serde::Deserialize;
 
@@ -42,7 +43,7 @@ pub(super) struct Selection {
     /// All selected programs run in any case.
     #[arg(long = "no-fail-fast")]
     _no_fail_fast: bool,
-    filter: Option<String>,
+    filters: Vec<String>,
     #[arg(last = true)]
     for_programs: Vec<String>,
 }
@@ -52,8 +53,9 @@ pub(super) struct Plan {
     /// The selected targets, each with the name of its package.
     pub(super) targets: Vec<(String, Target)>,
     pub(super) needs_aeterna: bool,
-    /// Filters for the doc tests, whose names start with their file's path; `None` if they do not run.
-    pub(super) doc_filters: Option<Vec<String>>,
+    pub(super) has_doc_tests: bool,
+    /// The options with which cargo selects the packages.
+    pub(super) packages: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -64,7 +66,6 @@ struct Metadata {
 #[derive(Deserialize)]
 struct Package {
     name: String,
-    manifest_path: PathBuf,
     targets: Vec<Target>,
 }
 
@@ -80,6 +81,10 @@ impl Target {
     fn is(&self, kind: &str) -> bool {
         self.kind.iter().any(|own| own == kind)
     }
+
+    fn is_library(&self) -> bool {
+        self.is("lib") || self.is("proc-macro")
+    }
 }
 
 impl Selection {
@@ -91,7 +96,7 @@ impl Selection {
 
     /// Returns the arguments for each test program.
     pub(super) fn test_arguments(&self) -> impl Iterator<Item = &String> {
-        self.filter.iter().chain(&self.for_programs)
+        self.filters.iter().chain(&self.for_programs)
     }
 
     /// Returns the last arguments for nextest. It refuses [`NO_CAPTURE`] after `--`, but has an option of its own.
@@ -103,37 +108,37 @@ impl Selection {
     }
 
     pub(super) fn plan(&self, root: &Path) -> Result<Plan> {
-        self.plan_for(root, &build::metadata::<Metadata>(root)?.packages)
+        self.plan_for(&build::metadata::<Metadata>(root)?.packages)
     }
 
-    fn plan_for(&self, root: &Path, all: &[Package]) -> Result<Plan> {
+    fn plan_for(&self, all: &[Package]) -> Result<Plan> {
         let names: Vec<&str> = all.iter().map(|package| package.name.as_str()).collect();
         if let Some(name) = self.package.iter().find(|name| !names.contains(&name.as_str())) {
             bail!("there is no package `{name}`; choose one of: {}", names.join(", "));
         }
         let mut plan = Plan::default();
-        let mut documented = Vec::new();
-        for package in all.iter().filter(|package| self.selects_package(&package.name)) {
-            let folder = package.manifest_path.parent().context("a manifest without a folder")?;
+        let is_filtered = self.test_arguments().next().is_some();
+        let wants_doc_tests = self.doc || !(self.names_targets() || is_filtered);
+        for package in all {
+            let is_selected = self.selects_package(&package.name);
+            if is_selected || !package.targets.iter().any(Target::is_library) {
+                plan.packages.push(format!("--package={}", package.name));
+            }
+            if !is_selected {
+                continue;
+            }
             for target in package.targets.iter().filter(|target| self.selects(target)) {
                 plan.needs_aeterna |= package.name == BLACK_BOX;
                 plan.targets.push((package.name.clone(), target.clone()));
             }
-            if package.targets.iter().any(|target| target.doctest) {
-                documented.push(format!("{}/src/", folder.strip_prefix(root)?.display()));
-            }
+            plan.has_doc_tests |= wants_doc_tests && package.targets.iter().any(|one| one.doctest);
         }
         for name in self.test.iter().chain(&self.bin) {
             if !plan.targets.iter().any(|(_, target)| target.name == *name) {
                 bail!("the selected packages have no test or program `{name}`");
             }
         }
-        let is_filtered = self.test_arguments().next().is_some();
-        if !documented.is_empty() && (self.doc || !(self.names_targets() || is_filtered)) {
-            // A test runs if it matches any filter, so the folders would defeat the user's filter.
-            plan.doc_filters = Some(if self.filter.is_some() { Vec::new() } else { documented });
-        }
-        if plan.targets.is_empty() && plan.doc_filters.is_none() {
+        if plan.targets.is_empty() && !plan.has_doc_tests {
             bail!("the selected packages have no tests of that kind");
         }
         Ok(plan)
@@ -156,7 +161,7 @@ impl Selection {
         } else if target.is("bin") {
             self.bins || self.bin.contains(&target.name)
         } else {
-            self.lib && target.is("lib")
+            self.lib && target.is_library()
         };
         is_named || (takes_all && target.test && target.name != MISTAKES)
     }
@@ -190,7 +195,10 @@ impl Plan {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
+    use crate::paths;
 
     fn package(name: &str, targets: &[(&str, &str)]) -> Package {
         let target = |(kind, name): &(&str, &str)| Target {
@@ -199,11 +207,7 @@ mod tests {
             test: *kind != "example",
             doctest: *kind == "lib",
         };
-        Package {
-            name: format!("aeterna-{name}"),
-            manifest_path: format!("/w/{name}/Cargo.toml").into(),
-            targets: targets.iter().map(target).collect(),
-        }
+        Package { name: format!("aeterna-{name}"), targets: targets.iter().map(target).collect() }
     }
 
     fn parse(line: &str) -> Option<Selection> {
@@ -217,7 +221,7 @@ mod tests {
             package("node", &[("bin", "aeterna")]),
             package("tests", &[("test", "it")]),
         ];
-        parse(line).unwrap().plan_for(Path::new("/w"), &packages)
+        parse(line).unwrap().plan_for(&packages)
     }
 
     #[test]
@@ -245,21 +249,46 @@ mod tests {
         let programs = ["aeterna_repo", "repo"];
         let programs = programs.map(|name| format!("(package(=aeterna-repo) & binary(={name}))"));
         assert_eq!(plan.filterset(), programs.join(" | "));
-        assert_eq!(plan.doc_filters.unwrap(), ["repo/src/"]);
+        assert!(plan.has_doc_tests);
+        let packages = ["repo", "node", "tests"].map(|name| format!("--package=aeterna-{name}"));
+        assert_eq!(plan.packages, packages);
+    }
+
+    /// Returns the units that cargo compiles for some arguments in the real workspace.
+    fn units(line: &str, targets: &str) -> BTreeSet<String> {
+        let root = paths::workspace().unwrap();
+        let plan = parse(line).unwrap().plan(&root).unwrap();
+        let mut command = build::cargo(&root);
+        build::select_as_tested(command.args(["test", targets]), &plan.packages);
+        build::units(&mut command)
+    }
+
+    #[test]
+    fn the_unit_tests_of_one_crate_are_one_compilation_in_the_shared_build() {
+        let is_test = |unit: &&String| unit.contains(r#" "test" "#);
+        let shared = units("--workspace", "--all-targets");
+        let index = units("-p aeterna-index --lib", "--lib");
+        assert_eq!(index.iter().filter(is_test).count(), 1);
+        assert!(index.is_subset(&shared));
+
+        // A further package can only add features, so this covers every other selection.
+        let least = units("-p aeterna-node", "--all-targets");
+        let lacking = Vec::from_iter(shared.difference(&least).filter(|unit| !is_test(unit)));
+        assert!(lacking.is_empty(), "add these to tests/features/Cargo.toml: {lacking:#?}");
     }
 
     #[test]
     fn a_filter_or_a_target_leaves_out_doc_tests() {
         for line in ["jobs", "-- jobs", "--lib", "--test repo", "-p aeterna-node"] {
-            assert_eq!(plan(line).unwrap().doc_filters, None, "{line}");
+            assert!(!plan(line).unwrap().has_doc_tests, "{line}");
         }
-        assert_eq!(plan("--doc jobs").unwrap().doc_filters, Some(Vec::new()));
+        assert!(plan("--doc jobs").unwrap().has_doc_tests);
     }
 
     #[test]
     fn filters_and_flags_reach_the_programs() {
-        let selection = parse("--test repo jobs -- --exact").unwrap();
-        assert_eq!(Vec::from_iter(selection.test_arguments()), ["jobs", "--exact"]);
+        let selection = parse("jobs --test repo tokens -- --exact").unwrap();
+        assert_eq!(Vec::from_iter(selection.test_arguments()), ["jobs", "tokens", "--exact"]);
         assert!(parse("--release jobs").is_none());
     }
 

@@ -1,11 +1,11 @@
 //! Runs the parts of the suite, such as the tests and the chaos run, and sums them up.
 
-use std::process::{Command, Output};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 
-use crate::children;
+use crate::children::{self, Running, Times};
 
 /// Lines of a failed background command that are repeated at the end. A reader of a long log may only have its end.
 const REPEATED_LINES: usize = 40;
@@ -14,22 +14,27 @@ const MAX_PASSED_LINES: usize = 200;
 
 #[derive(Default)]
 pub(super) struct Summary {
-    times: Vec<(String, Duration)>,
+    times: Vec<(String, Times)>,
     failures: Vec<String>,
 }
 
-/// A command that has ended, and whose output has not been shown.
+/// A command whose output has ended, and has not been shown.
+///
+/// A child's processor time is added to this program's when it is waited for. That wait is left to [`Summary::report`], so
+/// that the time does not count for a part that runs meanwhile.
 pub(super) struct Captured {
     title: String,
     command: Command,
-    output: Output,
-    duration: Duration,
+    running: Running,
+    text: String,
+    elapsed: Duration,
 }
 
 pub(super) fn capture(title: &str, mut command: Command) -> Result<Captured> {
     let started = Instant::now();
-    let output = children::any_output(&mut command)?;
-    Ok(Captured { title: title.to_owned(), command, output, duration: started.elapsed() })
+    let (running, stdout, stderr) = children::read_output(&mut command)?;
+    let text = [&stderr, &stdout].map(|bytes| String::from_utf8_lossy(bytes)).concat();
+    Ok(Captured { title: title.to_owned(), command, running, text, elapsed: started.elapsed() })
 }
 
 impl Summary {
@@ -41,26 +46,25 @@ impl Summary {
 
     pub(super) fn timed<T>(&mut self, title: &str, part: impl FnOnce() -> T) -> T {
         let section = children::section(title);
-        let started = Instant::now();
         let outcome = part();
-        section.done();
-        self.times.push((title.to_owned(), started.elapsed()));
+        self.times.push((title.to_owned(), section.done()));
         outcome
     }
 
     /// Prints the output of a command that ran in the background.
-    pub(super) fn report(&mut self, run: &Captured) -> Result<()> {
-        let Captured { title, command, output, duration } = run;
-        let text = [&output.stderr, &output.stdout].map(|bytes| String::from_utf8_lossy(bytes));
-        let text = text.concat();
+    pub(super) fn report(&mut self, run: Captured) -> Result<()> {
+        let Captured { title, command, running, text, elapsed } = run;
+        let before = children::processor_time();
+        let status = running.wait()?;
+        let times = Times { elapsed, processor: children::processor_time() - before };
         let lines = Vec::from_iter(text.lines());
-        match output.status.success() && lines.len() > MAX_PASSED_LINES {
+        match status.success() && lines.len() > MAX_PASSED_LINES {
             true => println!("\n== {title}\npassed"),
             false => println!("\n== {title}\n{text}"),
         }
-        self.times.push((format!("{title}, in the background"), *duration));
+        self.times.push((format!("{title}, in the background"), times));
         let end = lines[lines.len().saturating_sub(REPEATED_LINES)..].join("\n");
-        self.note(children::succeeded(command, output.status).map_err(|error| error.context(end)))
+        self.note(children::succeeded(&command, status).map_err(|error| error.context(end)))
     }
 
     /// Records a failure instead of returning it, so that the remaining parts still run. After a signal, the error is
@@ -77,9 +81,11 @@ impl Summary {
 
     /// Prints the times and the failures, and fails if there are any.
     pub(super) fn conclude(self, started: Instant) -> Result<()> {
-        println!("\n== total: {}", children::seconds(started.elapsed()));
-        for (title, duration) in &self.times {
-            println!("{:>12}  {title}", children::seconds(*duration));
+        let total = Times { elapsed: started.elapsed(), processor: children::processor_time() };
+        println!("\n== times\n{:>14}{:>14}", "elapsed", "processor");
+        for (title, times) in self.times.into_iter().chain([("total".to_owned(), total)]) {
+            let [elapsed, processor] = [times.elapsed, times.processor].map(children::seconds);
+            println!("{elapsed:>14}{processor:>14}  {title}");
         }
         if !self.failures.is_empty() {
             println!("{}", self.failures.join("\n"));
@@ -110,10 +116,20 @@ mod tests {
     }
 
     #[test]
+    fn a_background_command_keeps_its_own_processor_time() {
+        let mut summary = Summary::default();
+        let busy = shell("i=0; while [ $i -lt 20000 ]; do i=$((i + 1)); done");
+        let captured = summary.timed("foreground", || capture("background", busy)).unwrap();
+        summary.report(captured).unwrap();
+        let [(_, foreground), (_, background)] = summary.times.as_slice() else { panic!() };
+        assert!(background.processor > foreground.processor);
+    }
+
+    #[test]
     fn the_end_of_a_failed_background_command_is_repeated() {
         let mut summary = Summary::default();
         for script in ["seq 100; exit 1", "echo passed"] {
-            summary.report(&capture("title", shell(script)).unwrap()).unwrap();
+            summary.report(capture("title", shell(script)).unwrap()).unwrap();
         }
         let [end, error] = summary.failures.as_slice() else { panic!("{:?}", summary.failures) };
         assert!(end.starts_with("61\n") && end.ends_with("\n100"), "{end}");

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use aeterna_access::http_client;
 use aeterna_access::network::{AddressPolicy, RefusedUrl};
+use aeterna_repo_boxed::boxed;
 use reqwest::header::{ACCEPT, CONTENT_TYPE, HeaderMap, HeaderValue, IF_NONE_MATCH};
 use reqwest::{Method, Response, StatusCode};
 use serde_json::Value;
@@ -22,10 +23,11 @@ const MAX_ERROR_BYTES: usize = 16 << 10;
 /// Longest message of a forge that errors quote, in characters.
 const MAX_MESSAGE: usize = 200;
 
+#[boxed]
 impl Http {
     /// Sends a request, and repeats it after the pauses of a rate limit. With an entity tag, the forge only sends a body
     /// that has changed.
-    pub(super) async fn execute(
+    pub async fn execute(
         &self,
         method: Method,
         url: &Url,

@@ -15,6 +15,7 @@ use anyhow::{Result, bail};
 use self::cluster_group::ClusterGroup;
 pub(super) use self::release_build::build;
 use self::runner::{Outcome, Queue, Runner, Test};
+use super::costs::Costs;
 use crate::build::Artifacts;
 
 struct Target {
@@ -47,8 +48,8 @@ pub(super) struct Report {
 }
 
 /// Runs all quick tests on the release build.
-pub(super) fn run(root: &Path, built: &Artifacts) -> Result<Report> {
-    let runner = Runner::start(root, built)?;
+pub(super) fn run(root: &Path, built: &Artifacts, costs: &Costs) -> Result<Report> {
+    let runner = Runner::start(root, built, costs)?;
     let (clusters, mut others) = split_clusters(runner.list(&BLACK_BOX)?)?;
     // The engine's tests only compute, so they run last, when most clusters have ended.
     others.extend(runner.list(&ENGINE)?);
@@ -59,8 +60,8 @@ pub(super) fn run(root: &Path, built: &Artifacts) -> Result<Report> {
 
 /// Runs the quick tests on the debug build, whose nodes miss their deadlines beside tests that compute. So only the
 /// required clusters run here. nextest runs the others, beside tests that wait.
-pub(super) fn run_before_nextest(root: &Path, built: &Artifacts) -> Result<Report> {
-    let runner = Runner::start(root, built)?;
+pub(super) fn run_before_nextest(root: &Path, built: &Artifacts, costs: &Costs) -> Result<Report> {
+    let runner = Runner::start(root, built, costs)?;
     let (required, others): (Vec<_>, Vec<_>) = runner
         .list(&BLACK_BOX)?
         .into_iter()

@@ -25,34 +25,16 @@ fn command(root: &Path) -> Command {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
-    use serde_json::Value;
-
     use super::*;
-    use crate::{children, paths};
-
-    /// Returns the crates that a build would compile, each with its features and profile. The stable `cargo tree`
-    /// merges some variants of a crate for the host and for the target.
-    fn graph(build: &mut Command) -> Vec<Value> {
-        build.args(["--unit-graph", "-Zunstable-options", "--locked"]);
-        build.env("RUSTC_BOOTSTRAP", "1").env("CARGO_CACHE_RUSTC_INFO", "0");
-        let graph: Value = serde_json::from_str(&children::output(build).unwrap()).unwrap();
-        graph["units"].as_array().unwrap().clone()
-    }
-
-    fn units(build: &mut Command) -> BTreeSet<String> {
-        let describe =
-            |unit: &Value| format!("{} {} {}", unit["pkg_id"], unit["features"], unit["profile"]);
-        graph(build).iter().map(describe).collect()
-    }
+    use crate::build::{unit_graph, units};
+    use crate::paths;
 
     #[test]
     fn packages_optimise_every_crate() {
         let root = paths::workspace().unwrap();
         // With a target, cargo tells the program's crates from those that only run during the build.
         let build = ["build", "--profile=dist", "--target=host-tuple"];
-        let all = graph(cargo(&root).args(build));
+        let all = unit_graph(cargo(&root).args(build));
         let linked = all.iter().filter(|unit| !unit["platform"].is_null());
         let (hot, cold): (Vec<_>, Vec<_>) =
             linked.partition(|unit| unit["profile"]["opt_level"] == "3");

@@ -15,6 +15,7 @@ use super::Target;
 use crate::build::{AETERNA, Artifacts};
 use crate::children::{self, Running};
 use crate::servers::Folder;
+use crate::test::costs::Costs;
 use crate::test::services::Services;
 
 /// As `slow-timeout` in `.config/nextest.toml`.
@@ -60,14 +61,15 @@ impl Queue {
 pub(super) struct Runner<'a> {
     root: &'a Path,
     built: &'a Artifacts,
+    costs: &'a Costs,
     services: Services,
     logs: Folder,
 }
 
 impl<'a> Runner<'a> {
-    pub(super) fn start(root: &'a Path, built: &'a Artifacts) -> Result<Self> {
+    pub(super) fn start(root: &'a Path, built: &'a Artifacts, costs: &'a Costs) -> Result<Self> {
         let services = Services::start_with_base_programs(&built.program(AETERNA)?)?;
-        Ok(Self { root, built, services, logs: Folder::in_memory("aeterna-test-logs-")? })
+        Ok(Self { root, built, costs, services, logs: Folder::in_memory("aeterna-test-logs-")? })
     }
 
     pub(super) fn list(&self, target: &'static Target) -> Result<Vec<Test>> {
@@ -115,7 +117,7 @@ impl<'a> Runner<'a> {
 
     fn command(&self, target: &Target) -> Result<Command> {
         let folder = self.root.join(target.folder);
-        let mut command = Command::new(self.built.test(target.name)?);
+        let mut command = self.costs.command(&self.built.test(target.name)?);
         command.current_dir(&folder).env("CARGO_MANIFEST_DIR", &folder).env(QUICK, "1");
         self.services.set_variables(&mut command);
         Ok(command)

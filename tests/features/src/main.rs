@@ -1,0 +1,3 @@
+//! Cargo requires a target. Only this package's dependencies matter: see `xtask/src/test/selection.rs`.
+
+fn main() {}
