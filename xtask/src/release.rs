@@ -9,9 +9,9 @@ use anyhow::{Context, Result};
 use crate::{build, children};
 
 /// The release whose nodes must work with this source tree's.
-pub(crate) const LAST: &str = "70f6f9dc";
+pub(crate) const LAST: &str = "39324536";
 /// The releases whose programs must still compile: 0.2.0 and all later ones.
-pub(crate) const WITH_STABLE_API: [&str; 3] = ["83e975c2", "b525f94a", LAST];
+pub(crate) const WITH_STABLE_API: [&str; 4] = ["83e975c2", "b525f94a", "70f6f9dc", LAST];
 /// Marks the start of the `[profile.*]` tables, which must come last in a `Cargo.toml`.
 const PROFILES: &str = "\n[profile.";
 
