@@ -277,6 +277,15 @@ mod tests {
         assert!(lacking.is_empty(), "add these to tests/features/Cargo.toml: {lacking:#?}");
     }
 
+    /// The comparison above cannot see this: `Cargo.toml` has the reason, at `build-override`.
+    #[test]
+    fn macros_share_no_compilation_with_the_tested_code() {
+        let root = paths::workspace().unwrap();
+        let graph = build::unit_graph(build::as_tested(&root, "test").arg("--all-targets"));
+        let of_macros = graph.iter().filter(|unit| unit["target"]["name"] == "proc_macro2");
+        assert_eq!(of_macros.count(), 2, "one for the macros, and one for their tests");
+    }
+
     #[test]
     fn a_filter_or_a_target_leaves_out_doc_tests() {
         for line in ["jobs", "-- jobs", "--lib", "--test repo", "-p aeterna-node"] {
