@@ -17,6 +17,8 @@ const DIGITS_PER_BLOCK: usize = (sizes::BLOCK / PER_DIGIT) as usize;
 const MAX_LISTED_NODES: usize = 16;
 const MAX_LIST_BYTES: usize = 512;
 const TOO_MANY: &str = "*";
+/// The longest name of a Kubernetes node.
+const MAX_MACHINE_BYTES: usize = 253;
 
 /// A node's report about its disk, and about what it reaches. The default is a working node with an empty disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,6 +55,15 @@ pub struct Holdings {
     /// Whether writes to the disk neither end nor fail.
     #[doc(hidden)]
     pub has_hung_disk: bool,
+    /// The shards that the node searches although the shard map does not name it, because none of their holders does.
+    #[doc(hidden)]
+    pub stand_ins: BTreeSet<ShardId>,
+    /// Whether the node takes a share of such shards while there is no leader.
+    #[doc(hidden)]
+    pub may_stand_in: bool,
+    /// Nodes on one machine fail together.
+    #[doc(hidden)]
+    pub machine: Option<String>,
 }
 
 /// The reports of all nodes that gossip shows, this one included. A dead node keeps its last report. A node without one
@@ -74,6 +85,9 @@ impl Default for Holdings {
             cannot_call: BTreeSet::new(),
             cannot_call_many: false,
             has_hung_disk: false,
+            stand_ins: BTreeSet::new(),
+            may_stand_in: false,
+            machine: None,
         }
     }
 }
@@ -81,6 +95,14 @@ impl Default for Holdings {
 impl Holdings {
     pub fn has_copy(&self, shard: ShardId) -> bool {
         self.copies.contains(&shard)
+    }
+
+    /// Returns whether the node answers reads of a shard, whatever its copy still lacks.
+    #[doc(hidden)]
+    pub fn searches(&self, shard: ShardId) -> bool {
+        self.has_copy(shard)
+            || self.incomplete_copies.contains(&shard)
+            || self.searched_while_restoring.contains(&shard)
     }
 
     pub(crate) fn has_failure(&self) -> bool {
@@ -104,7 +126,8 @@ impl Holdings {
         &self,
         before: impl Iterator<Item = &'a str>,
     ) -> BTreeMap<String, String> {
-        let kinds = [keys::COPIES, keys::SEARCHED, keys::INCOMPLETE, keys::DISK_BYTES];
+        let kinds =
+            [keys::COPIES, keys::SEARCHED, keys::INCOMPLETE, keys::STAND_INS, keys::DISK_BYTES];
         let blocks = before.filter(|key| kinds.iter().any(|kind| key.starts_with(kind)));
         let mut entries: BTreeMap<_, _> =
             blocks.map(|key| (key.to_owned(), String::new())).collect();
@@ -112,6 +135,8 @@ impl Holdings {
         entries.extend(write_shards(keys::SEARCHED, &self.searched_while_restoring));
         entries.extend(blocks_of(keys::DISK_BYTES, &self.disk_bytes));
         entries.extend(write_shards(keys::INCOMPLETE, &self.incomplete_copies));
+        entries.extend(write_shards(keys::STAND_INS, &self.stand_ins));
+        entries.insert(keys::MACHINE.to_owned(), self.machine.clone().unwrap_or_default());
         let cannot_call = match self.cannot_call_many {
             true => TOO_MANY.to_owned(),
             false => Vec::from_iter(self.cannot_call.iter().map(NodeName::as_str)).join(","),
@@ -124,6 +149,7 @@ impl Holdings {
             (keys::HUNG_DISK, self.has_hung_disk),
             (keys::DATABASE, self.reaches_database),
             (keys::LACKS_CONNECTIONS, self.lacks_connections),
+            (keys::MAY_STAND_IN, self.may_stand_in),
         ] {
             entries.insert(key.to_owned(), u8::from(is).to_string());
         }
@@ -147,6 +173,13 @@ impl Holdings {
             self.reaches_database = flag(value)?;
         } else if key == keys::LACKS_CONNECTIONS {
             self.lacks_connections = flag(value)?;
+        } else if key == keys::MAY_STAND_IN {
+            self.may_stand_in = flag(value)?;
+        } else if key == keys::MACHINE {
+            let is_valid = value.len() <= MAX_MACHINE_BYTES && !value.contains(char::is_control);
+            self.machine = is_valid.then(|| (!value.is_empty()).then(|| value.to_owned()))?;
+        } else if let Some(block) = key.strip_prefix(keys::STAND_INS) {
+            read_shards(block, value, &mut self.stand_ins)?;
         } else if key == keys::COLD_STORAGE {
             self.reaches_cold_storage = flag(value)?;
         } else if key == keys::PASSED_CHECKS {
@@ -226,6 +259,9 @@ mod tests {
             cannot_call: ["a", "b"].map(|name| name.parse::<NodeName>().unwrap()).into(),
             cannot_call_many: false,
             has_hung_disk: true,
+            stand_ins: [5, 700].map(ShardId).into(),
+            may_stand_in: true,
+            machine: Some("worker-1.example.com".to_owned()),
         }
     }
 
@@ -265,6 +301,7 @@ mod tests {
         for (key, value) in [
             (keys::CAN_WRITE, "yes"),
             (keys::DATABASE, ""),
+            (keys::MACHINE, "a\nb"),
             (keys::CANNOT_CALL, "a,../b"),
             ("holdings.copies.0", "g"),
             ("holdings.copies.0", "\u{e4}"),

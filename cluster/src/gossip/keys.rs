@@ -59,3 +59,9 @@ pub(super) const PASSED_CHECKS: &str = "holdings.passed";
 pub(super) const CANNOT_CALL: &str = "holdings.cannot-call";
 /// `1` if the node's disk has stopped completing writes.
 pub(super) const HUNG_DISK: &str = "holdings.hung-disk";
+/// Like [`COPIES`], for the shards that the node searches as a stand-in.
+pub(super) const STAND_INS: &str = "holdings.stand-ins.";
+/// `1` if the node takes a share of the unserved shards while there is no leader.
+pub(super) const MAY_STAND_IN: &str = "holdings.may-stand-in";
+/// The name of the machine that the node runs on; empty if not configured.
+pub(super) const MACHINE: &str = "holdings.machine";

@@ -90,6 +90,22 @@ pub trait ShardHost: Send + Sync + 'static {
         Ok(())
     }
 
+    /// Like [`ShardHost::replicate`], for a shard that no node serves while there is no leader. All such calls start at
+    /// once, so the host limits their downloads, and refuses a shard that its disk has no room for.
+    ///
+    /// # Errors
+    /// The call is retried.
+    #[doc(hidden)]
+    async fn stand_in(&self, shard: ShardId, epoch: Epoch) -> Result<(), HostError> {
+        self.replicate(shard, epoch).await
+    }
+
+    /// Makes a running [`ShardHost::hand_over`] fail soon, without blocking. It is called repeatedly until then.
+    #[doc(hidden)]
+    fn interrupt_hand_over(&self, shard: ShardId) {
+        let _ = shard;
+    }
+
     /// Stops writing a shard and uploads what cold storage lacks. Searches may continue until [`ShardHost::release`].
     ///
     /// # Errors
@@ -232,6 +248,13 @@ pub trait MembershipApi: Send + Sync + 'static {
     /// Returns the unused space of the nodes that know it. Placement sets no limit to the others.
     fn space(&self) -> BTreeMap<NodeName, Space> {
         BTreeMap::new()
+    }
+
+    /// Returns the time since the last heartbeat of a node that leads with a majority; `None` if no node says that it
+    /// does. By default, a leader is always heard.
+    #[doc(hidden)]
+    fn leader_heartbeat_age(&self) -> Option<Duration> {
+        Some(Duration::ZERO)
     }
 }
 
