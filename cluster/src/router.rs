@@ -50,7 +50,7 @@ pub enum Unavailable {
     #[error("its owner {0} is not known yet")]
     NotHeardOf(NodeName),
     /// The owner is down, and no other node has taken over.
-    #[error("its owner {0} is down; another node will take it over")]
+    #[error("its owner {0} is down")]
     Down(NodeName),
 }
 
@@ -169,18 +169,29 @@ impl Router {
     }
 
     /// Returns the nodes that can search a shard, with its epoch: the owner, its replicas, and the next owner once it
-    /// has a copy. Suspected nodes come last, and a complete copy comes before an owner that is restoring the shard.
+    /// has a copy. Suspected nodes come last, and a complete copy comes before an owner that is restoring the shard. A
+    /// stand-in comes first until one of these searches the shard.
     pub fn holders(&self, shard: ShardId) -> (Vec<Target>, Epoch) {
         let (map, view) = (self.map(), self.membership.peers());
         let Some(entry) = map.shard(shard) else { return Default::default() };
         let holdings = self.membership.holdings();
-        let copied = entry.moving_to.iter().filter(|_| entry.copied);
-        let names = entry.owner.iter().chain(&entry.replicas).chain(copied);
-        let mut targets: Vec<_> = names.filter_map(|name| self.target(name, &view).ok()).collect();
-        targets.sort_by_key(|target| {
-            (target.suspected, !is_preferred(&target.name, (shard, entry), &holdings))
+        let mut targets = Vec::from_iter(
+            choices((shard, entry), &view, &holdings)
+                .filter_map(|(choice, name)| Some((choice, self.target(name, &view).ok()?))),
+        );
+        targets.sort_by_key(|(choice, target)| (target.suspected, *choice));
+        (targets.into_iter().map(|(_, target)| target).collect(), entry.epoch)
+    }
+
+    /// Returns how many shards no node searches, by what the nodes report.
+    #[doc(hidden)]
+    pub fn unsearched_shards(&self) -> usize {
+        let (map, view, holdings) = (self.map(), self.membership.peers(), self.holdings());
+        let unsearched = (0u32..).map(ShardId).zip(map.shards()).filter(|&(id, shard)| {
+            let mut holders = choices((id, shard), &view, &holdings);
+            !holders.any(|(_, name)| is_searched_by(name, id, &view, &holdings))
         });
-        (targets, entry.epoch)
+        unsearched.count()
     }
 
     #[doc(hidden)]
@@ -242,23 +253,17 @@ impl Router {
         let mut targets: BTreeMap<&NodeName, Result<Target, Unavailable>> = BTreeMap::new();
         let mut by_node: BTreeMap<&NodeName, Vec<(ShardId, Epoch)>> = BTreeMap::new();
         for (number, shard) in (0u32..).map(ShardId).zip(map.shards()) {
-            let Some(owner) = &shard.owner else {
-                plan.unavailable.push((number, Unavailable::NoOwner));
-                continue;
-            };
+            let owner = shard.owner.as_ref();
             // The owner has the newest content, but a replica is better than a suspected owner.
-            let next = shard.moving_to.iter().filter(|_| shard.copied);
-            let best = [owner].into_iter().chain(&shard.replicas).chain(next).filter_map(|name| {
+            let best = choices((number, shard), view, &holdings).filter_map(|(choice, name)| {
                 let target = targets.entry(name).or_insert_with(|| self.target(name, view));
-                let target = target.as_ref().ok()?;
-                let is_preferred = is_preferred(name, (number, shard), &holdings);
-                Some(((target.suspected, !is_preferred), name != owner, name))
+                Some(((target.as_ref().ok()?.suspected, choice), Some(name) != owner, name))
             });
             let best = best.min();
             match best {
                 Some((_, _, name)) => by_node.entry(name).or_default().push((number, shard.epoch)),
                 None => {
-                    let why = targets.get(owner).cloned().and_then(Result::err);
+                    let why = owner.and_then(|owner| targets.get(owner)?.clone().err());
                     plan.unavailable.push((number, why.unwrap_or(Unavailable::NoOwner)));
                 }
             }
@@ -338,6 +343,55 @@ impl Router {
         };
         others.into_iter().take(MAX_NODES_ASKED).map(node).collect()
     }
+}
+
+/// The order in which the nodes with a shard are asked.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Choice {
+    NeededStandIn,
+    Preferred,
+    Other,
+    SpareStandIn,
+}
+
+fn choices<'a>(
+    (id, shard): (ShardId, &'a Shard),
+    view: &'a PeersView,
+    holdings: &'a HoldingsView,
+) -> impl Iterator<Item = (Choice, &'a NodeName)> {
+    let named =
+        named_holders(shard).map(move |name| match is_preferred(name, (id, shard), holdings) {
+            true => (Choice::Preferred, name),
+            false => (Choice::Other, name),
+        });
+    let stand_ins = holdings.iter().filter(move |(name, held)| {
+        held.stand_ins.contains(&id) && named_holders(shard).all(|named| named != *name)
+    });
+    named.chain(stand_ins.map(move |(name, _)| {
+        match named_holders(shard).any(|named| is_searched_by(named, id, view, holdings)) {
+            true => (Choice::SpareStandIn, name),
+            false => (Choice::NeededStandIn, name),
+        }
+    }))
+}
+
+/// Returns a shard's owner, its replicas, and its next owner once that has a copy.
+pub(crate) fn named_holders(shard: &Shard) -> impl Iterator<Item = &NodeName> {
+    let next = shard.moving_to.iter().filter(|_| shard.copied);
+    shard.owner.iter().chain(&shard.replicas).chain(next)
+}
+
+/// Returns whether a holder runs and says that it searches a shard. One without a report has what the map says.
+pub(crate) fn is_searched_by(
+    holder: &NodeName,
+    shard: ShardId,
+    view: &PeersView,
+    holdings: &HoldingsView,
+) -> bool {
+    view.get(holder).filter(|peer| !peer.gone()).is_some_and(|peer| {
+        peer.shard_bytes.contains_key(&shard)
+            || holdings.get(holder).is_none_or(|held| held.searches(shard))
+    })
 }
 
 /// Returns whether a holder is the first choice for reads: the owner, or a node with a complete copy while the owner

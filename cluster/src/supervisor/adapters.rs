@@ -194,6 +194,12 @@ impl MembershipApi for GossipAdapter {
         Arc::clone(&self.holdings.borrow())
     }
 
+    fn leader_heartbeat_age(&self) -> Option<Duration> {
+        let peers = Arc::clone(&self.peers.borrow());
+        let leaders = peers.values().filter(|peer| peer.facts.group.leads && !peer.gone());
+        leaders.map(|peer| peer.heartbeat_age).min()
+    }
+
     fn space(&self) -> BTreeMap<NodeName, Space> {
         let peers = Arc::clone(&self.peers.borrow());
         let known = peers.iter().filter(|(_, peer)| peer.facts.disk_total > 0);

@@ -9,7 +9,7 @@
 //!
 //! 1. The map names the next owner.
 //! 2. The next owner copies the shard from cold storage ([`ShardHost::replicate`]) and reports that in the map.
-//! 3. The owner stops writing and uploads the rest ([`ShardHost::hand_over`]).
+//! 3. The owner uploads what cold storage lacks, and stops writing for the last of it ([`ShardHost::hand_over`]).
 //! 4. *The owner* proposes the end of the move, which makes the next owner the owner, under the next epoch.
 //! 5. Only then does the new owner fence off the old epoch in cold storage, so no acknowledged write is lost behind the
 //!    fence.
@@ -34,6 +34,7 @@ mod retention;
 pub mod rules;
 mod run;
 mod sizes;
+mod stand_ins;
 pub mod steps;
 pub mod view;
 

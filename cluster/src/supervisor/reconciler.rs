@@ -3,11 +3,12 @@
 //! It repeatedly compares the map with the host's shards and starts the missing steps: one per shard, smallest shards
 //! first, with a limit for each kind. Failed steps are retried with growing delays, if the map still asks for them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_backoff::Backoff;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::{Id, JoinError, JoinSet};
 use tokio::time::{Instant, sleep_until};
@@ -16,6 +17,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::activity::Activity;
 use super::proposals::Proposals;
 use super::sizes::Sizes;
+use super::stand_ins::{self, StandIns};
 use super::steps::{LocalShards, Step, closing_steps, next_steps};
 use super::view::PeersView;
 use super::{HostError, HostedShard, HostedState, MembershipApi, ShardHost};
@@ -53,6 +55,7 @@ pub(super) struct Reconciler {
     pub membership: Arc<dyn MembershipApi>,
     pub proposals: Arc<Proposals>,
     pub activity: Arc<Activity>,
+    pub stand_ins: Arc<Mutex<StandIns>>,
     pub limits: Limits,
     pub mode: watch::Receiver<Mode>,
 }
@@ -80,6 +83,7 @@ struct ReconcilerState {
     interruptions: BTreeMap<ShardId, AbortOnDropHandle<()>>,
     retries: BTreeMap<ShardId, Retry>,
     sizes: Sizes,
+    stand_ins: BTreeSet<ShardId>,
     /// The inputs of the last pass, if no step was needed or running.
     idle: Option<PassInputs>,
 }
@@ -145,8 +149,20 @@ impl Reconciler {
             held: self.host.held(),
             peers: self.membership.peers(),
         };
-        if memory.idle.as_ref().is_some_and(|idle| idle.is_same(&inputs)) {
+        let stand_ins = {
+            let mut stand_ins = self.stand_ins.lock();
+            stand_ins.choose((map, self.router.me()), &*self.membership, &inputs.held);
+            stand_ins.shards.clone()
+        };
+        let has_same_stand_ins =
+            std::mem::replace(&mut memory.stand_ins, stand_ins) == memory.stand_ins;
+        if has_same_stand_ins && memory.idle.as_ref().is_some_and(|idle| idle.is_same(&inputs)) {
             return;
+        }
+        for (shard, step) in &memory.busy {
+            if self.is_pointless_hand_over(map, *shard, *step) {
+                self.host.interrupt_hand_over(*shard);
+            }
         }
         let held: BTreeMap<ShardId, HostedShard> =
             inputs.held.iter().map(|held| (held.shard, held.clone())).collect();
@@ -170,7 +186,11 @@ impl Reconciler {
         let holding =
             LocalShards { held: &held, handed_over: &memory.handed_over, copied: &memory.copied };
         let mut steps = match mode {
-            Mode::Follow => next_steps(map, me, holding),
+            Mode::Follow => {
+                let mut steps = next_steps(map, me, holding);
+                stand_ins::replace_steps(&mut steps, &memory.stand_ins, map, &held);
+                steps
+            }
             Mode::Close => closing_steps(map, me, holding),
         };
         memory.idle = (steps.is_empty() && memory.busy.is_empty()).then_some(inputs);
@@ -182,12 +202,10 @@ impl Reconciler {
             }
         }
         for (shard, step) in memory.due(steps) {
-            if memory.busy.values().filter(|busy| same_kind(**busy, step)).count()
-                >= self.limits.at_once(step)
-            {
-                continue;
+            let running = || memory.busy.values().filter(|busy| same_kind(**busy, step)).count();
+            if memory.stand_ins.contains(&shard) || running() < self.limits.at_once(step) {
+                self.start(map, (shard, step), memory, tasks);
             }
-            self.start(map, (shard, step), memory, tasks);
         }
     }
 
@@ -200,7 +218,7 @@ impl Reconciler {
     ) {
         memory.busy.insert(shard, step);
         self.activity.begin(shard, step);
-        let task = tasks.spawn(self.step(map, shard, step));
+        let task = tasks.spawn(self.step(map, (shard, step), memory.stand_ins.contains(&shard)));
         memory.running.insert(task.id(), shard);
     }
 
@@ -215,6 +233,7 @@ impl Reconciler {
             if let (Step::Replicate(_), Some(entry)) = (step, map.shard(shard))
                 && entry.owner.as_ref() == Some(self.router.me())
                 && !memory.interruptions.contains_key(&shard)
+                && !memory.stand_ins.contains(&shard)
             {
                 memory.running.retain(|_, running| *running != shard);
                 self.start(map, (shard, Step::Activate(entry.epoch)), memory, tasks);
@@ -233,7 +252,9 @@ impl Reconciler {
         for (&shard, step) in &memory.busy {
             let Some(entry) = map.shard(shard) else { continue };
             let is_mine = entry.owner.as_ref() == Some(me) && *step == Step::Activate(entry.epoch);
-            let is_copied = entry.moving_to.as_ref() == Some(me) || entry.replicas.contains(me);
+            let is_copied = entry.moving_to.as_ref() == Some(me)
+                || entry.replicas.contains(me)
+                || memory.stand_ins.contains(&shard);
             let is_wanted = is_mine || is_copied && matches!(step, Step::Replicate(_));
             let is_restore = matches!(step, Step::Activate(_) | Step::Replicate(_));
             let is_opening = held.get(&shard).is_some_and(|one| one.state == HostedState::Opening);
@@ -271,17 +292,26 @@ impl Reconciler {
         }
     }
 
+    fn is_pointless_hand_over(&self, map: &ShardMap, shard: ShardId, step: Step) -> bool {
+        let Step::HandOver(epoch) = step else { return false };
+        let is_owned = map.shard(shard).is_some_and(|entry| entry.epoch == epoch);
+        !is_owned || !self.is_useful(map, shard, step)
+    }
+
     fn step(
         &self,
         map: &ShardMap,
-        shard: ShardId,
-        step: Step,
+        (shard, step): (ShardId, Step),
+        stands_in: bool,
     ) -> impl Future<Output = Finished> + Send + use<> {
         let (host, proposals) = (Arc::clone(&self.host), Arc::clone(&self.proposals));
         tracing::debug!(%shard, ?step, map = map.version(), "a shard changes its owner");
         async move {
             let result = match step {
                 Step::Activate(epoch) => host.activate(shard, epoch).await.map_err(Into::into),
+                Step::Replicate(epoch) if stands_in => {
+                    host.stand_in(shard, epoch).await.map_err(Into::into)
+                }
                 Step::Replicate(epoch) => host.replicate(shard, epoch).await.map_err(Into::into),
                 Step::HandOver(_) => host.hand_over(shard).await.map_err(Into::into),
                 Step::Release => host.release(shard, false).await.map_err(Into::into),
@@ -322,8 +352,11 @@ impl Reconciler {
                 memory.retries.insert(shard, Retry { step, failures: 0, at });
                 tracing::debug!(%shard, ?step, what, "a step for a shard waits");
             }
-            Err(error) if memory.interruptions.contains_key(&shard) => {
-                tracing::info!(%shard, %error, "the restore of a shard was interrupted");
+            Err(error)
+                if memory.interruptions.contains_key(&shard)
+                    || self.is_pointless_hand_over(&self.router.map(), shard, step) =>
+            {
+                tracing::info!(%shard, ?step, %error, "a step for a shard was interrupted");
                 self.activity.end(shard);
             }
             Err(error) => {

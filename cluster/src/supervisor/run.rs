@@ -1,6 +1,6 @@
 //! Starts the supervisor's tasks, and lets a restarted node rejoin the cluster.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,9 +17,10 @@ use super::observations::Observations;
 use super::proposals::Proposals;
 use super::reconciler::{Limits, Mode, Reconciler};
 use super::rules::Rules;
+use super::stand_ins::StandIns;
 use super::{ConsensusApi, MembershipApi, PeerApi, ShardHost, map_updates};
 use crate::health::Impairment;
-use crate::name::NodeName;
+use crate::name::{NodeName, ShardId};
 use crate::router::Router;
 use crate::shard_map::{Command, ShardMap};
 
@@ -69,6 +70,7 @@ pub struct Supervisor {
     activity: Arc<Activity>,
     rules: Arc<Rules>,
     memory: Arc<Mutex<Observations>>,
+    stand_ins: Arc<Mutex<StandIns>>,
     mode: watch::Sender<Mode>,
     /// Whether the node is draining. The lock is held while the node proposes to rejoin, so that this proposal cannot
     /// be committed after the proposal to leave.
@@ -96,12 +98,14 @@ impl Supervisor {
         };
         let copies = config.activations_at_once.max(1);
         let activations = if host.searches_while_restoring() { usize::MAX } else { copies };
+        let stand_ins = Arc::new(Mutex::new(StandIns::new(config.rules.heartbeat_timeout)));
         let follower = Reconciler {
             host,
             router: Arc::clone(&router),
             membership: Arc::clone(&membership),
             proposals: Arc::clone(&proposals),
             activity: Arc::clone(&activity),
+            stand_ins: Arc::clone(&stand_ins),
             limits: Limits {
                 activations,
                 copies,
@@ -136,7 +140,7 @@ impl Supervisor {
             spawn_monitored("the return after a restart", &failed, home.run()),
             spawn_monitored("the deletion of moved shards", &failed, cleanup.run()),
         ];
-        Self { parts, proposals, activity, rules, memory, mode, draining, failed, tasks }
+        Self { parts, proposals, activity, rules, memory, stand_ins, mode, draining, failed, tasks }
     }
 
     /// Waits until a task has panicked, and returns its name. The node should then be restarted.
@@ -161,6 +165,24 @@ impl Supervisor {
     #[doc(hidden)]
     pub fn is_replaced(&self) -> bool {
         self.proposals.is_replaced()
+    }
+
+    /// Returns whether no leader has been heard for a heartbeat timeout.
+    #[doc(hidden)]
+    pub fn lacks_leader(&self) -> bool {
+        self.stand_ins.lock().lacks_leader()
+    }
+
+    /// Returns the shards in which this node stands in, or is about to.
+    #[doc(hidden)]
+    pub fn stand_ins(&self) -> BTreeSet<ShardId> {
+        self.stand_ins.lock().shards.clone()
+    }
+
+    /// Takes the catalog's epoch of each shard, which shows an owner without a leader that it was replaced.
+    #[doc(hidden)]
+    pub fn note_recorded_epochs(&self, epochs: Arc<BTreeMap<u32, u64>>) {
+        self.stand_ins.lock().recorded_epochs = epochs;
     }
 
     /// Replaces [`Rules::restart_grace`].

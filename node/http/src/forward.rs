@@ -381,9 +381,12 @@ pub fn too_many(state: &ServerState, cluster: &Cluster) -> Problem {
 }
 
 pub fn unavailable(node: &NodeName, shard: u32, status: &Status) -> Problem {
-    let why = reason_of(status);
+    let fault = match status.code() {
+        Code::FailedPrecondition => "is opening it or handing it over".to_owned(),
+        _ => format!("does not answer ({})", reason_of(status)),
+    };
     Problem::shard_unavailable(format!(
-        "{node}, which has the repository's shard {shard}, does not answer ({why}); if it stays unreachable, another node takes over: try again in a moment"
+        "{node}, which has the repository's shard {shard}, {fault}; try again in a moment"
     ))
 }
 

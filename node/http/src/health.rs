@@ -142,24 +142,18 @@ async fn readiness(state: &ServerState) -> Result<Ready, Problem> {
     if state.stop.asked.is_cancelled() {
         return Err(not_ready("the server is stopping".to_owned()));
     }
-    if let Some(why) = state.cluster.as_ref().and_then(|cluster| cluster.missing_map_reason()) {
-        return Err(not_ready(why));
-    }
     if let Some(why) = state.cluster.as_ref().and_then(|cluster| cluster.impairment()) {
         return Err(not_ready(format!("the node has stepped aside: {why}")));
     }
     if state.is_isolated() {
         return Err(not_ready(isolated().detail().to_owned()));
     }
+    if let Some(why) = state.cluster.as_ref().and_then(|cluster| cluster.starting_reason()) {
+        return Err(not_ready(why));
+    }
     let health = without_waiting(state.manager.health()).await;
-    match &state.cluster {
-        None if !health.catalog => {
-            return Err(not_ready("the catalog does not answer; the log says why".to_owned()));
-        }
-        Some(cluster) if !cluster.has_complete_routing() => {
-            return Err(not_ready("the node has not discovered all shard owners yet".to_owned()));
-        }
-        _ => {}
+    if state.cluster.is_none() && !health.catalog {
+        return Err(not_ready("the catalog does not answer; the log says why".to_owned()));
     }
     if !health.failed_tasks.is_empty() {
         let tasks = health.failed_tasks.join(", ");

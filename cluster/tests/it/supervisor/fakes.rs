@@ -1,7 +1,7 @@
 //! An in-memory cluster with one state machine that all proposals go to.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -50,6 +50,7 @@ pub struct Fake {
     pub map: watch::Sender<Arc<ShardMap>>,
     pub peers: Mutex<Arc<PeersView>>,
     pub holdings: Mutex<HoldingsView>,
+    pub hears_leader: AtomicBool,
     pub raft: Mutex<RaftView>,
     pub commands: Mutex<Vec<Command>>,
     /// How many times node 0 has proposed to rejoin, which it does after each start.
@@ -84,6 +85,7 @@ impl Fake {
             map: watch::Sender::new(Arc::new(map)),
             peers: Mutex::new(Arc::new((0..nodes).map(|n| (name(n), peer(n))).collect())),
             holdings: Mutex::default(),
+            hears_leader: AtomicBool::new(true),
             raft: Mutex::new(raft),
             commands: Mutex::default(),
             returns: AtomicUsize::default(),
@@ -212,6 +214,10 @@ impl MembershipApi for Fake {
 
     fn holdings(&self) -> Arc<HoldingsView> {
         Arc::new(self.holdings.lock().unwrap().clone())
+    }
+
+    fn leader_heartbeat_age(&self) -> Option<Duration> {
+        self.hears_leader.load(Ordering::Relaxed).then_some(Duration::ZERO)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Simulates shards, whose only content is a count of writes, and a cold storage with fences.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use aeterna_cluster::name::{Epoch, NodeName, ShardId};
@@ -55,6 +55,8 @@ pub struct Host {
     at_once: Mutex<(usize, usize)>,
     has_replicas: bool,
     searches_while_restoring: bool,
+    /// The shards that are being handed over, if that only ends by an interruption.
+    endless_uploads: Option<watch::Sender<BTreeSet<ShardId>>>,
 }
 
 #[derive(Clone, Copy)]
@@ -75,6 +77,7 @@ impl Host {
             at_once: Mutex::default(),
             has_replicas: false,
             searches_while_restoring: false,
+            endless_uploads: None,
         }
     }
 
@@ -88,6 +91,15 @@ impl Host {
     pub fn searching_while_restoring(mut self) -> Self {
         self.searches_while_restoring = true;
         self
+    }
+
+    pub fn with_endless_uploads(mut self) -> Self {
+        self.endless_uploads = Some(watch::Sender::default());
+        self
+    }
+
+    pub fn uploading(&self) -> usize {
+        self.endless_uploads.as_ref().map_or(0, |uploads| uploads.borrow().len())
     }
 
     pub fn set_gate(&self, is_open: bool) {
@@ -224,7 +236,16 @@ impl ShardHost for Host {
         Ok(())
     }
 
+    fn interrupt_hand_over(&self, shard: ShardId) {
+        self.endless_uploads.iter().for_each(|all| all.send_modify(|all| _ = all.remove(&shard)));
+    }
+
     async fn hand_over(&self, shard: ShardId) -> Result<(), HostError> {
+        if let Some(uploads) = &self.endless_uploads {
+            uploads.send_modify(|all| _ = all.insert(shard));
+            let _ = uploads.subscribe().wait_for(|all| !all.contains(&shard)).await;
+            return Err(HostError::Failed("interrupted".to_owned()));
+        }
         if !self.has_replicas {
             return self.release(shard, true).await;
         }

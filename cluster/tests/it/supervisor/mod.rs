@@ -5,4 +5,5 @@ mod host;
 mod nodes;
 mod real;
 mod router;
+mod stand_ins;
 mod tasks;

@@ -14,14 +14,14 @@ use tokio::time::{Instant, sleep};
 use super::fakes::{Fake, name};
 use super::host::{Event, FakeColdStorage, Host};
 
-struct Node {
-    fake: Arc<Fake>,
-    host: Arc<Host>,
+pub struct Node {
+    pub fake: Arc<Fake>,
+    pub host: Arc<Host>,
     cold: Arc<FakeColdStorage>,
-    supervisor: Supervisor,
+    pub supervisor: Supervisor,
 }
 
-fn start(fake: Arc<Fake>, host: impl FnOnce(Host) -> Host) -> Node {
+pub fn start(fake: Arc<Fake>, host: impl FnOnce(Host) -> Host) -> Node {
     let cold = Arc::new(FakeColdStorage::default());
     let host = Arc::new(host(Host::new(name(0), &cold)));
     let config = SupervisorConfig { activations_at_once: 2, ..SupervisorConfig::default() };
@@ -31,7 +31,7 @@ fn start(fake: Arc<Fake>, host: impl FnOnce(Host) -> Host) -> Node {
 
 impl Node {
     /// Waits until a condition is true. The clock jumps from one timer to the next.
-    async fn until(&self, what: &str, condition: impl Fn(&Self) -> bool) {
+    pub async fn until(&self, what: &str, condition: impl Fn(&Self) -> bool) {
         let since = Instant::now();
         while !condition(self) {
             assert!(since.elapsed() < Duration::from_secs(600), "{what}: {:?}", self.cold.events());
@@ -39,12 +39,12 @@ impl Node {
         }
     }
 
-    fn serves(&self, expected: &[(u32, u64)]) -> bool {
+    pub fn serves(&self, expected: &[(u32, u64)]) -> bool {
         let expected = expected.iter().map(|(shard, epoch)| (ShardId(*shard), Epoch(*epoch)));
         self.host.serving() == expected.collect::<BTreeMap<_, _>>()
     }
 
-    fn events(&self) -> Vec<Event> {
+    pub fn events(&self) -> Vec<Event> {
         self.cold.events().into_iter().map(|(_, event)| event).collect()
     }
 }
@@ -84,6 +84,25 @@ async fn restores_that_are_searched_begin_at_once_and_end_when_they_are_not_want
     assert_eq!(node.events(), [0, 1].map(|shard| Event::Released(ShardId(shard), false)));
     node.host.set_gate(true);
     node.until("served", |node| node.serves(&[(1, 3), (2, 1), (3, 1)])).await;
+    assert_eq!(node.supervisor.status().failures, []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_handover_ends_when_its_move_is_cancelled_or_its_shard_is_lost() {
+    let fake = Fake::with_other_leader(2, 2);
+    let seen = Epoch(1);
+    for shard in (0..2).map(ShardId) {
+        fake.assign(shard.0, 0);
+        fake.apply(Command::BeginMove { shard, seen, to: name(1) });
+        fake.apply(Command::Copied { shard, seen });
+    }
+    let node = start(fake, Host::with_endless_uploads);
+    node.until("both upload", |node| node.host.uploading() == 2).await;
+    node.fake.apply(Command::AbortMove { shard: ShardId(0), seen });
+    node.until("one has ended", |node| node.host.uploading() == 1).await;
+    node.fake.assign(1, 1);
+    node.fake.assign(1, 0);
+    node.until("both are served", |node| node.serves(&[(0, 1), (1, 3)])).await;
     assert_eq!(node.supervisor.status().failures, []);
 }
 

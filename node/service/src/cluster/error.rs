@@ -27,7 +27,9 @@ pub enum OperationError {
     NodeAlive(NodeName),
     #[error("{0}")]
     Refused(Refusal),
-    #[error("the cluster cannot commit changes at the moment: {0}; try again in a moment")]
+    #[error(
+        "the cluster cannot commit changes: {0}; try again when `aeterna cluster status` shows a leader"
+    )]
     NoLeader(ProposeFailure),
 }
 

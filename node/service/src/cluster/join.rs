@@ -169,6 +169,9 @@ impl Opening {
             router,
             supervisor,
             had_complete_routing: false.into(),
+            could_answer: false.into(),
+            hears_all_nodes: false.into(),
+            heartbeat_timeout,
             joined: Instant::now(),
             disk_high_percent: config.disk_high_percent,
             disk_critical_percent: config.disk_critical_percent,
@@ -318,6 +321,7 @@ impl Cluster {
                 () = cluster.run_checks() => {}
                 () = cluster.track_exclusions() => {}
                 () = cluster.track_contact() => {}
+                () = cluster.track_other_groups() => {}
                 () = cluster.record_events() => {}
                 () = cluster.ask_owners() => {}
                 () = cluster.track_backups() => {}
@@ -386,6 +390,10 @@ impl Cluster {
             let before: BTreeSet<ShardId> = std::mem::replace(&mut replicas, whole.collect());
             let incomplete = before.union(&replicas).filter(|shard| !holdings.has_copy(**shard));
             holdings.incomplete_copies = incomplete.copied().collect();
+            let mut stand_ins = self.supervisor.stand_ins();
+            stand_ins.retain(|shard| holdings.searches(*shard));
+            holdings.stand_ins = stand_ins;
+            holdings.may_stand_in = holdings.can_write && self.may_stand_in();
             self.checks.report(&mut holdings);
             holdings.has_hung_disk = self.has_hung_disk();
             let oldest_upload = held.iter().filter_map(|held| held.upload_waits_ms).max();

@@ -18,6 +18,7 @@ mod hedging;
 mod host;
 mod isolation;
 mod join;
+mod majority;
 pub mod metrics;
 mod operations;
 mod parts;
@@ -66,6 +67,7 @@ use self::busy::Busy;
 use self::certificates::NodeCertificates;
 pub use self::error::OperationError;
 use self::hedging::Hedging;
+use self::majority::NO_MAJORITY;
 use self::metrics::ClusterMetrics;
 pub use self::start::{StartError, cold_config};
 use self::unreachable::Unreachable;
@@ -81,6 +83,8 @@ const GOSSIP_EVERY: Duration = Duration::from_millis(500);
 /// Gossip with a single node is enough to learn of all others. When the nodes of a cluster start
 /// one after another, each one waits this long.
 const GOSSIP_WAIT: Duration = Duration::from_secs(2);
+/// How much longer than a heartbeat timeout a starting node is not ready because some shard is not searched.
+const SHARD_WAIT: Duration = Duration::from_secs(50);
 /// How long a missing shard map counts as normal after the start. The nodes of a new cluster have
 /// no map at first.
 const MAP_GRACE: Duration = Duration::from_secs(5);
@@ -185,6 +189,11 @@ pub struct Cluster {
     router: Arc<Router>,
     supervisor: Supervisor,
     had_complete_routing: AtomicBool,
+    /// Whether this node has been able to answer for all shards since its start, or has stopped waiting for that.
+    could_answer: AtomicBool,
+    /// Whether gossip shows all nodes that use the database. It is only renewed while there is no shard map.
+    hears_all_nodes: AtomicBool,
+    heartbeat_timeout: Duration,
     joined: Instant,
     disk_high_percent: u64,
     disk_critical_percent: u64,
@@ -347,6 +356,30 @@ impl Cluster {
         true
     }
 
+    /// Returns why this node cannot answer yet. Once it could, it stays ready. The wait for shards is limited, so that a
+    /// damaged one cannot keep all nodes from serving the others.
+    #[doc(hidden)]
+    pub fn starting_reason(&self) -> Option<String> {
+        if let Some(why) = self.missing_map_reason().filter(|_| !self.reads_without_map()) {
+            return Some(why);
+        }
+        if !self.has_complete_routing() {
+            return Some("the node has not discovered all shard owners yet".to_owned());
+        }
+        if self.could_answer.load(Ordering::Acquire) {
+            return None;
+        }
+        let unsearched = self.router.unsearched_shards();
+        if unsearched > 0 && self.joined.elapsed() < self.heartbeat_timeout + SHARD_WAIT {
+            return Some(format!(
+                "{unsearched} of {} shards are not searched yet",
+                self.claim.shards
+            ));
+        }
+        self.could_answer.store(true, Ordering::Release);
+        None
+    }
+
     /// Returns whether the shard map names other nodes, but this node has not heard from any of them by gossip.
     fn is_cut_off(&self) -> bool {
         let is_other = |name: &NodeName| *name != self.name;
@@ -358,26 +391,29 @@ impl Cluster {
     pub fn isolation_warning(&self) -> Option<String> {
         self.is_cut_off().then(|| {
             format!(
-                "no other node has been heard of: searches use version {} of the shard map, which may be outdated, and report the shards of other nodes as missing",
+                "no other node has been heard of: searches use version {} of the shard map, which may be outdated, and read-only copies of the other nodes' shards",
                 self.map().version()
             )
         })
     }
 
-    /// Returns why this node has never had a shard map, without which it cannot answer anything;
-    /// `None` if it has a map.
+    /// The founder of the Raft group has an empty map until it is a member of the group.
+    fn has_map(&self) -> bool {
+        self.map().version() > 0 || self.consensus.status().is_member()
+    }
+
+    /// Returns why this node has never had a shard map, without which it cannot own shards; `None` if it has a map.
     pub fn missing_map_reason(&self) -> Option<String> {
         let ClusterClaim { cluster, founder_name, made_at, .. } = &self.claim;
-        // The founder of the Raft group has an empty map until it is a member of the group.
-        let has_none = self.map().version() == 0 && !self.consensus.status().is_member();
-        has_none.then(|| {
+        (!self.has_map()).then(|| {
             if self.joined.elapsed() < MAP_GRACE {
                 return "the node has no shard map yet, and has just started".to_owned();
             }
             format!(
                 "there is no shard map yet: cold storage belongs to cluster {cluster}, which {founder_name} \
                  created at {}, and no node with that cluster's map has been seen. To join that cluster, \
-                 start its other nodes and list them in `cluster.join`. To create a new cluster, use a \
+                 start its other nodes and list them in `cluster.join`. If all its disks are lost, run \
+                 `aeterna cluster recover` as `aeterna cluster status` says. To create a new cluster, use a \
                  separate bucket or `cold_storage.prefix`, a separate database, and empty disks. The saved \
                  shard map cannot be used: {}",
                 time_of(*made_at),
@@ -419,8 +455,9 @@ impl Cluster {
         let owner = match self.router.owner(ShardId(number)) {
             Ok(owner) => owner,
             Err(why) => {
+                let outlook = if self.lacks_majority() { NO_MAJORITY } else { again };
                 return Location::Nowhere(format!(
-                    "shard {number} of the repository: {why}; {again}"
+                    "shard {number} of the repository: {why}; {outlook}"
                 ));
             }
         };
@@ -468,7 +505,7 @@ impl Cluster {
             if let Some((id, _)) = self.served_location_in(choice) {
                 return id;
             }
-            if Instant::now() >= until {
+            if Instant::now() >= until || self.lacks_majority() && !self.has_map() {
                 return choice.id(self.manager.index());
             }
             tokio::time::sleep(SHARD_CHECK_INTERVAL).await;

@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use aeterna_cluster::name::{NodeName, ShardId};
 use aeterna_cluster::shard_map::Command;
+use aeterna_cluster::supervisor::ProposeFailure;
 use aeterna_node_api::cluster::{Balance, Move, Rebalance, Shard};
 
+use super::majority::NO_MAJORITY;
 use super::{Cluster, OperationError};
 
 const PROPOSE_DEADLINE: Duration = Duration::from_secs(10);
@@ -43,6 +45,9 @@ impl Cluster {
     /// When there is no leader, or some shards are not served. The sizes of such shards are
     /// unknown, and restoring them has priority.
     pub async fn rebalance(&self, dry_run: bool) -> Result<Rebalance, OperationError> {
+        if !dry_run {
+            self.require_majority()?;
+        }
         let before = self.shards().shards;
         let is_served = |shard: &&Shard| matches!(shard.state.as_str(), "serving" | "suspected");
         let waiting = before.len() - before.iter().filter(is_served).count();
@@ -128,8 +133,16 @@ impl Cluster {
         })
     }
 
+    fn require_majority(&self) -> Result<(), OperationError> {
+        match self.lacks_majority() {
+            true => Err(OperationError::NoLeader(ProposeFailure::Failed(NO_MAJORITY.to_owned()))),
+            false => Ok(()),
+        }
+    }
+
     /// Sends a command to the leader, wherever it runs, and waits for the decision.
     async fn change(&self, command: Command) -> Result<(), OperationError> {
+        self.require_majority()?;
         let before = self.map().version();
         let outcome = self.supervisor.proposals().propose(&command, PROPOSE_DEADLINE).await;
         let outcome = outcome.map_err(OperationError::NoLeader)?;

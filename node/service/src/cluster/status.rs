@@ -319,10 +319,17 @@ impl StatusInputs {
         let id = ShardId(number);
         let served = peer.and_then(|peer| peer.facts.shard_bytes.get(&id)).copied();
         let bytes = served.or_else(|| peer?.facts.read_only_bytes.get(&id).copied());
+        let meanwhile = || {
+            let stand_in = self.stand_in_for(id);
+            stand_in.map(|node| format!("; meanwhile {node} searches a copy")).unwrap_or_default()
+        };
         let (state, waits_for) = match (owner, peer, bytes) {
-            (None, _, _) => ("unassigned", Some("a leader that gives it an owner".to_owned())),
+            (None, _, _) => {
+                ("unassigned", Some(format!("a leader that gives it an owner{}", meanwhile())))
+            }
             (Some(owner), None, _) => {
-                ("unavailable", Some(format!("{owner} is dead; another node is to take over")))
+                let what = format!("{owner}, which is dead, or a leader that replaces it");
+                ("unavailable", Some(what + &meanwhile()))
             }
             (Some(owner), Some(_), None) if self.is_searched_while_restoring(owner, id) => {
                 ("restoring", Some(format!("{owner} to download it; meanwhile it is searched")))

@@ -71,6 +71,10 @@ impl StatusInputs {
         })
     }
 
+    pub(super) fn stand_in_for(&self, id: ShardId) -> Option<&NodeName> {
+        self.reports().find(|(_, held)| held.stand_ins.contains(&id)).map(|(name, _)| name)
+    }
+
     pub(super) fn copies_of(&self, shard: u32) -> Copies {
         let is_running = |node: &NodeName| self.is_running(node);
         Copies::for_shard(ShardId(shard), self.copies, &self.map, &self.holdings, is_running)

@@ -11,6 +11,9 @@ use super::summary::ShardSummary;
 use crate::certificates;
 use crate::cluster::{Cluster, disk_owner};
 
+const NO_LEADER: &str =
+    "no leader: no shard changes its owner, and nodes cannot be drained or removed";
+
 impl Cluster {
     /// Returns red if no node can search some shard, yellow for all other problems, and the reasons.
     pub(super) fn health(
@@ -36,7 +39,10 @@ impl Cluster {
             holders.any(|node| view.is_searched_while_restoring(node, id))
         };
         let from_cold_storage = not_served.iter().filter(is_searched).count();
-        let not_served = not_served.len() - from_cold_storage;
+        let has_stand_in = |shard: &&&Shard| view.stand_in_for(ShardId(shard.shard)).is_some();
+        let in_stand_ins =
+            not_served.iter().filter(|shard| !is_searched(shard)).filter(has_stand_in).count();
+        let not_served = not_served.len() - from_cold_storage - in_stand_ins;
         if not_served > 0 {
             health = Health::Red;
             reasons.push(format!("{not_served} of {shards} shards are not served"));
@@ -61,6 +67,7 @@ impl Cluster {
         for (count, what) in [
             (from_cold_storage, "are searched from cold storage while they are restored"),
             (with_replica.len(), "are searched in replicas until an owner has opened them"),
+            (in_stand_ins, "are searched in read-only copies until they have owners again"),
             (of("suspected"), "are owned by nodes that are slow to answer or gone"),
             (of("read-only"), read_only),
         ] {
@@ -117,8 +124,14 @@ impl Cluster {
     }
 
     fn raft_warnings(&self, view: &StatusInputs, nodes: &[Node], raft: &Raft) -> Vec<String> {
-        let mut warnings =
-            Vec::from_iter(raft.leader.is_none().then(|| no_leader_warning(nodes, raft)));
+        let no_leader = || match self.running_voters() {
+            _ if !self.lacks_majority() => format!(
+                "{NO_LEADER}; an election needs a majority of the voters that reach each other"
+            ),
+            Some(_) => no_majority_warning(nodes, raft),
+            None => no_voters_warning(nodes, self.has_map()),
+        };
+        let mut warnings = Vec::from_iter(raft.leader.is_none().then(no_leader));
         warnings.extend(lost_disk_warning(raft));
         warnings.extend(disk_owner::warnings(&view.peers));
         if warnings.is_empty() {
@@ -210,25 +223,43 @@ impl Cluster {
     }
 }
 
-/// Explains the consequences of a missing leader, and the remedy.
-fn no_leader_warning(nodes: &[Node], raft: &Raft) -> String {
+fn is_running(node: &Node) -> bool {
+    !matches!(node.state.as_str(), "dead" | "left")
+}
+
+fn recover_command<'a>(lost: impl Iterator<Item = &'a str>) -> String {
+    format!(
+        "`aeterna cluster recover{}`",
+        String::from_iter(lost.map(|name| format!(" --lost {name}")))
+    )
+}
+
+fn no_majority_warning(nodes: &[Node], raft: &Raft) -> String {
     let runs = |name: &String| {
-        let mut named = nodes.iter().filter(|node| node.name == *name);
         !raft.lost_voters.contains(name)
-            && named.any(|node| !matches!(node.state.as_str(), "dead" | "left"))
+            && nodes.iter().any(|node| node.name == *name && is_running(node))
     };
     let silent: Vec<&str> =
         raft.voters.iter().filter(|name| !runs(name)).map(String::as_str).collect();
-    let what = "no leader: no shard changes its owner, and nodes cannot be drained or removed";
-    if silent.len() * 2 < raft.voters.len() || silent.is_empty() {
-        return format!("{what}; the voters elect one within seconds if they reach each other");
+    let what = format!("{NO_LEADER}, because the majority of the voters is missing");
+    // A node outside the group only knows the names of the voters that it has heard.
+    if silent.is_empty() {
+        return format!("{what}. Start the other nodes with their former disks");
     }
-    let lost: Vec<String> = silent.iter().map(|name| format!(" --lost {name}")).collect();
     format!(
-        "{what}. Start {} with the former disks, which the Raft group needs; only if these are lost for ever, run \
-         `aeterna cluster recover{}`",
+        "{what}. Start {} with the former disks, which the Raft group needs; only if these are lost for ever, run {}",
         silent.join(", "),
-        lost.concat()
+        recover_command(silent.iter().copied())
+    )
+}
+
+fn no_voters_warning(nodes: &[Node], has_map: bool) -> String {
+    let running = nodes.iter().filter(|node| is_running(node)).map(|node| node.name.as_str());
+    let lacking = if has_map { "knows a voter" } else { "has a shard map" };
+    format!(
+        "{NO_LEADER}, because the majority of the voters is missing: no running node {lacking}. Start the voters with \
+         their former disks; only if these are lost for ever, run {}",
+        recover_command(running)
     )
 }
 

@@ -1,0 +1,127 @@
+//! Decides which unserved shards this node searches while there is no leader to give them owners.
+//!
+//! A *stand-in* is a copy like a replica, which the shard map does not name. It writes nothing, so the nodes need no
+//! agreement: each ranks the live nodes for a shard by a hash, and two stand-ins do no harm. The first node opens the
+//! shard. If it does not, as for lack of space, the next one tries after each heartbeat timeout.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::BuildHasher;
+use std::sync::Arc;
+use std::time::Duration;
+
+use hashring::DefaultHashBuilder;
+use tokio::time::Instant;
+
+use super::steps::Step;
+use super::view::PeersView;
+use super::{HostedShard, HostedState, MembershipApi};
+use crate::gossip::HoldingsView;
+use crate::name::{NodeName, ShardId};
+use crate::router::{is_searched_by, named_holders};
+use crate::shard_map::ShardMap;
+
+pub(super) struct StandIns {
+    heartbeat_timeout: Duration,
+    /// The time of a leader's last heartbeat, or of this node's start.
+    leader_heard_at: Instant,
+    /// The epoch of each shard in the catalog. It may be later than in the map, which only a leader's nodes renew.
+    pub recorded_epochs: Arc<BTreeMap<u32, u64>>,
+    unsearched_since: BTreeMap<ShardId, Instant>,
+    pub shards: BTreeSet<ShardId>,
+}
+
+impl StandIns {
+    pub fn new(heartbeat_timeout: Duration) -> Self {
+        let (recorded_epochs, unsearched_since, shards) = Default::default();
+        let leader_heard_at = Instant::now();
+        Self { heartbeat_timeout, leader_heard_at, recorded_epochs, unsearched_since, shards }
+    }
+
+    pub fn lacks_leader(&self) -> bool {
+        self.leader_heard_at.elapsed() >= self.heartbeat_timeout
+    }
+
+    /// Renews [`Self::shards`]. A stand-in stays until a holder that the map names searches its shard.
+    pub fn choose(
+        &mut self,
+        (map, me): (&ShardMap, &NodeName),
+        membership: &dyn MembershipApi,
+        held: &[HostedShard],
+    ) {
+        let now = Instant::now();
+        let heard_at = membership.leader_heartbeat_age().and_then(|age| now.checked_sub(age));
+        self.leader_heard_at = self.leader_heard_at.max(heard_at.unwrap_or(self.leader_heard_at));
+        let lacks_leader = self.lacks_leader();
+        let mut unsearched_before = std::mem::take(&mut self.unsearched_since);
+        if !lacks_leader && self.shards.is_empty() {
+            return;
+        }
+        let (peers, holdings) = (membership.peers(), membership.holdings());
+        let mut kept = std::mem::take(&mut self.shards);
+        kept.retain(|shard| held.iter().any(|held| held.shard == *shard));
+        for (id, shard) in (0u32..).map(ShardId).zip(map.shards()) {
+            let is_former_owner = shard.owner.as_ref() == Some(me)
+                && self.recorded_epochs.get(&id.0).is_some_and(|epoch| *epoch > shard.epoch.0);
+            let is_named = named_holders(shard).any(|name| name == me);
+            let mut others = named_holders(shard).filter(|name| *name != me);
+            if is_named && !is_former_owner
+                || others.any(|name| is_searched_by(name, id, &peers, &holdings))
+            {
+                continue;
+            }
+            let has_other_stand_in = holdings.iter().any(|(name, held)| {
+                held.stand_ins.contains(&id) && name != me && is_present(name, &peers)
+            });
+            if kept.contains(&id) {
+                self.shards.insert(id);
+            } else if lacks_leader && (is_former_owner || !has_other_stand_in) {
+                let since = unsearched_before.remove(&id).unwrap_or(now);
+                self.unsearched_since.insert(id, since);
+                // The others still ask a former owner, and take the shard for served.
+                let turn = turn_of(me, id, &peers, &holdings).map(|turn| match is_former_owner {
+                    true => Duration::ZERO,
+                    false => self.heartbeat_timeout.saturating_mul(turn),
+                });
+                self.shards.extend(turn.filter(|turn| now - since >= *turn).map(|_| id));
+            }
+        }
+    }
+}
+
+fn is_present(node: &NodeName, peers: &PeersView) -> bool {
+    peers.get(node).is_some_and(|peer| !peer.gone())
+}
+
+/// Returns how many nodes come before `me` as a shard's stand-in, or `None` if `me` may not stand in.
+fn turn_of(
+    me: &NodeName,
+    shard: ShardId,
+    peers: &PeersView,
+    holdings: &HoldingsView,
+) -> Option<u32> {
+    let rank = |node: &NodeName| DefaultHashBuilder.hash_one((node.as_str(), shard.0));
+    let own = holdings.get(me).filter(|own| own.may_stand_in).map(|_| rank(me))?;
+    let willing =
+        holdings.iter().filter(|(name, held)| held.may_stand_in && is_present(name, peers));
+    u32::try_from(willing.filter(|(name, _)| rank(name) < own).count()).ok()
+}
+
+/// Replaces the steps that the map gives for the shards in which this node stands in.
+pub(super) fn replace_steps(
+    steps: &mut BTreeMap<ShardId, Step>,
+    stand_ins: &BTreeSet<ShardId>,
+    map: &ShardMap,
+    held: &BTreeMap<ShardId, HostedShard>,
+) {
+    for id in stand_ins {
+        let step = match held.get(id).map(|held| held.state) {
+            None => map.shard(*id).map(|shard| Step::Replicate(shard.epoch)),
+            Some(HostedState::Opening | HostedState::Closing | HostedState::Replica) => None,
+            Some(HostedState::Serving | HostedState::HandedOver | HostedState::Failed) => {
+                Some(Step::Release)
+            }
+        };
+        steps.remove(id);
+        steps.extend(step.map(|step| (*id, step)));
+    }
+}

@@ -1,0 +1,84 @@
+//! What a node does and says while the Raft group lacks its majority. Reads then continue on stand-ins, which the
+//! supervisor chooses among the nodes that gossip [`Cluster::may_stand_in`].
+
+use std::sync::atomic::Ordering;
+
+use super::{Cluster, registry, witnesses};
+
+pub(super) const NO_MAJORITY: &str =
+    "the majority of the voters is missing, so no shard gets a new owner";
+
+impl Cluster {
+    /// Returns whether too few voters run to elect a leader. Without any known voter, only the leader's silence shows it.
+    pub(super) fn lacks_majority(&self) -> bool {
+        match self.running_voters() {
+            Some((running, voters)) => running * 2 <= voters && !self.hears_leader(),
+            None => self.supervisor.lacks_leader(),
+        }
+    }
+
+    /// Returns how many of the newest committed voters run, and their number. A change of the voters that is under way
+    /// still needs the old ones.
+    pub(super) fn running_voters(&self) -> Option<(usize, usize)> {
+        let (peers, own) = (self.peers(), self.known_voters());
+        let running = || peers.values().filter(|peer| !peer.gone());
+        let known = running().filter_map(|peer| peer.facts.voters.as_ref()).chain(&own);
+        let voters =
+            &known.filter(|voters| !voters.ids.is_empty()).max_by_key(|voters| voters.since)?.ids;
+        let runs = |id: &&u64| running().any(|peer| peer.facts.raft_id == **id);
+        Some((voters.iter().filter(runs).count(), voters.len()))
+    }
+
+    /// Without the database, a copy could not be compared with the catalog. A node that the others have excluded gets no
+    /// searches.
+    pub(super) fn may_stand_in(&self) -> bool {
+        self.manager.catalog().is_available()
+            && !self.is_draining()
+            && !self.is_excluded()
+            && (self.has_map() || self.hears_all_nodes.load(Ordering::Acquire))
+    }
+
+    /// Returns whether a node without a shard map answers reads all the same, as after all nodes got new disks.
+    pub(super) fn reads_without_map(&self) -> bool {
+        self.hears_all_nodes.load(Ordering::Acquire) && self.supervisor.lacks_leader()
+            || !self.supervisor.stand_ins().is_empty()
+    }
+
+    /// Learns from the database what gossip cannot show without a leader.
+    pub(super) async fn track_other_groups(&self) {
+        tokio::join!(self.track_unheard_nodes(), self.track_recorded_epochs());
+    }
+
+    /// A node with a wrong cluster key or network has neither a map nor a leader, although its cluster works. It must not
+    /// pass for a survivor.
+    async fn track_unheard_nodes(&self) {
+        let catalog = self.manager.catalog();
+        while !self.has_map() {
+            let before = catalog.nodes().await;
+            tokio::time::sleep(registry::WRITE_EVERY + self.check_interval).await;
+            match (before, catalog.nodes().await) {
+                (Ok(before), Ok(rows)) => {
+                    let peers = self.peers();
+                    let hears_all = witnesses::with_new_heartbeat(&before, rows)
+                        .iter()
+                        .all(|node| peers.keys().any(|name| name.as_str() == node.name));
+                    self.hears_all_nodes.store(hears_all, Ordering::Release);
+                }
+                (Err(error), _) | (_, Err(error)) => {
+                    tracing::debug!(%error, "cannot look for nodes that gossip does not show");
+                }
+            }
+        }
+    }
+
+    /// The majority may have moved this node's shards while it was cut off.
+    async fn track_recorded_epochs(&self) {
+        loop {
+            tokio::time::sleep(self.check_interval).await;
+            if !self.hears_leader() {
+                let leased = self.manager.catalog().leased_epochs().await;
+                self.supervisor.note_recorded_epochs(leased.by_shard);
+            }
+        }
+    }
+}
