@@ -43,7 +43,7 @@ until url=$(grep -o -m 1 '^http://[0-9.:]*' "$folder/out"); do
     kill -0 "$server"
     sleep 1
 done
-kill -9 "$(sed -n 's/^  kill -9 //p' "$folder/out")"
+kill -9 "$(sed -n 's/^  kill -9 \([0-9]*\)$/\1/p' "$folder/out")"
 until "$program" cluster status --server "$url" | grep -q 'is dead and holds no shards'; do
     "$program" search fn --require-complete --server "$url" >/dev/null
     sleep 1

@@ -98,14 +98,17 @@ fn the_demonstration_has_code_on_five_nodes_and_survives_the_kill() {
     }
     let printed = ["  export ", " --count-by ", "  kill ", " --count-by ", " --watch"]
         .map(|text| dev.line_with(text));
+    let majority = dev.line_with("; sleep ");
     let program = binary().display().to_string();
     let without_numbers = |text: &str| text.replace(|one: char| one.is_ascii_digit(), "");
-    let script =
-        printed.join("\n").replace(&format!("'{program}'"), "aeterna").replace(&program, "aeterna");
-    assert!(
-        without_numbers(readme).contains(&without_numbers(&script)),
-        "README.md lacks\n{script}"
-    );
+    for script in [&printed.join("\n"), &majority] {
+        let script =
+            script.replace(&format!("'{program}'"), "aeterna").replace(&program, "aeterna");
+        assert!(
+            without_numbers(readme).contains(&without_numbers(&script)),
+            "README.md lacks\n{script}"
+        );
+    }
 
     let [export, search, kill, ..] = &printed;
     let shell = |line: &str| {
@@ -130,6 +133,8 @@ fn the_demonstration_has_code_on_five_nodes_and_survives_the_kill() {
         nodes.any(|node| node["state"] == "dead" && node["voter"] == false)
             && status["status"] == "green"
     });
+    assert_eq!(shell(majority.split(';').next().unwrap()).code, 0);
+    wait_until("a complete answer without the majority", finds_all);
 
     send_signal(dev.child.id(), "-INT");
     assert_eq!(dev.child.wait().unwrap().code(), Some(0));

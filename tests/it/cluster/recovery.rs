@@ -74,7 +74,7 @@ fn one_survivor_of_three_voters_recovers_the_cluster() {
     cluster.settled(other, 3);
     cluster.settled(survivor, 3);
 
-    // Two of three voters are lost. Searches continue with the last shard map, and all changes stop.
+    // Two of three voters are lost. Searches continue, and all changes of the shard map stop.
     cluster.kill(leader);
     cluster.kill(other);
     cluster.wait_for(survivor, "without a leader and two nodes", |status| {
@@ -88,20 +88,17 @@ fn one_survivor_of_three_voters_recovers_the_cluster() {
         cluster.status(survivor);
         asked.elapsed() < Duration::from_secs(1)
     });
-    let status = cluster.status(survivor);
-    assert_eq!(status["status"], "red", "{status}");
-    let answer = cluster.search(survivor, QUERY, "").json();
-    assert_eq!(answer["complete"], false, "{answer}");
-    assert!(answer["stats"]["shards"]["answered"].as_u64().unwrap() > 0, "{answer}");
+    cluster.wait_for(survivor, "yellow", |status| status["status"] == "yellow");
+    assert_eq!(found(&cluster.search(survivor, QUERY, "").json()), found(&before));
     let status = cluster.cli(survivor, &["cluster", "status"]);
-    assert_eq!(status.code, 2, "{status:?}");
+    assert_eq!(status.code, 1, "{status:?}");
     assert!(status.stdout.contains("no shard changes its owner"), "{status:?}");
     let pinned = cluster.cli(survivor, &["code-search", "shard", "pin", "1", "node-1"]);
     assert_eq!(pinned.code, 2, "{pinned:?}");
     assert!(pinned.stderr.contains("cannot commit changes"), "{pinned:?}");
     let balanced = cluster.cli(survivor, &["code-search", "shard", "rebalance"]);
     assert_eq!(balanced.code, 2, "{balanced:?}");
-    assert!(balanced.stderr.contains("shards are not served yet"), "{balanced:?}");
+    assert!(balanced.stderr.contains("the majority of the voters is missing"), "{balanced:?}");
     let drained = cluster.cli(survivor, &["code-search", "node", "drain", "node-1"]);
     assert_eq!(drained.code, 2, "{drained:?}");
 

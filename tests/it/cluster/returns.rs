@@ -153,19 +153,19 @@ fn a_node_that_does_not_vote_is_ready_before_the_others_are_there() {
             .is_ok_and(|map| map.contains(&format!("\"version\":{version},")))
     });
     let wanted = found(&cluster.search(0, QUERY, "").json());
+    (0..2).for_each(|node| cluster.uploaded(node));
     cluster.kill(0);
     cluster.kill(1);
 
+    cluster.set_for_restarts(SOON);
     cluster.start_again(alone);
     cluster.wait_until("ready", || cluster.get(alone, "/readyz").status == 200);
     let ready = cluster.get(alone, "/readyz").json();
     assert!(ready["alone"].as_str().is_some_and(|why| why.contains("no other node")), "{ready}");
-    // The node serves its former shards, and reports that the others are missing.
-    cluster.wait_until("serving", || {
-        let answer = cluster.search(alone, &format!("needle_{own}"), "").json();
-        assert_eq!(answer["complete"], false, "{answer}");
-        !answer["results"].as_array().unwrap().is_empty()
-    });
+    // The node owns its former shards, and searches copies of the others.
+    assert_eq!(found(&cluster.search(alone, QUERY, "").json()), wanted);
+    let synced = cluster.cli(alone, &["repo", "sync", &format!("owner/repository{own}"), "--wait"]);
+    assert_eq!(synced.code, 0, "{synced:?}");
     cluster.start_again(voter);
     cluster.settled(alone, 2);
     assert_eq!(found(&cluster.search(alone, QUERY, "").json()), wanted);

@@ -170,7 +170,7 @@ impl Opening {
             supervisor,
             had_complete_routing: false.into(),
             could_answer: false.into(),
-            hears_all_nodes: false.into(),
+            is_survivor: false.into(),
             heartbeat_timeout,
             joined: Instant::now(),
             disk_high_percent: config.disk_high_percent,

@@ -35,12 +35,12 @@ impl Cluster {
         self.manager.catalog().is_available()
             && !self.is_draining()
             && !self.is_excluded()
-            && (self.has_map() || self.hears_all_nodes.load(Ordering::Acquire))
+            && (self.has_map() || self.is_survivor.load(Ordering::Acquire))
     }
 
     /// Returns whether a node without a shard map answers reads all the same, as after all nodes got new disks.
     pub(super) fn reads_without_map(&self) -> bool {
-        self.hears_all_nodes.load(Ordering::Acquire) && self.supervisor.lacks_leader()
+        self.is_survivor.load(Ordering::Acquire) && self.supervisor.lacks_leader()
             || !self.supervisor.stand_ins().is_empty()
     }
 
@@ -50,19 +50,20 @@ impl Cluster {
     }
 
     /// A node with a wrong cluster key or network has neither a map nor a leader, although its cluster works. It must not
-    /// pass for a survivor.
+    /// pass for a survivor, nor must a node with another database, in which no shard ever had an owner.
     async fn track_unheard_nodes(&self) {
         let catalog = self.manager.catalog();
         while !self.has_map() {
             let before = catalog.nodes().await;
             tokio::time::sleep(registry::WRITE_EVERY + self.check_interval).await;
-            match (before, catalog.nodes().await) {
-                (Ok(before), Ok(rows)) => {
+            match (before, tokio::try_join!(catalog.nodes(), catalog.epochs())) {
+                (Ok(before), Ok((rows, epochs))) => {
                     let peers = self.peers();
                     let hears_all = witnesses::with_new_heartbeat(&before, rows)
                         .iter()
                         .all(|node| peers.keys().any(|name| name.as_str() == node.name));
-                    self.hears_all_nodes.store(hears_all, Ordering::Release);
+                    let had_owners = epochs.values().any(|epoch| *epoch > 0);
+                    self.is_survivor.store(hears_all && had_owners, Ordering::Release);
                 }
                 (Err(error), _) | (_, Err(error)) => {
                     tracing::debug!(%error, "cannot look for nodes that gossip does not show");

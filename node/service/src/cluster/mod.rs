@@ -191,8 +191,8 @@ pub struct Cluster {
     had_complete_routing: AtomicBool,
     /// Whether this node has been able to answer for all shards since its start, or has stopped waiting for that.
     could_answer: AtomicBool,
-    /// Whether gossip shows all nodes that use the database. It is only renewed while there is no shard map.
-    hears_all_nodes: AtomicBool,
+    /// Whether the database shows that a node without a shard map is among the last of its cluster.
+    is_survivor: AtomicBool,
     heartbeat_timeout: Duration,
     joined: Instant,
     disk_high_percent: u64,

@@ -1,10 +1,15 @@
 //! The table of nodes that `cluster dev` prints for people, and the commands that it suggests.
 
+use std::cmp::Reverse;
+
 use aeterna_node_cli::program;
 use aeterna_node_cli::terminal::columns;
 
 use super::RunningNode;
 use super::demo::Owned;
+
+/// Three times the heartbeat timeout of the demonstration.
+const OUTAGE_SECONDS: u32 = 15;
 
 /// Describes a cluster with the user's own repositories.
 pub fn plain(nodes: &[RunningNode]) -> String {
@@ -18,7 +23,8 @@ pub fn plain(nodes: &[RunningNode]) -> String {
     )
 }
 
-/// Describes the demonstration. The node to kill is the one with the most repositories, other than the one to search.
+/// Describes the demonstration. The nodes to kill are those with the most repositories, other than the one to search:
+/// first one, and then as many as make a majority.
 pub fn demo(nodes: &[RunningNode], owned: &Owned) -> String {
     let names = |node: &RunningNode| {
         let repositories = owned.get(&node.addresses.name).into_iter().flatten();
@@ -29,15 +35,20 @@ pub fn demo(nodes: &[RunningNode], owned: &Owned) -> String {
         [name, pid, address, names(node).join(" ")]
     });
     let table = columns(["NODE", "PID", "ADDRESS", "OWNS"], rows.collect());
-    let Some(killed) = nodes.iter().skip(1).max_by_key(|node| names(node).len()) else {
-        return table;
-    };
+    let mut victims = Vec::from_iter(nodes.iter().skip(1));
+    victims.sort_by_key(|node| Reverse(names(node).len()));
+    victims.truncate(nodes.len() / 2 + 1);
+    let Some((killed, further)) = victims.split_first() else { return table };
     let program = program();
     let search = format!("{program} search fn --count-by repo --require-complete");
     let kill = format!("kill -9 {}", killed.addresses.pid);
-    let commands = [search.clone(), kill, search, format!("{program} cluster status --watch")];
+    let status = format!("{program} cluster status --watch");
+    let commands = [search.clone(), kill, search.clone(), status];
+    let pids = String::from_iter(further.iter().map(|node| format!(" {}", node.addresses.pid)));
     format!(
-        "{table}\nTo search, kill {} and get the same answer, paste this into another terminal:\n\n{}\n",
+        "{table}\nTo search, kill {} and get the same answer, paste this into another terminal:\n\n{}\n\
+         Then kill the majority. The answer returns, because the rest can search the bucket without a leader:\n\n  \
+         kill -9{pids}; sleep {OUTAGE_SECONDS}; {search}\n\n",
         killed.addresses.name,
         script(nodes, &commands)
     )

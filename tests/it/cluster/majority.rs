@@ -1,0 +1,118 @@
+//! Tests of reads while the majority of the voters is missing.
+
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+
+use super::{SOON, found, give, repositories, results};
+use crate::harness::{Cluster, Git};
+
+const QUERY: &str = "haystack count:all";
+
+/// Starts three voters, of which each owns the only copy of the repository with its number.
+fn three_owners() -> (Cluster, Vec<Git>) {
+    let (cluster, gits) = (Cluster::start(3, &[SOON, "rebalance.auto=false"]), repositories(3));
+    cluster.settled(0, 3);
+    for (node, git) in gits.iter().enumerate() {
+        cluster.add(node, &git.url());
+        give(&cluster, node, &format!("owner/repository{node}"), node);
+    }
+    cluster.wait_for_backups(3);
+    (0..3).for_each(|node| _ = cluster.wait_for(node, "green", |all| all["status"] == "green"));
+    (cluster, gits)
+}
+
+fn complete_answer(cluster: &Cluster, node: usize, query: &str) -> Value {
+    cluster.wait_until("complete", || cluster.search(node, query, "").json()["complete"] == true);
+    cluster.search(node, query, "").json()
+}
+
+fn files_below(folder: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(folder).into_iter().flatten().map(|one| one.unwrap().path());
+    let mut files =
+        Vec::from_iter(entries.flat_map(|path| [files_below(&path), vec![path]].concat()));
+    files.sort();
+    files
+}
+
+#[test]
+fn a_lone_node_answers_from_the_bucket_until_the_others_return() {
+    let (mut cluster, gits) = three_owners();
+    let before = found(&complete_answer(&cluster, 0, QUERY));
+    // Two repositories may share a shard, which the last move has given to the last node.
+    let id = cluster.get(0, "/api/v1/repos/owner%2Frepository2").json()["id"].clone();
+    complete_answer(&cluster, 0, "type:commit repo:repository2");
+    [1, 2].into_iter().for_each(|node| cluster.kill(node));
+    let mirror = cluster.data(0).join("../cold/mirrors").join(id.as_str().unwrap());
+    let stored = files_below(&mirror);
+
+    assert_eq!(found(&complete_answer(&cluster, 0, QUERY)), before);
+    let commits = complete_answer(&cluster, 0, "type:commit repo:repository2");
+    assert_eq!(commits["results"].as_array().unwrap().len(), 1, "{commits}");
+    for read in ["file?path=src/lib.rs", "blame?path=src/lib.rs"] {
+        let target = format!("/api/v1/repos/owner%2Frepository2/{read}");
+        cluster.wait_until(read, || cluster.get(0, &target).status == 200);
+    }
+    let status = cluster.wait_for(0, "yellow", |status| status["status"] == "yellow");
+    for text in ["searched in read-only copies", "the majority of the voters is missing"] {
+        assert!(status["reasons"].to_string().contains(text), "{status}");
+    }
+    assert_eq!(cluster.get(0, "/readyz").status, 200);
+    for change in [&["repo", "sync", "owner/repository2"][..], &["shard", "pin", "1", "node-1"]] {
+        let refused = cluster.cli(0, change);
+        assert_eq!(refused.code, 2, "{refused:?}");
+        assert!(refused.stderr.contains("the majority of the voters is missing"), "{refused:?}");
+    }
+    assert_eq!(files_below(&mirror), stored);
+
+    [1, 2].into_iter().for_each(|node| cluster.start_again(node));
+    cluster.all_settled();
+    gits[2].write("src/lib.rs", b"another haystack\n");
+    gits[2].commit("second");
+    assert_eq!(cluster.cli(0, &["repo", "sync", "owner/repository2", "--wait"]).code, 0);
+    for node in 0..3 {
+        let after = found(&complete_answer(&cluster, node, QUERY));
+        assert_eq!((after.len(), &after[..2]), (3, &before[..2]));
+        assert!(after[2].contains("another haystack"), "{after:?}");
+    }
+    cluster
+        .wait_until("without stand-ins", || cluster.metric(0, "code_search_replicas") == Some(0.0));
+}
+
+#[test]
+fn a_node_that_has_missed_the_last_changes_never_shows_removed_code() {
+    let (mut cluster, _gits) = three_owners();
+    cluster.signal(2, "-STOP");
+    cluster.settled(0, 2);
+    for removed in ["owner/repository1", "owner/repository2"] {
+        cluster.wait_until("removed", || cluster.cli(0, &["repo", "rm", removed]).code == 0);
+    }
+    let rest = found(&complete_answer(&cluster, 0, QUERY));
+    assert_eq!(rest.len(), 1);
+    [0, 1].into_iter().for_each(|node| cluster.kill(node));
+    cluster.signal(2, "-CONT");
+    cluster.wait_until("complete", || {
+        let answer = cluster.search(2, QUERY, "").json();
+        assert!(results(&answer).iter().all(|result| rest.contains(result)), "{answer}");
+        answer["complete"] == true && results(&answer) == rest
+    });
+}
+
+#[test]
+fn nodes_with_new_disks_are_ready_once_they_answer() {
+    let (mut cluster, _gits) = three_owners();
+    let before = found(&complete_answer(&cluster, 0, QUERY));
+    for node in 0..3 {
+        cluster.kill(node);
+    }
+    (0..3).for_each(|node| std::fs::remove_dir_all(cluster.data(node)).unwrap());
+    cluster.start_all();
+    for node in 0..3 {
+        cluster.wait_until("ready", || cluster.get(node, "/readyz").status == 200);
+        assert_eq!(found(&cluster.search(node, QUERY, "").json()), before);
+    }
+    let status = cluster.status(0);
+    let command = "`aeterna cluster recover --lost node-1 --lost node-2 --lost node-3`";
+    assert!(status["reasons"].to_string().contains(command), "{status}");
+    assert_eq!(status["mapVersion"], 0, "no group is founded without a person: {status}");
+}
