@@ -73,6 +73,16 @@ groups:
           summary: "Missing copies of shards: {{ $value }}"
           description: "Stopping or losing another node may make searches incomplete."
           runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternacopiesmissing
+      - alert: AeternaMachineCritical
+        expr: >-
+          max by (machine, loss) (code_search_cluster_critical_machine) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The search cluster depends on machine {{ $labels.machine }} for its {{ $labels.loss }}"
+          description: "It runs several nodes. Without a majority, changes stop; shards without a copy must be restored."
+          runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternamachinecritical
       - alert: AeternaSearchesIncomplete
         expr: >-
           sum(rate(code_search_searches_incomplete_total{reason=~"shard.+"}[5m])) / sum(rate(code_search_searches_total[5m])) > 0.01

@@ -158,6 +158,33 @@ tests:
     alert_rule_test:
       - eval_time: 35m
         alertname: AeternaCopiesMissing
+  - name: AeternaMachineCritical fires
+    interval: 1m
+    input_series:
+      - series: 'code_search_cluster_critical_machine{machine="worker-1", loss="majority", instance="a"}'
+        values: '1x60'
+      - series: 'code_search_cluster_critical_machine{machine="worker-1", loss="majority", instance="b"}'
+        values: '1x60'
+    alert_rule_test:
+      - eval_time: 35m
+        alertname: AeternaMachineCritical
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              machine: worker-1
+              loss: majority
+            exp_annotations:
+              summary: "The search cluster depends on machine worker-1 for its majority"
+              description: "It runs several nodes. Without a majority, changes stop; shards without a copy must be restored."
+              runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/runbooks.md#aeternamachinecritical
+  - name: AeternaMachineCritical does not fire
+    interval: 1m
+    input_series:
+      - series: 'code_search_cluster_critical_machine{machine="worker-1", loss="majority", instance="a"}'
+        values: '1x10 stale'
+    alert_rule_test:
+      - eval_time: 35m
+        alertname: AeternaMachineCritical
   - name: AeternaShardsNotServed fires
     interval: 1m
     input_series:

@@ -10,7 +10,7 @@ const STEPS: u64 = 4_096;
 /// Maximum number of passes over owners and copies. A moved copy may make room for an owner.
 const ROUNDS: usize = 8;
 
-/// Spreads replicas over zones, balances owned shards, gathers scattered ones, and then moves replicas off overloaded nodes, fullest first.
+/// Separates replicas, balances owned shards, gathers scattered ones, and then moves replicas off overloaded nodes, fullest first.
 pub(super) fn run(planner: &mut Planner) {
     for shard in 0..planner.shards.len() {
         separate(planner, shard);
@@ -43,19 +43,19 @@ fn has_underloaded_partner(planner: &Planner, shard: usize) -> bool {
     })
 }
 
-/// Moves replicas that share a zone with another holder.
+/// Moves replicas that share a zone or a machine with another holder.
 fn separate(planner: &mut Planner, shard: usize) {
     for place in 0..planner.shards[shard].replicas.len() {
         let node = planner.shards[shard].replicas[place];
         let others = others_of(planner, shard, node);
-        if planner.is_in_other_zone(&others, node) {
+        if planner.is_apart(&others, node) {
             continue;
         }
         let partner = planner.pick_group(&others, |node| planner.can_take(shard, node));
         let new = partner
             .and_then(|mut nodes| nodes.pop())
             .or_else(|| planner.pick(shard, &others, |_| true));
-        if let Some(new) = new.filter(|new| planner.is_in_other_zone(&others, *new)) {
+        if let Some(new) = new.filter(|new| planner.is_apart(&others, *new)) {
             hand_over(planner, shard, node, new, Reason::Apart);
         }
     }
@@ -116,7 +116,7 @@ fn relieve(planner: &mut Planner, node: usize) {
 fn receiver(planner: &Planner, shard: usize, from: usize) -> Option<usize> {
     let others = others_of(planner, shard, from);
     let can_take = |node: &usize| {
-        *node != from && planner.can_take(shard, *node) && planner.is_in_other_zone(&others, *node)
+        *node != from && planner.can_take(shard, *node) && planner.is_apart(&others, *node)
     };
     let nodes = (0..planner.names.len()).filter(can_take);
     nodes.min_by_key(|node| (planner.fullness(*node), *node))

@@ -45,7 +45,7 @@ fn gathered_replicas(planner: &Planner, shard: usize) -> Option<Vec<usize>> {
     let mut holders = vec![owner];
     holders.extend(planner.pick_group(&holders, may_hold)?);
     while holders.len() <= held.replicas.len() {
-        let apart = held.replicas.iter().filter(|node| planner.is_in_other_zone(&holders, **node));
+        let apart = held.replicas.iter().filter(|node| planner.is_apart(&holders, **node));
         holders.push(*apart.min_by_key(|node| (planner.fullness(**node), **node))?);
     }
     Some(holders.split_off(1))

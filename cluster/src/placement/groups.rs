@@ -8,6 +8,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::OVERLOAD_PERCENT;
+use super::domains::Domains;
 use super::planner::Planner;
 
 /// Maximum number of candidate groups among the holders of one shard. Up to four copies stay below it.
@@ -82,19 +83,19 @@ struct Pool<'a> {
 }
 
 impl Pool<'_> {
-    /// Forms as many groups of `size` nodes as the zones allow.
+    /// Forms as many groups of `size` nodes as the failure domains allow.
     fn take_groups(&mut self, size: usize) -> Vec<Vec<usize>> {
-        let (mut groups, mut zones) = (Vec::new(), Zones::of(self, size));
+        let (mut groups, mut spreads) = (Vec::new(), Spread::all(self, size));
         for shared in (1..=size).rev() {
-            if zones.groups == 0 {
+            if spreads.iter().any(|spread| spread.groups == 0) {
                 break;
             }
             for core in self.cores(shared) {
-                let Some(group) = self.complete(core, size, &zones) else { continue };
+                let Some(group) = self.complete(core, size, &spreads) else { continue };
                 group.iter().for_each(|node| _ = self.free.remove(node));
                 groups.push(group);
                 self.is_tentative |= shared < size;
-                zones = Zones::of(self, size);
+                spreads = Spread::all(self, size);
             }
         }
         groups
@@ -125,8 +126,14 @@ impl Pool<'_> {
     }
 
     /// Fills a group with the emptiest nodes.
-    fn complete(&self, mut group: Vec<usize>, size: usize, zones: &Zones) -> Option<Vec<usize>> {
-        if !group.iter().all(|node| self.free.contains(node)) || !zones.allow(&group) {
+    fn complete(
+        &self,
+        mut group: Vec<usize>,
+        size: usize,
+        spreads: &[Spread],
+    ) -> Option<Vec<usize>> {
+        let is_allowed = |group: &[usize]| spreads.iter().all(|spread| spread.allow(group));
+        if !group.iter().all(|node| self.free.contains(node)) || !is_allowed(&group) {
             return None;
         }
         while group.len() < size {
@@ -134,32 +141,33 @@ impl Pool<'_> {
                 self.free.iter().copied().filter(|node| !group.contains(node)).collect();
             others.sort_by_key(|node| self.planner.load(*node));
             let mut larger = others.into_iter().map(|node| [&group[..], &[node]].concat());
-            group = larger.find(|larger| zones.allow(larger))?;
+            group = larger.find(|larger| is_allowed(larger.as_slice()))?;
         }
         Some(group)
     }
 }
 
-/// The zones that a pool's next group may use. With two nodes in each of three zones, two pairs from the same zones would
-/// leave the third zone's nodes without partners.
-struct Zones<'a> {
-    planner: &'a Planner<'a>,
+/// The failure domains of one kind that a pool's next group may use. With two nodes in each of three zones, two pairs from
+/// the same zones would leave the third zone's nodes without partners.
+struct Spread<'a> {
+    domains: &'a Domains,
     /// Number of groups that the pool can still form.
     groups: usize,
-    /// Maximum number of a group's nodes in one zone.
-    limit: usize,
-    /// For each zone, the number of nodes that the later groups cannot use.
-    unusable: BTreeMap<&'a Option<String>, usize>,
+    /// For each domain, the number of nodes that the later groups cannot use.
+    unusable: BTreeMap<usize, usize>,
     /// Number of further nodes that the later groups can do without.
     spare: usize,
 }
 
-impl<'a> Zones<'a> {
-    fn of(pool: &Pool<'a>, size: usize) -> Self {
-        let planner = pool.planner;
-        let limit = planner.copies().div_ceil(planner.zones.max(1));
-        let mut nodes: BTreeMap<&Option<String>, usize> = BTreeMap::new();
-        pool.free.iter().for_each(|node| *nodes.entry(planner.zone(*node)).or_default() += 1);
+impl<'a> Spread<'a> {
+    fn all(pool: &Pool<'a>, size: usize) -> Vec<Self> {
+        pool.planner.domains().map(|domains| Self::of(pool, domains, size)).collect()
+    }
+
+    fn of(pool: &Pool, domains: &'a Domains, size: usize) -> Self {
+        let limit = domains.limit;
+        let mut nodes: BTreeMap<usize, usize> = BTreeMap::new();
+        pool.free.iter().for_each(|node| *nodes.entry(domains.ids[*node]).or_default() += 1);
         let usable = |groups: usize| -> usize {
             nodes.values().map(|nodes| (groups * limit).min(*nodes)).sum()
         };
@@ -168,15 +176,15 @@ impl<'a> Zones<'a> {
         let later = groups.saturating_sub(1);
         let spare = usable(later).saturating_sub(later * size);
         nodes.values_mut().for_each(|nodes| *nodes = nodes.saturating_sub(later * limit));
-        Self { planner, groups, limit, unusable: nodes, spare }
+        Self { domains, groups, unusable: nodes, spare }
     }
 
     fn allow(&self, group: &[usize]) -> bool {
-        let mut taken: BTreeMap<&Option<String>, usize> = BTreeMap::new();
-        group.iter().for_each(|node| *taken.entry(self.planner.zone(*node)).or_default() += 1);
-        let usable = taken.iter().map(|(zone, nodes)| nodes.saturating_sub(self.unusable[zone]));
+        let mut taken: BTreeMap<usize, usize> = BTreeMap::new();
+        group.iter().for_each(|node| *taken.entry(self.domains.ids[*node]).or_default() += 1);
+        let usable = taken.iter().map(|(id, nodes)| nodes.saturating_sub(self.unusable[id]));
         self.groups > 0
-            && taken.values().all(|nodes| *nodes <= self.limit)
+            && taken.values().all(|nodes| *nodes <= self.domains.limit)
             && usable.sum::<usize>() <= self.spare
     }
 }

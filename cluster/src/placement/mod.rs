@@ -5,7 +5,8 @@
 //! each node holds at most [`OVERLOAD_PERCENT`] and owns at least [`UNDERLOAD_PERCENT`] of its share.
 //!
 //! Nodes form groups of up to [`Input::copies`], and all members of one group hold a shard. So any choice of one node
-//! from each group is a *cover*: it has all shards. Zones and bounds come first, and may leave a shard *scattered*.
+//! from each group is a *cover*: it has all shards. Failure domains and bounds come first, and may leave a shard
+//! *scattered*. Copies are kept in different zones, or on different machines if there are too few zones.
 //!
 //! Owners and the remaining copies come from a consistent-hash ring, so they hardly change when nodes come and go. The
 //! bound on a node's load is that of "Consistent Hashing with Bounded Loads" (Mirrokni, Thorup, Zadimoghaddam, 2018).
@@ -14,6 +15,7 @@
 
 mod balance;
 mod context;
+mod domains;
 mod gather;
 mod groups;
 mod owners;
@@ -87,7 +89,7 @@ pub enum Reason {
     Pinned,
     /// The shard has too many or too few copies.
     Copies,
-    /// Copies of the shard share a zone.
+    /// Copies of the shard share a zone or a machine.
     Apart,
     /// A holder has more than its share, or the replicas move to nodes that hold the same shards.
     Balance,

@@ -129,9 +129,7 @@ fn next_move_to(planner: &Planner, lists: &ShardLists, to: usize) -> Option<Move
 fn best_copy_move(planner: &Planner, shards: &[usize], to: usize, wanted: u64) -> Option<Move> {
     let is_eligible = |shard: usize| {
         let held = &planner.shards[shard];
-        held.owner != Some(to)
-            && planner.is_in_other_zone(&held.replicas, to)
-            && planner.fits(shard, to)
+        held.owner != Some(to) && planner.is_apart(&held.replicas, to) && planner.fits(shard, to)
     };
     let moves = shards.iter().map(|shard| (*shard, to));
     let moves = moves.filter(|next| is_eligible(next.0) && is_better(planner, *next));

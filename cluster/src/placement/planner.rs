@@ -1,7 +1,8 @@
 //! The working state of a plan: the holders of each shard, and the load of each node.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 
+use super::domains::Domains;
 use super::groups::Groups;
 use super::ring::Ring;
 use super::{
@@ -27,7 +28,8 @@ pub(super) struct Planner<'a> {
     owned: Vec<u64>,
     /// Weight that each node should own.
     own_share: Vec<u64>,
-    pub(super) zones: usize,
+    zones: Domains,
+    machines: Option<Domains>,
     pub(super) groups: Groups,
     ring: Ring<'a>,
     context: &'a Context,
@@ -68,7 +70,8 @@ impl<'a> Planner<'a> {
             share: vec![0; names.len()],
             owned: vec![0; names.len()],
             own_share: vec![0; names.len()],
-            zones: 0,
+            zones: Domains::default(),
+            machines: None,
             groups: Groups::default(),
             ring: Ring::new(&input.nodes),
             nodes: input.nodes.values().collect(),
@@ -92,7 +95,10 @@ impl<'a> Planner<'a> {
                 planner.owned[owner] += planner.weight(shard);
             }
         }
-        planner.compute_shares();
+        let staying =
+            Vec::from_iter((0..planner.names.len()).filter(|node| planner.may_keep_shards(*node)));
+        planner.find_domains(&staying);
+        planner.compute_shares(staying);
         planner.find_keepers();
         planner
     }
@@ -108,13 +114,16 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Computes each node's share. Only nodes that may keep shards count.
-    fn compute_shares(&mut self) {
-        let nodes: Vec<usize> =
-            (0..self.names.len()).filter(|node| self.may_keep_shards(*node)).collect();
-        let zones: BTreeSet<&Option<String>> =
-            nodes.iter().map(|node| self.zone(*node)).filter(|zone| zone.is_some()).collect();
-        self.zones = zones.len();
+    fn find_domains(&mut self, staying: &[usize]) {
+        let zones = Vec::from_iter(self.input.nodes.values().map(|node| node.zone.as_deref()));
+        let reports = self.reports.iter().copied();
+        let machines = Vec::from_iter(reports.map(|report| report?.machine.as_deref()));
+        self.zones = Domains::zones(&zones, staying, self.copies());
+        self.machines = Domains::machines(&machines, staying, self.copies());
+    }
+
+    /// Computes the shares of the nodes that may keep shards.
+    fn compute_shares(&mut self, nodes: Vec<usize>) {
         let copies = self.copies().min(nodes.len()) as u128;
         let total: u128 = (0..self.shards.len()).map(|shard| u128::from(self.weight(shard))).sum();
         let capacity: u128 = nodes.iter().map(|node| self.capacity(*node)).sum();
@@ -239,10 +248,6 @@ impl<'a> Planner<'a> {
         active.filter_map(left).max().map(|(_, node)| node)
     }
 
-    pub(super) fn zone(&self, node: usize) -> &'a Option<String> {
-        &self.nodes[node].zone
-    }
-
     pub(super) fn weight(&self, shard: usize) -> u64 {
         self.input.shards[shard].bytes.saturating_add(SHARD_OVERHEAD)
     }
@@ -320,14 +325,30 @@ impl<'a> Planner<'a> {
         self.shards[shard].reason.get_or_insert(reason);
     }
 
-    /// Returns whether a copy on `node` would be in another zone than the `others`, as far as there are enough zones.
-    pub(super) fn is_in_other_zone(&self, others: &[usize], node: usize) -> bool {
+    /// Returns the failure domains that a group must span. Enough zones keep its nodes on different machines too.
+    pub(super) fn domains(&self) -> impl Iterator<Item = &Domains> {
+        let machines = self.machines.as_ref().filter(|_| !self.has_enough_zones());
+        [&self.zones].into_iter().chain(machines)
+    }
+
+    fn has_enough_zones(&self) -> bool {
+        self.zones.count >= self.copies()
+    }
+
+    /// Returns whether a copy on `node` would be in another zone than the `others`. With fewer zones than copies, some
+    /// copies must share one, and the machines decide.
+    pub(super) fn is_apart(&self, others: &[usize], node: usize) -> bool {
         if others.contains(&node) {
             return false;
         }
-        let zone = self.zone(node);
-        // With fewer zones than copies, some copies must share one.
-        self.zones < self.copies() || others.iter().all(|other| self.zone(*other) != zone)
+        match self.has_enough_zones() {
+            true => self.zones.allow(others, node),
+            false => self.machines_allow(others, node),
+        }
+    }
+
+    fn machines_allow(&self, others: &[usize], node: usize) -> bool {
+        self.machines.as_ref().is_none_or(|machines| machines.allow(others, node))
     }
 
     /// Returns the nodes that `holders`, owner first, need to include a whole group. The least full ones are preferred.
@@ -343,8 +364,10 @@ impl<'a> Planner<'a> {
             group.iter().copied().filter(|node| !holders.contains(node)).collect()
         };
         let is_allowed = |nodes: &Vec<usize>| {
-            holders.len() + nodes.len() <= self.copies()
-                && nodes.iter().all(|node| may_hold(*node) && self.is_in_other_zone(holders, *node))
+            let all = [holders, nodes.as_slice()].concat();
+            let may_join =
+                |place: usize| may_hold(all[place]) && self.is_apart(&all[..place], all[place]);
+            all.len() <= self.copies() && (holders.len()..all.len()).all(may_join)
         };
         let allowed = self.groups.open_to(*holders.first()?).map(missing).filter(is_allowed);
         allowed.min_by_key(|nodes| nodes.iter().map(|node| self.fullness(*node)).max())
@@ -374,7 +397,7 @@ impl<'a> Planner<'a> {
     pub(super) fn former_owner(&self, shard: usize, others: &[usize]) -> Option<usize> {
         let former = self.number(self.context.former_owners.get(&id(shard))?)?;
         let stays = self.may_keep_shards(former) || self.is_restarting(former);
-        (stays && self.is_in_other_zone(others, former)).then_some(former)
+        (stays && self.is_apart(others, former)).then_some(former)
     }
 
     /// Returns whether a node can take another copy within its bound and its disk's high watermark.
@@ -400,7 +423,8 @@ impl<'a> Planner<'a> {
                 && !others.contains(node)
                 && self.fits(shard, *node)
         };
-        let apart = |node: &usize| active(node) && self.is_in_other_zone(others, *node);
+        let apart = |node: &usize| active(node) && self.is_apart(others, *node);
+        let on_other_machine = |node: &usize| active(node) && self.machines_allow(others, *node);
         // Nodes with files and the ring are tried first, because a few lookups usually find a node with room. Only
         // otherwise are all nodes scanned.
         let pick_of = |allowed: &dyn Fn(&usize) -> bool| {
@@ -411,7 +435,7 @@ impl<'a> Planner<'a> {
                 all.min_by_key(|node| (fullness(*node), *node))
             })
         };
-        pick_of(&apart).or_else(|| pick_of(&active))
+        pick_of(&apart).or_else(|| pick_of(&on_other_machine)).or_else(|| pick_of(&active))
     }
 
     /// Returns the differences from the input.

@@ -172,7 +172,7 @@ fn take_undecided(planner: &mut Planner, shard: usize) -> Vec<usize> {
     replicas
 }
 
-/// Keeps the replicas that are in other zones, have room, complete a group and are least full. Rebalancing has the same
+/// Keeps the replicas that are apart, have room, complete a group and are least full. Rebalancing has the same
 /// aims, so the replica that it replaces is removed.
 fn keep_replicas(planner: &mut Planner, shard: usize, undecided: Vec<usize>) {
     if undecided.is_empty() {
@@ -187,7 +187,7 @@ fn keep_replicas(planner: &mut Planner, shard: usize, undecided: Vec<usize>) {
         let others = planner.holders(shard);
         let left = undecided.iter().copied().filter(|node| !others.contains(node));
         let best = left.min_by_key(|node| {
-            let is_apart = planner.is_in_other_zone(&others, *node);
+            let is_apart = planner.is_apart(&others, *node);
             (!is_apart, !planner.has_room(shard, *node), planner.fullness(*node), *node)
         });
         let Some(best) = best else { break };

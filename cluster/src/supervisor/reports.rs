@@ -47,6 +47,10 @@ impl Reports {
         self.holdings.get(name).is_none_or(|report| report.reaches_database)
     }
 
+    pub fn machine(&self, name: &NodeName) -> Option<&str> {
+        self.holdings.get(name)?.machine.as_deref()
+    }
+
     /// Returns whether a holder of a shard is alive, and its copy is complete and current.
     pub fn has_copy(&self, peers: &PeersView, holder: &NodeName, shard: ShardId) -> bool {
         peers.get(holder).is_some_and(|peer| peer.alive())

@@ -10,10 +10,8 @@
 //! Voters that stop in an orderly way keep their votes, because they usually come back. If the remaining voters would
 //! not be a majority, the stopping voters wait until they are replaced or removed.
 //!
-//! While all voters are healthy, a vote moves to a zone that has at least two votes less. Each such move makes the zones
-//! more even, so votes never move back and forth.
-//!
-//! A healthy voter loses its vote to another zone only if that evens the zones.
+//! While all voters are healthy, a vote moves to a node that shares its zone with fewer voters, or else its machine. Each
+//! such move makes the zones more even, or the machines without harm to the zones, so votes never move back and forth.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -22,7 +20,6 @@ use super::{Action, Situation, returns};
 use crate::consensus::{RaftId, RaftNode};
 use crate::gossip::Liveness;
 use crate::name::NodeName;
-use crate::shard_map::ShardMap;
 use crate::supervisor::rules::wanted_voters;
 use crate::supervisor::view::PeerView;
 
@@ -38,6 +35,31 @@ pub(super) fn next_change(situation: &Situation) -> Option<Action> {
         .or_else(|| group.spread().map(|step| readdress(situation).unwrap_or(step)))
         .or_else(|| group.remove_unneeded_learner())
         .or_else(|| readdress(situation))
+}
+
+/// A node's failure domains. Nodes without a zone share one, whereas an unknown machine is shared with no node.
+#[derive(Clone, Copy, Default)]
+struct Place<'a> {
+    zone: Option<&'a str>,
+    machine: Option<&'a str>,
+}
+
+/// The numbers of other voters in a node's zone and on its machine. Zones are compared first.
+type Neighbours = (usize, usize);
+
+impl<'a> Place<'a> {
+    fn of(situation: &Situation<'a>, name: &NodeName) -> Self {
+        let Situation { peers, memory, .. } = *situation;
+        let zone = peers.get(name).and_then(|peer| peer.zone.as_deref());
+        Self { zone, machine: memory.reports().machine(name) }
+    }
+
+    fn neighbours(self, others: &[Place]) -> Neighbours {
+        let in_zone = others.iter().filter(|other| other.zone == self.zone);
+        let on_machine =
+            others.iter().filter(|other| other.machine.is_some() && other.machine == self.machine);
+        (in_zone.count(), on_machine.count())
+    }
 }
 
 /// The state of the Raft group, evaluated once for a decision.
@@ -77,7 +99,7 @@ impl<'a> VoterState<'a> {
         });
         Self {
             situation,
-            wanted: wanted_in_zones(situation.map),
+            wanted: wanted_in_domains(situation),
             lost,
             ready: ready.map(|(id, _)| *id).collect(),
             is_late,
@@ -101,7 +123,7 @@ impl<'a> VoterState<'a> {
         if self.is_late || self.ready.len() >= self.needed() {
             return None;
         }
-        let (id, member) = self.candidate()?;
+        let (id, member) = self.candidate(|_| true)?;
         Some(Action::AddLearner { id, member })
     }
 
@@ -135,7 +157,7 @@ impl<'a> VoterState<'a> {
             .then_some(Action::ChangeVoters { add, remove })
     }
 
-    /// Returns the next step in moving a vote from the zone with the most voters to one with fewer.
+    /// Returns the next step in moving a vote to a node with fewer neighbours.
     fn spread(&self) -> Option<Action> {
         let Situation { raft, peers, memory, rules, now, .. } = *self.situation;
         let is_steady = |(id, voter): (&RaftId, &RaftNode)| {
@@ -150,29 +172,37 @@ impl<'a> VoterState<'a> {
             return None;
         }
         let voters: BTreeSet<RaftId> = raft.voters.keys().copied().collect();
-        let in_zone = |id: &RaftId| self.voters_in_zone(*id, &voters);
-        // A zone that can spare a vote has a voter other than the leader.
-        let old = voters.iter().copied().filter(|id| *id != raft.id).max_by_key(in_zone)?;
-        let is_better = |zone_voters: usize| zone_voters + 1 < in_zone(&old);
-        if let Some(new) = self.ready.iter().copied().min_by_key(in_zone)
-            && is_better(in_zone(&new))
-        {
-            return Some(Action::ChangeVoters { add: [new].into(), remove: [old].into() });
-        }
-        let (id, member) = self.candidate()?;
-        let zone_of = |node: &RaftNode| peers.get(&node.name).map(|peer| &peer.zone);
-        let neighbours = raft.voters.values().filter(|voter| zone_of(voter) == zone_of(&member));
-        is_better(neighbours.count()).then_some(Action::AddLearner { id, member })
+        // A domain that can spare a vote has a voter other than the leader.
+        let others = voters.iter().copied().filter(|id| *id != raft.id);
+        let mut ranked = Vec::from_iter(others.map(|id| (self.neighbours(id, &voters), id)));
+        ranked.sort_unstable();
+        // If the vote with the most neighbours cannot move, another one can only leave a shared machine.
+        let first = ranked.pop()?;
+        ranked.retain(|((_, on_machine), _)| *on_machine > 0);
+        ranked.push(first);
+        ranked.into_iter().rev().find_map(|(_, old)| self.move_vote(old, &voters))
     }
 
-    /// Returns the learners to promote, each from the zone with the fewest voters.
+    fn move_vote(&self, old: RaftId, voters: &BTreeSet<RaftId>) -> Option<Action> {
+        let rest = self.places_without(old, voters);
+        let before = self.place(old).neighbours(&rest);
+        let is_better = |place: Place| place.neighbours(&rest) < before;
+        let ready = self.ready.iter().copied().filter(|id| is_better(self.place(*id)));
+        if let Some(new) = ready.min_by_key(|id| self.neighbours(*id, voters)) {
+            return Some(Action::ChangeVoters { add: [new].into(), remove: [old].into() });
+        }
+        let (id, member) = self.candidate(is_better)?;
+        is_better(Place::of(self.situation, &member.name))
+            .then_some(Action::AddLearner { id, member })
+    }
+
+    /// Returns the learners to promote, each with the fewest neighbours.
     fn best_learners(&self, voters: &BTreeSet<RaftId>) -> Vec<RaftId> {
         let mut voters: BTreeSet<RaftId> = voters.difference(&self.lost).copied().collect();
         let mut left = self.ready.clone();
         let mut best = Vec::new();
         while best.len() < self.needed()
-            && let Some(id) =
-                left.iter().min_by_key(|id| self.voters_in_zone(**id, &voters)).copied()
+            && let Some(id) = left.iter().min_by_key(|id| self.neighbours(**id, &voters)).copied()
         {
             left.retain(|other| *other != id);
             voters.insert(id);
@@ -181,8 +211,8 @@ impl<'a> VoterState<'a> {
         best
     }
 
-    /// Returns the surplus voters to remove. Voters that are down are chosen first, then those in the zone with the
-    /// most voters, and this node last.
+    /// Returns the surplus voters to remove. Voters that are down are chosen first, then those with the most
+    /// neighbours, and this node last.
     fn surplus(&self, mut voters: BTreeSet<RaftId>) -> Vec<RaftId> {
         let Situation { raft, map, .. } = self.situation;
         let mut surplus = Vec::new();
@@ -191,9 +221,9 @@ impl<'a> VoterState<'a> {
             let next = named.max_by_key(|(id, voter)| {
                 let member = map.members().get(&voter.name);
                 let is_staying = member.is_some_and(|member| !member.leaving);
-                let zone_voters = self.voters_in_zone(**id, &voters);
+                let neighbours = self.neighbours(**id, &voters);
                 let is_down = !self.is_alive(**id);
-                (**id != raft.id, is_down, !is_staying, zone_voters, voter.name.clone(), **id)
+                (**id != raft.id, is_down, !is_staying, neighbours, voter.name.clone(), **id)
             });
             let Some((id, _)) = next else { break };
             voters.remove(id);
@@ -224,19 +254,15 @@ impl<'a> VoterState<'a> {
         idle.map(|(id, _)| Action::RemoveLearner(*id))
     }
 
-    /// Returns a node outside the group that could vote, from the zone with the fewest voters. Nodes that were dead
-    /// recently, or may be unable to store the log, come last.
-    fn candidate(&self) -> Option<(RaftId, RaftNode)> {
+    /// Returns a node outside the group that could vote: in a preferred place, and with the fewest neighbours. Nodes
+    /// that were dead recently, or may be unable to store the log, come last.
+    fn candidate(&self, is_preferred: impl Fn(Place) -> bool) -> Option<(RaftId, RaftNode)> {
         let raft = self.situation.raft;
         let is_in = |id: &RaftId| raft.voters.contains_key(id) || raft.learners.contains_key(id);
-        let mut zones: BTreeMap<&Option<String>, usize> = BTreeMap::new();
-        for (id, member) in raft.voters.iter().chain(&raft.learners) {
-            if !self.lost.contains(id)
-                && let Some(peer) = self.situation.peers.get(&member.name)
-            {
-                *zones.entry(&peer.zone).or_default() += 1;
-            }
-        }
+        let members = raft.voters.iter().chain(&raft.learners).filter(|(id, member)| {
+            !self.lost.contains(*id) && self.situation.peers.contains_key(&member.name)
+        });
+        let places = Vec::from_iter(members.map(|(id, _)| self.place(*id)));
         let (peers, is_urgent) = (self.situation.peers.iter(), !self.lost.is_empty());
         let candidates = peers.filter_map(|(name, peer)| {
             let id = peer.raft_id.filter(|id| !is_in(id))?;
@@ -247,39 +273,50 @@ impl<'a> VoterState<'a> {
             let may_fail = !memory.reports().can_write(name) || memory.health().is_suspect(name);
             (may_fail, has_just_returned(self.situation, name))
         };
-        let zone_voters = |peer: &PeerView| zones.get(&peer.zone).copied().unwrap_or(0);
-        let best = candidates
-            .min_by_key(|(_, name, peer)| (doubts(name), zone_voters(peer), (*name).clone()));
+        let best = candidates.min_by_key(|(_, name, _)| {
+            let place = Place::of(self.situation, name);
+            (doubts(name), !is_preferred(place), place.neighbours(&places), (*name).clone())
+        });
         best.map(|(id, name, peer)| {
             (id, RaftNode { name: name.clone(), address: peer.grpc.clone() })
         })
     }
 
-    /// Returns how many of these voters are in the same zone as a member of the group.
-    fn voters_in_zone(&self, id: RaftId, voters: &BTreeSet<RaftId>) -> usize {
+    fn place(&self, id: RaftId) -> Place<'a> {
         let raft = self.situation.raft;
-        let zone = |id: &RaftId| {
-            let member = raft.voters.get(id).or_else(|| raft.learners.get(id))?;
-            Some(self.situation.peers.get(&member.name).and_then(|peer| peer.zone.clone()))
-        };
-        let Some(own_zone) = zone(&id) else { return 0 };
-        voters.iter().filter(|voter| zone(voter).as_ref() == Some(&own_zone)).count()
+        let member = raft.voters.get(&id).or_else(|| raft.learners.get(&id));
+        member.map(|member| Place::of(self.situation, &member.name)).unwrap_or_default()
+    }
+
+    fn places_without(&self, id: RaftId, voters: &BTreeSet<RaftId>) -> Vec<Place<'a>> {
+        voters.iter().filter(|voter| **voter != id).map(|voter| self.place(*voter)).collect()
+    }
+
+    fn neighbours(&self, id: RaftId, voters: &BTreeSet<RaftId>) -> Neighbours {
+        self.place(id).neighbours(&self.places_without(id, voters))
     }
 }
 
-/// Returns the wanted number of voters. It is two less than usual if only then no zone needs to have a majority.
-fn wanted_in_zones(map: &ShardMap) -> usize {
-    let mut zones: BTreeMap<&String, usize> = BTreeMap::new();
-    for zone in map.members().values().filter_map(|member| member.zone.as_ref()) {
-        *zones.entry(zone).or_default() += 1;
-    }
-    let without_zone = map.members().len() - zones.values().sum::<usize>();
-    let can_spread = |voters: usize| {
-        let minorities = zones.values().map(|members| (*members).min(voters / 2));
-        without_zone + minorities.sum::<usize>() >= voters
+/// Returns the wanted number of voters. It is two less than usual if only then no zone, or no machine, needs to have a
+/// majority.
+fn wanted_in_domains(situation: &Situation) -> usize {
+    let (members, reports) = (situation.map.members(), situation.memory.reports());
+    let usual = wanted_voters(members.len());
+    let zones = members.values().filter_map(|member| member.zone.as_deref());
+    let machines = members.keys().filter_map(|name| reports.machine(name));
+    let needs_fewer = |names: Vec<&str>| {
+        let mut domains: BTreeMap<&str, usize> = BTreeMap::new();
+        names.iter().for_each(|name| *domains.entry(*name).or_default() += 1);
+        let can_spread = |voters: usize| {
+            let minorities = domains.values().map(|nodes| (*nodes).min(voters / 2));
+            members.len() - names.len() + minorities.sum::<usize>() >= voters
+        };
+        !can_spread(usual) && can_spread(usual - 2)
     };
-    let usual = wanted_voters(map.members().len());
-    if usual > 3 && !can_spread(usual) && can_spread(usual - 2) { usual - 2 } else { usual }
+    match usual > 3 && (needs_fewer(zones.collect()) || needs_fewer(machines.collect())) {
+        true => usual - 2,
+        false => usual,
+    }
 }
 
 /// Updates the address of a member that has moved, for example after a restart.

@@ -14,6 +14,10 @@
   valueFrom:
     fieldRef:
       fieldPath: metadata.labels['topology.kubernetes.io/zone']
+- name: AETERNA_CLUSTER_MACHINE
+  valueFrom:
+    fieldRef:
+      fieldPath: spec.nodeName
 - name: AETERNA_CLUSTER_JOIN
   value: {{ $name }}-nodes:8082
 - name: AETERNA_CLUSTER_KEY_FILE

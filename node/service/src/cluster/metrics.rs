@@ -58,6 +58,12 @@ struct DirectionLabels {
     direction: &'static str,
 }
 
+#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+struct MachineLabels {
+    machine: String,
+    loss: &'static str,
+}
+
 #[derive(Debug)]
 pub struct ClusterMetrics {
     forwards: Family<OutcomeLabels, Counter>,
@@ -96,6 +102,7 @@ pub struct ClusterMetrics {
     backups: Family<KindLabels, Gauge<f64, std::sync::atomic::AtomicU64>>,
     drill: Gauge<f64, std::sync::atomic::AtomicU64>,
     missing_copies: Gauge,
+    critical_machines: Family<MachineLabels, Gauge>,
     impaired: Family<ReasonLabels, Gauge>,
     replicas: Gauge,
     oldest_replica: Gauge<f64, std::sync::atomic::AtomicU64>,
@@ -152,6 +159,7 @@ impl Default for ClusterMetrics {
             backups: Family::default(),
             drill: Gauge::default(),
             missing_copies: Gauge::default(),
+            critical_machines: Family::default(),
             impaired: Family::default(),
             replicas: Gauge::default(),
             oldest_replica: Gauge::default(),
@@ -327,6 +335,11 @@ impl ClusterMetrics {
             "code_search_cluster_missing_copies",
             "Copies of shards that `cluster.replicas` asks for and that no running node has",
             self.missing_copies.clone(),
+        );
+        to.register(
+            "code_search_cluster_critical_machine",
+            "1 for each machine with several nodes whose loss would take the majority of voters, or all copies of a shard",
+            self.critical_machines.clone(),
         );
         to.register(
             "code_search_replicas",
@@ -513,6 +526,16 @@ impl ClusterMetrics {
 
     pub(super) fn set_missing_copies(&self, count: usize) {
         self.missing_copies.set(i64::try_from(count).unwrap_or(i64::MAX));
+    }
+
+    pub(super) fn set_critical_machines(
+        &self,
+        machines: impl Iterator<Item = (String, &'static str)>,
+    ) {
+        self.critical_machines.clear();
+        for (machine, loss) in machines {
+            self.critical_machines.get_or_create(&MachineLabels { machine, loss }).set(1);
+        }
     }
 
     pub fn set(&self, now: &ClusterGauges) {

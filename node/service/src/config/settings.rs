@@ -18,7 +18,7 @@ use super::connections::Connections;
 use super::key::{Key, key, settings};
 use super::links::Links;
 use super::values::{
-    Bounds, ColdProvider, DatabaseUrls, JoinList, ListenAddress, LogFilter, LogFormat,
+    Bounds, ColdProvider, DatabaseUrls, JoinList, ListenAddress, LogFilter, LogFormat, MachineName,
     OptionalAddress, OptionalSecret, OptionalText, OptionalUrl, Ratio, RedisUrl, Setting,
     TenantDays,
 };
@@ -418,6 +418,9 @@ settings! {
     /// Seconds for which a node that was stopped keeps its place as a holder of its shards; 0 means six heartbeat timeouts.
     /// Use the same value on every node: the leader applies its own.
     restart_grace_seconds: u64 = 0, "cluster.restart_grace_seconds", "AETERNA_CLUSTER_RESTART_GRACE_SECONDS", Some((0, 900));
+    /// Name of the machine that runs the node, such as its Kubernetes node. Copies of a shard and votes avoid sharing a
+    /// machine; zones come first.
+    cluster_machine: MachineName = MachineName::default(), "cluster.machine", "AETERNA_CLUSTER_MACHINE", None;
 
     /// Seconds for which a connection stays open between requests. Keep it above the time for which a load balancer
     /// reuses connections.

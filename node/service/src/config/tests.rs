@@ -189,6 +189,19 @@ fn the_reference_has_every_setting_and_is_current() {
 }
 
 #[test]
+fn a_machine_has_a_name_that_gossip_accepts() {
+    let machine = |name: &str| {
+        let loaded = load_from(None, &environment(&[("AETERNA_CLUSTER_MACHINE", name)]), &[]);
+        loaded.ok().map(|loaded| loaded.config.cluster_machine.0)
+    };
+    let longest = "m".repeat(253);
+    assert_eq!(machine(&longest), Some(Some(longest)));
+    assert_eq!(machine(""), Some(None));
+    assert_eq!(machine(&"\u{e4}".repeat(127)), None);
+    assert_eq!(machine("a\tb"), None);
+}
+
+#[test]
 fn a_pod_listens_at_its_address() {
     let of = |pairs: &[(&str, &str)]| {
         let config = load_from(None, &environment(pairs), &[]).unwrap().config;

@@ -231,6 +231,26 @@ impl Setting for OptionalText {
     }
 }
 
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct MachineName(pub Option<String>);
+
+/// The longest name of a Kubernetes node. Other nodes refuse a longer one in gossip.
+const MAX_MACHINE_BYTES: usize = 253;
+
+impl Setting for MachineName {
+    fn parse(text: &str, bounds: Bounds) -> Result<Self, String> {
+        if text.len() > MAX_MACHINE_BYTES {
+            return Err(format!("expected a name of at most {MAX_MACHINE_BYTES} bytes"));
+        }
+        OptionalText::parse(text, bounds).map(|name| Self(name.0))
+    }
+
+    fn show(&self) -> String {
+        self.0.clone().unwrap_or_default()
+    }
+}
+
 /// An HTTP or HTTPS URL. Its password is masked in all output.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct OptionalUrl(pub Option<Url>);

@@ -26,6 +26,12 @@ const CASES: &[Case] = &[
         has: &[r#""openid.roles=[\"a\",\"b\"]""#],
         lacks: &[],
     },
+    Case {
+        values: "replicas: 3",
+        arguments: &[],
+        has: &["name: AETERNA_CLUSTER_MACHINE", "fieldPath: spec.nodeName"],
+        lacks: &[],
+    },
     // Helm parses all numbers as floats.
     Case {
         values: "settings: {traces.ratio: 0.1, http.max_body_bytes: 5000000, web.x: true}",

@@ -4,6 +4,7 @@ mod balance;
 mod covers;
 mod disks;
 mod health;
+mod machines;
 mod restarts;
 mod voters;
 

@@ -1,5 +1,7 @@
 //! Whether the Raft group would survive the loss of one more node.
 
+use std::collections::BTreeSet;
+
 use aeterna_cluster::supervisor::rules::wanted_voters;
 use aeterna_node_api::cluster::{ClusterStatus, Node};
 
@@ -7,12 +9,17 @@ use super::StatusInputs;
 use crate::cluster::Cluster;
 
 impl Cluster {
-    /// Goes by the newest committed voters, since a change that is under way still needs the old ones.
+    /// Returns the Raft ids of the newest committed voters, since a change that is under way still needs the old ones.
+    pub(super) fn committed_voters(&self, view: &StatusInputs) -> Option<BTreeSet<u64>> {
+        let running = view.peers.values().filter(|peer| !peer.gone());
+        let own = self.known_voters();
+        let known = running.filter_map(|peer| peer.facts.voters.as_ref()).chain(&own);
+        known.max_by_key(|voters| voters.since).map(|voters| voters.ids.clone())
+    }
+
     pub(super) fn vote_warning(&self, view: &StatusInputs, nodes: &[Node]) -> Option<String> {
         let running = || view.peers.values().filter(|peer| !peer.gone());
-        let own = self.known_voters();
-        let known = running().filter_map(|peer| peer.facts.voters.as_ref()).chain(&own);
-        let voters = &known.max_by_key(|voters| voters.since)?.ids;
+        let voters = self.committed_voters(view)?;
         let runs = |id: &&u64| running().any(|peer| peer.facts.raft_id == **id);
         let staying = view
             .map
