@@ -56,6 +56,12 @@ pub trait LocalShards: Send + Sync + 'static {
 
     async fn hand_over(&self, shard: u32) -> Result<(), ManagerError>;
 
+    /// See [`ShardHost::interrupt_hand_over`].
+    #[doc(hidden)]
+    fn interrupt_hand_over(&self, shard: u32) {
+        let _ = shard;
+    }
+
     async fn release(&self, shard: u32, upload: bool) -> Result<(), ManagerError>;
 
     /// The adapter reads only the number, epoch, state and size of each shard.
@@ -117,6 +123,10 @@ impl ShardHost for Adapter {
 
     async fn hand_over(&self, shard: ShardId) -> Result<(), HostError> {
         self.0.hand_over(shard.0).await.map_err(failed)
+    }
+
+    fn interrupt_hand_over(&self, shard: ShardId) {
+        self.0.interrupt_hand_over(shard.0);
     }
 
     async fn release(&self, shard: ShardId, upload: bool) -> Result<(), HostError> {

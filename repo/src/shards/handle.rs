@@ -36,6 +36,10 @@ pub struct ShardHandle {
     pub(crate) fence: AsyncMutex<Option<ShardFence>>,
     /// Held by the task of [`upload_now`](super::upload_now), so that a shard has at most one.
     pub(crate) urgent: Arc<AsyncMutex<()>>,
+    /// Held while threads write the folder of an upload. They would outlive its cancellation, and disturb the next one.
+    pub(super) exporting: AsyncMutex<()>,
+    /// A running handover subscribes to this, and each later message interrupts it.
+    pub(super) hand_over: watch::Sender<()>,
     ended: watch::Sender<bool>,
     /// Time of the next check for files that cold storage has lost.
     check_at: Mutex<Instant>,
@@ -78,6 +82,8 @@ impl ShardHandle {
             failing: Mutex::default(),
             fence: AsyncMutex::default(),
             urgent: Arc::default(),
+            exporting: AsyncMutex::default(),
+            hand_over: watch::Sender::new(()),
             ended: watch::Sender::new(false),
             check_at: Mutex::new(Instant::now() + super::uploads::LOSS_CHECK_INTERVAL),
             copied: Mutex::default(),
@@ -170,6 +176,10 @@ impl ShardHandle {
 
     pub fn is_serving(&self) -> bool {
         matches!(*self.state.lock(), ShardState::Serving)
+    }
+
+    pub(crate) fn is_handing_over(&self) -> bool {
+        self.hand_over.receiver_count() > 0
     }
 
     /// Returns whether this node owns the shard and may search it. For copies, see [`searched_copy`](super::Shards::searched_copy).

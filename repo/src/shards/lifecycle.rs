@@ -1,16 +1,14 @@
-//! Takes over, copies, hands over and releases a shard.
+//! Takes over, copies and releases a shard.
 
 use std::sync::Arc;
 
-use aeterna_index::IndexError;
 use tokio::time::Instant;
 
 use super::backend::{ShardBackend, ShardEvent};
+use super::handover::{FLUSH_TIMEOUT, upload_all};
 use super::mistakes::{Mistake, is_made};
 use super::restoring::{Holder, is_interruption};
-use super::{
-    Activated, ShardHandle, ShardSource, ShardState, Shards, copies, disk_copy, folder, uploads,
-};
+use super::{Activated, ShardHandle, ShardSource, ShardState, Shards, copies, disk_copy, folder};
 use crate::catalog::Fence;
 use crate::cold_storage::ColdProgress;
 use crate::{ManagerError, spans};
@@ -245,41 +243,11 @@ pub async fn replicate(
     Ok(())
 }
 
-fn serve(backend: &impl ShardBackend, shards: &Shards, held: &ShardHandle) {
+pub(super) fn serve(backend: &impl ShardBackend, shards: &Shards, held: &ShardHandle) {
     held.set_state(ShardState::Serving);
     backend.serves(held);
     shards.upload.notify_one();
     shards.followed.notify_waiters();
-}
-
-/// Stops writes to a shard and uploads its remaining changes, so that another node can take it over. Searches continue
-/// until the shard is released. Activating the shard under the same epoch cancels the handover.
-///
-/// # Errors
-/// If the upload fails, the shard is served as before.
-pub async fn hand_over(
-    backend: &impl ShardBackend,
-    shards: &Shards,
-    shard: u32,
-) -> Result<(), ManagerError> {
-    let lock = shards.shard_lock(shard);
-    let _guard = lock.lock().await;
-    let held = shards.held(shard).ok_or(IndexError::NotHeld { shard })?;
-    if !held.is_serving() {
-        return match held.is_searched() {
-            true => Ok(()),
-            false => Err(IndexError::NotHeld { shard }.into()),
-        };
-    }
-    held.set_state(ShardState::HandedOver);
-    backend.stop_writing(shard).await;
-    let uploaded = uploads::upload_one(backend, shards, &held).await;
-    if uploaded.is_err() && held.is_searched() {
-        serve(backend, shards, &held);
-    }
-    uploaded?;
-    backend.flush(shard).await;
-    Ok(())
 }
 
 /// Releases a shard: stops its writers, uploads remaining changes if `upload` is set, and closes it. A failed upload is
@@ -308,11 +276,11 @@ async fn release_locked(
     let served = held.is_serving();
     held.set_state(ShardState::Releasing);
     backend.stop_writing(shard).await;
-    if upload && served {
-        match uploads::upload_one(backend, shards, &held).await {
-            Ok(()) => backend.flush(shard).await,
-            Err(error) => tracing::warn!(shard, %error, "shard released before its last upload"),
-        }
+    if upload
+        && served
+        && let Err(error) = upload_all(backend, shards, &held, FLUSH_TIMEOUT).await
+    {
+        tracing::warn!(shard, %error, "shard released before its last upload");
     }
     held.end();
     held.drop_copy();

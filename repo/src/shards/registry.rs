@@ -37,7 +37,7 @@ pub struct Shards {
     /// Number of handles that each shard has had.
     times_held: Mutex<HashMap<u32, u64>>,
     is_claim_checked: AtomicBool,
-    /// Held while a shard is activated, copied, handed over, released or deleted.
+    /// Held while a shard is activated, copied, released or deleted, and for the end of a handover.
     shard_locks: Mutex<HashMap<u32, Arc<AsyncMutex<()>>>>,
     pub(crate) turns: Turns,
     pub upload: Notify,
@@ -118,17 +118,27 @@ impl Shards {
         self.all_held().iter().filter_map(|held| held.restore()).for_each(|restore| restore.end());
     }
 
-    /// Takes a shard's lock. Interrupts a download that holds it under an epoch before `epoch`. A takeover that is
-    /// repeated does not interrupt the update of its copy, which might then never end.
+    /// Makes a running [`hand_over`](super::hand_over) fail. A later one is not affected.
+    #[doc(hidden)]
+    pub fn interrupt_hand_over(&self, shard: u32) {
+        if let Some(held) = self.held(shard) {
+            held.hand_over.send_replace(());
+        }
+    }
+
+    /// Takes a shard's lock. Interrupts a handover under an epoch up to `epoch`, and a download under an earlier one. A
+    /// takeover that is repeated does not interrupt the update of its copy, which might then never end.
     pub(super) async fn lock_before(&self, shard: u32, epoch: u64) -> OwnedMutexGuard<()> {
         let mut locking = pin!(self.shard_lock(shard).lock_owned());
         loop {
-            if let Some(held) = self.held(shard)
-                && held.epoch < epoch
-                && (matches!(held.state(), ShardState::Restoring { .. })
-                    || held.with_copy_state(|copy| copy.awaits_takeover) == Some(false))
-            {
-                held.stop.notify_one();
+            if let Some(held) = self.held(shard).filter(|held| held.epoch <= epoch) {
+                held.hand_over.send_replace(());
+                if held.epoch < epoch
+                    && (matches!(held.state(), ShardState::Restoring { .. })
+                        || held.with_copy_state(|copy| copy.awaits_takeover) == Some(false))
+                {
+                    held.stop.notify_one();
+                }
             }
             if let Ok(guard) = tokio::time::timeout(INTERRUPT_INTERVAL, &mut locking).await {
                 return guard;

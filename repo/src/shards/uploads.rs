@@ -124,7 +124,7 @@ fn is_due(backend: &impl ShardBackend, held: &ShardHandle) -> bool {
     held.is_unsynced() || has_work && !held.is_upload_delayed()
 }
 
-fn handle_result<T>(
+pub(super) fn handle_result<T>(
     backend: &impl ShardBackend,
     shards: &Shards,
     held: &ShardHandle,
@@ -243,11 +243,12 @@ async fn upload_changes(
         return Ok(());
     }
     let places = backend.places(shard);
-    let into = places.exported.clone();
+    let (into, exporting) = (places.exported.clone(), held.exporting.lock().await);
     blocking::run("export", move || Ok(remove_folder(&into)?)).await?;
     // Read before the export, which thus has at least this generation.
     let commits = backend.commits_generation(shard);
     let generation = backend.export(shard, places.exported.clone()).await?;
+    drop(exporting);
     let quiet = Arc::new(|_, _| {});
     let uploaded = shards.config.cold.upload(fence, &places.exported, generation, quiet).await;
     remove_folder(&places.exported)?;

@@ -25,7 +25,7 @@ use super::buffers::Buffers;
 use super::counters::{ColdAction, ColdOutcome, Counters};
 use super::garbage::UPKEEP_REQUESTS_PER_SECOND;
 use super::priority::Priority;
-use super::{ColdError, ColdLimits};
+use super::{ColdError, ColdLimits, layout};
 
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(10);
 /// Maximum length of an error message from the store, in characters. Some stores answer with a whole page.
@@ -250,8 +250,12 @@ impl Calls {
     /// Writes an object unless it exists. Returns whether the object was written.
     pub(super) async fn put_new(&self, key: &str, bytes: &Bytes) -> Result<bool, ColdError> {
         let path = self.path(key)?;
+        match layout::is_shard_manifest(key) {
+            // A takeover writes manifests, and must not queue behind uploads.
+            true => self.upload.charge(bytes.len() as u64),
+            false => self.upload.take(bytes.len() as u64).await,
+        }
         let _slot = self.slot().await;
-        self.upload.take(bytes.len() as u64).await;
         let options = || PutOptions { mode: PutMode::Create, ..PutOptions::default() };
         let put = || self.store.put_opts(&path, bytes.clone().into(), options());
         match self.attempts(ColdAction::Write, key, put).await? {

@@ -119,6 +119,10 @@ pub(crate) fn manifest(place: ManifestScope, at: Position) -> String {
     format!("{}/{:016x}-{:016x}.json", manifests(place), at.epoch, at.sequence)
 }
 
+pub(crate) fn is_shard_manifest(key: &str) -> bool {
+    key.starts_with(SHARDS) && key.contains("/manifests/")
+}
+
 /// Parses the last part of a manifest's key; `None` for other objects.
 pub(crate) fn position(name: &str) -> Option<Position> {
     let (epoch, sequence) = name.strip_suffix(".json")?.split_once('-')?;

@@ -97,7 +97,6 @@ async fn indexing_and_a_handover_wait_for_the_upload_of_the_mirror() {
     assert!(stored_refs(&shared, id).await.contains(&first));
     assert!(shared.cold.newest(shard).await.unwrap().is_some());
 
-    // The handover cancels the job, and with it the job's wait.
     let second = push(&origin, "picture", &noise(2, 500_000));
     a.sync(id).await.unwrap();
     let revisions = || a.index().shard_of(id).unwrap().revisions(id).unwrap();

@@ -51,6 +51,10 @@ impl LocalShards for Host {
         self.manager.hand_over_shard(shard).await
     }
 
+    fn interrupt_hand_over(&self, shard: u32) {
+        self.manager.interrupt_hand_over(shard);
+    }
+
     async fn release(&self, shard: u32, upload: bool) -> Result<(), ManagerError> {
         self.manager.release_shard(shard, upload).await
     }

@@ -71,6 +71,7 @@ fn role(inner: &Inner, id: RepositoryId) -> Option<Role> {
 fn role_for(held: &ShardHandle) -> Option<Role> {
     let is_copy = held.with_copy_state(|_| ()).is_some();
     match held.state() {
+        ShardState::Serving if held.is_handing_over() => Some(Role::Leaving),
         ShardState::Serving => Some(Role::Owner),
         ShardState::HandedOver | ShardState::Releasing => (!is_copy).then_some(Role::Leaving),
         ShardState::Replica => match held.with_copy_state(|copy| copy.follows_uploads()) {

@@ -24,7 +24,6 @@ const FILE_TIMEOUT: Duration = Duration::from_millis(250);
 const REFS_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a job waits for cold storage. After that, a new owner fetches what cold storage lacks.
 const STORE_TIMEOUT: Duration = Duration::from_secs(10);
-const FLUSH_TIMEOUT: Duration = Duration::from_secs(300);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 impl Inner {
@@ -217,13 +216,13 @@ pub(crate) async fn flush(inner: &Inner, shard: u32) {
     let ids = inner.mirrors.exchanging(inner.ownership.in_shard(shard));
     let held = inner.cluster.as_ref().and_then(|cluster| cluster.held(shard));
     let Some(held) = held.filter(|_| !ids.is_empty()) else { return };
-    let (queue, pauses, began) = (inner.mirrors.clone(), inner.pauses.clone(), Instant::now());
+    let (queue, pauses, waiter) = (inner.mirrors.clone(), inner.pauses.clone(), Arc::new(()));
+    // The thread outlives a cancelled caller.
+    let waiters = Arc::downgrade(&waiter);
     let flushed = blocking::run("flush-mirrors", move || {
         // The shard may be fenced, or the disk may fill, at any time. No pass runs then.
         let stop = || {
-            role_for(&held).is_none()
-                || pauses.current().is_some()
-                || began.elapsed() >= FLUSH_TIMEOUT
+            role_for(&held).is_none() || pauses.current().is_some() || waiters.strong_count() == 0
         };
         let asked: Vec<_> = ids.into_iter().map(|id| (id, queue.request_now(id))).collect();
         let mut has_all = true;
@@ -237,6 +236,9 @@ pub(crate) async fn flush(inner: &Inner, shard: u32) {
         Ok(has_all)
     });
     if !matches!(flushed.await, Ok(true)) {
-        tracing::warn!(shard, "some mirrors were not uploaded; the next owner fetches them");
+        tracing::warn!(
+            shard,
+            "some mirrors were not uploaded; the next owner fetches what is missing"
+        );
     }
 }

@@ -159,17 +159,24 @@ impl RepoManager {
         tokio::spawn(work).await.map_err(|error| ManagerError::Internal(error.to_string()))?
     }
 
-    /// Cancels the jobs of a shard and uploads its changes, so that another node can take it over.
-    /// The shard stays searchable until it is released. [`RepoManager::activate_shard`] under the
-    /// same epoch resumes it.
+    /// Uploads a shard while it is served, then cancels its jobs and uploads the remainder, so that
+    /// another node can take it over. The shard stays searchable until it is released.
+    /// [`RepoManager::activate_shard`] under the same epoch resumes it.
     ///
     /// # Errors
-    /// Fails if the shard is not held or the upload fails. The shard is then served as before.
+    /// Fails if the shard is not held, or as [`shards::hand_over`] does.
     pub async fn hand_over_shard(&self, shard: u32) -> Result<(), ManagerError> {
         let cluster = self.cluster()?;
         let inner = self.inner.clone();
         let work = async move { shards::hand_over(&*inner, &cluster, shard).await };
         tokio::spawn(work).await.map_err(|error| ManagerError::Internal(error.to_string()))?
+    }
+
+    #[doc(hidden)]
+    pub fn interrupt_hand_over(&self, shard: u32) {
+        if let Some(cluster) = &self.inner.cluster {
+            cluster.interrupt_hand_over(shard);
+        }
     }
 
     /// Deletes the index, history and mirrors of a shard that is not held; see [`shards::discard`].
