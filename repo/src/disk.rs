@@ -33,7 +33,7 @@ impl DiskSpace {
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DiskUsage {
-    pub(crate) space_percent: u64,
+    pub(crate) space: DiskSpace,
     /// 0 on a file system that has no fixed number of inodes.
     pub(crate) inodes_percent: u64,
     pub(crate) is_read_only: bool,
@@ -45,14 +45,14 @@ impl DiskUsage {
         let used = stats.f_files.saturating_sub(stats.f_ffree);
         let inodes = DiskSpace { total: used.saturating_add(stats.f_favail), free: stats.f_favail };
         Ok(Self {
-            space_percent: DiskSpace::of(folder)?.used_percent(),
+            space: DiskSpace::of(folder)?,
             inodes_percent: inodes.used_percent(),
             is_read_only: stats.f_flag.contains(rustix::fs::StatVfsMountFlags::RDONLY),
         })
     }
 
     pub(crate) fn percent(self) -> u64 {
-        self.space_percent.max(self.inodes_percent)
+        self.space.used_percent().max(self.inodes_percent)
     }
 }
 
@@ -73,11 +73,7 @@ impl DiskProbe {
     ) -> Self {
         Self(Arc::new(move |folder| {
             let (space, inodes_percent) = measure(folder)?;
-            Ok(DiskUsage {
-                space_percent: space.used_percent(),
-                inodes_percent,
-                is_read_only: false,
-            })
+            Ok(DiskUsage { space, inodes_percent, is_read_only: false })
         }))
     }
 

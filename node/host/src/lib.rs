@@ -54,6 +54,12 @@ pub trait LocalShards: Send + Sync + 'static {
 
     async fn replicate(&self, shard: u32, epoch: u64) -> Result<(), ManagerError>;
 
+    /// See [`ShardHost::stand_in`].
+    #[doc(hidden)]
+    async fn stand_in(&self, shard: u32, epoch: u64) -> Result<(), ManagerError> {
+        self.replicate(shard, epoch).await
+    }
+
     async fn hand_over(&self, shard: u32) -> Result<(), ManagerError>;
 
     /// See [`ShardHost::interrupt_hand_over`].
@@ -119,6 +125,10 @@ impl ShardHost for Adapter {
 
     async fn replicate(&self, shard: ShardId, epoch: Epoch) -> Result<(), HostError> {
         self.0.replicate(shard.0, epoch.0).await.map_err(failed)
+    }
+
+    async fn stand_in(&self, shard: ShardId, epoch: Epoch) -> Result<(), HostError> {
+        self.0.stand_in(shard.0, epoch.0).await.map_err(failed)
     }
 
     async fn hand_over(&self, shard: ShardId) -> Result<(), HostError> {

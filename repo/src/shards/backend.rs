@@ -71,6 +71,16 @@ pub trait ShardBackend: Send + Sync + 'static {
         async move { Err(IndexError::NotHeld { shard }.into()) }
     }
 
+    /// Reserves disk space for a stand-in that is about to download `bytes` of its index. Fails if there is too little.
+    #[doc(hidden)]
+    fn reserve_space(
+        &self,
+        _held: &ShardHandle,
+        _bytes: u64,
+    ) -> impl Future<Output = Result<(), ManagerError>> + Send {
+        async { Ok(()) }
+    }
+
     /// Exchanges the content of a shard's folder and opens it. Running searches continue with the
     /// old content.
     fn replace(

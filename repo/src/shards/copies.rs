@@ -145,6 +145,10 @@ pub(super) async fn copy(
     holder: Holder<'_>,
     progress: ColdProgress,
 ) -> Result<Option<u64>, ManagerError> {
+    if matches!(holder, Holder::StandIn) {
+        let turn = async { Ok(shards.turns.opening().await) };
+        held.set_opening(interruptible(shards, held, turn).await?);
+    }
     shards.check_claim().await?;
     let asked = Instant::now();
     backend.notice(held, ShardEvent::Asks { due: u64::MAX });
@@ -259,7 +263,8 @@ async fn fetch_newer(
 ) -> Result<Polled, ManagerError> {
     let (cold, before) = (&shards.config.cold, &copy.polled);
     interruptible(shards, held, shards.check_claim()).await?;
-    let after = copy.follows(held.epoch, &shards.config);
+    // A stand-in is not told of a new owner, whose uploads only a listing finds.
+    let after = copy.follows(held.epoch, &shards.config).filter(|_| !held.is_stand_in);
     backend.notice(held, ShardEvent::Asks { due: after.map_or(u64::MAX, |seen| seen.epoch) });
     let followed = match after {
         Some(seen) => Some(interruptible(shards, held, cold.following(held.shard, seen)).await?),

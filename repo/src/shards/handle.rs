@@ -25,6 +25,8 @@ pub struct ShardHandle {
     pub shard: u32,
     /// Epoch under which the shard is held; for a copy, the owner's epoch.
     pub epoch: u64,
+    /// Whether this is a [copy of a shard that no node serves](super::stand_in). `epoch` may then be out of date.
+    pub(crate) is_stand_in: bool,
     state: Mutex<ShardState>,
     uploaded: AtomicU64,
     stored: Mutex<Option<StoredUpload>>,
@@ -45,7 +47,7 @@ pub struct ShardHandle {
     check_at: Mutex<Instant>,
     /// State of a copy, kept while this node becomes the owner.
     copied: Mutex<Option<CopyState>>,
-    /// Held from the start of a takeover until its download or its end.
+    /// Held from the start of a takeover or a stand-in until its download or its end.
     opening: Mutex<Option<OwnedSemaphorePermit>>,
     /// Cancels a running poll or download.
     pub(crate) stop: Notify,
@@ -74,6 +76,7 @@ impl ShardHandle {
         Self {
             shard,
             epoch,
+            is_stand_in: false,
             state: Mutex::new(ShardState::Restoring { done: 0, total: 0 }),
             uploaded: AtomicU64::new(NEVER_UPLOADED),
             stored: Mutex::default(),
@@ -102,7 +105,8 @@ impl ShardHandle {
     fn publish(&self) {
         let table = self.table.lock();
         let Some(table) = table.as_ref() else { return };
-        let follows = (self.is_replica() || self.restore().is_some()).then_some(self.epoch);
+        let has_owner = !self.is_stand_in && (self.is_replica() || self.restore().is_some());
+        let follows = has_owner.then_some(self.epoch);
         // In this order, a copy that becomes an owned shard is listed as at least one of them.
         let copy = self.with_copy_state(|copy| copy.entry(follows, table.stale_after));
         let copy = copy.filter(|_| self.behind().is_some());

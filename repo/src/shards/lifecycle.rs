@@ -196,7 +196,7 @@ async fn serve_as_copy(
 /// Makes a copy of a shard that another node owns under an epoch, from cold storage. The copy is
 /// searched, also during its download, but not written. An existing copy follows the new epoch from now on.
 ///
-/// [`release`] interrupts the download. So does [`activate`] under a later epoch, which continues it.
+/// [`release`] interrupts the download. So does this function or [`activate`] under a later epoch, which continues it.
 ///
 /// # Errors
 /// [`ManagerError::StaleEpoch`] if a later epoch is known. If copying fails, the shard is not held, unless cold
@@ -207,21 +207,56 @@ pub async fn replicate(
     (shard, epoch): (u32, u64),
     progress: ColdProgress,
 ) -> Result<(), ManagerError> {
+    hold_copy(backend, shards, (shard, epoch), Holder::Replica, progress).await
+}
+
+/// Like [`replicate`], for a shard that no node serves. `epoch` is the last one that this node knows, or 0. Concurrent
+/// calls take turns like takeovers, and the copy never leaves a search to an owner. [`replicate`] and [`activate`] under
+/// the same epoch continue its download too.
+///
+/// # Errors
+/// Also if the [disk has no room](ShardBackend::reserve_space) for the shard.
+#[doc(hidden)]
+pub async fn stand_in(
+    backend: &impl ShardBackend,
+    shards: &Shards,
+    (shard, epoch): (u32, u64),
+    progress: ColdProgress,
+) -> Result<(), ManagerError> {
+    hold_copy(backend, shards, (shard, epoch), Holder::StandIn, progress).await
+}
+
+async fn hold_copy(
+    backend: &impl ShardBackend,
+    shards: &Shards,
+    (shard, epoch): (u32, u64),
+    holder: Holder<'_>,
+    progress: ColdProgress,
+) -> Result<(), ManagerError> {
     let _guard = shards.lock_before(shard, epoch).await;
-    if let Some(held) = shards.held(shard) {
-        if held.epoch > epoch {
+    let mut held = match shards.held(shard) {
+        Some(held) if held.epoch > epoch => {
             return Err(ManagerError::StaleEpoch { shard, asked: epoch, held: held.epoch });
         }
-        if held.is_replica() {
-            held.change_copy_state(|copy| copy.awaits_takeover = false);
-            shards.hold(Arc::new(held.under(epoch, ShardState::Replica)));
-            return Ok(());
+        Some(copy) if copy.is_replica() => copy.under(epoch, ShardState::Replica),
+        Some(copy) if copy.restore().is_some() => {
+            copy.under(epoch, ShardState::Restoring { done: 0, total: 0 })
         }
-        release_locked(backend, shards, shard, false).await?;
-    }
-    let held = Arc::new(ShardHandle::new(shard, epoch));
+        _ => {
+            release_locked(backend, shards, shard, false).await?;
+            ShardHandle::new(shard, epoch)
+        }
+    };
+    held.is_stand_in = matches!(holder, Holder::StandIn);
+    held.change_copy_state(|copy| copy.awaits_takeover = false);
+    let held = Arc::new(held);
     shards.hold(held.clone());
-    if let Err(error) = copies::copy(backend, shards, &held, Holder::Replica, progress).await {
+    if held.is_replica() {
+        return Ok(());
+    }
+    let copied = copies::copy(backend, shards, &held, holder, progress).await;
+    held.set_opening(None);
+    if let Err(error) = copied {
         if is_interruption(&error) && held.restore().is_some() {
             // The interrupting call continues the download or releases the shard.
             held.set_state(ShardState::Failed { error: error.to_string() });

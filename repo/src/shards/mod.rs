@@ -31,7 +31,7 @@ pub use self::folder::ShardPaths;
 pub(crate) use self::folder::remove_leftovers;
 pub use self::handle::ShardHandle;
 pub use self::handover::hand_over;
-pub use self::lifecycle::{activate, release, replicate};
+pub use self::lifecycle::{activate, release, replicate, stand_in};
 pub(crate) use self::registry::MAX_BEHIND;
 pub use self::registry::Shards;
 pub use self::report::DiskReport;

@@ -40,6 +40,8 @@ pub struct Shards {
     /// Held while a shard is activated, copied, released or deleted, and for the end of a handover.
     shard_locks: Mutex<HashMap<u32, Arc<AsyncMutex<()>>>>,
     pub(crate) turns: Turns,
+    /// Held while a stand-in reserves disk space.
+    pub(crate) reserving: Mutex<()>,
     pub upload: Notify,
     are_uploads_stopped: watch::Sender<bool>,
     pub(crate) follow: Notify,
@@ -61,6 +63,7 @@ impl Shards {
             is_claim_checked,
             shard_locks,
             turns: Turns::new(),
+            reserving: Mutex::default(),
             upload,
             are_uploads_stopped: watch::Sender::new(false),
             follow,
@@ -126,14 +129,14 @@ impl Shards {
         }
     }
 
-    /// Takes a shard's lock. Interrupts a handover under an epoch up to `epoch`, and a download under an earlier one. A
-    /// takeover that is repeated does not interrupt the update of its copy, which might then never end.
+    /// Takes a shard's lock. Interrupts a handover under an epoch up to `epoch`, and a download under an earlier one or of
+    /// a stand-in. A takeover that is repeated does not interrupt the update of its copy, which might then never end.
     pub(super) async fn lock_before(&self, shard: u32, epoch: u64) -> OwnedMutexGuard<()> {
         let mut locking = pin!(self.shard_lock(shard).lock_owned());
         loop {
             if let Some(held) = self.held(shard).filter(|held| held.epoch <= epoch) {
                 held.hand_over.send_replace(());
-                if held.epoch < epoch
+                if (held.epoch < epoch || held.is_stand_in)
                     && (matches!(held.state(), ShardState::Restoring { .. })
                         || held.with_copy_state(|copy| copy.awaits_takeover) == Some(false))
                 {

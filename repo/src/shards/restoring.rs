@@ -35,6 +35,8 @@ const OLD_COPY_TIME: Duration = Duration::from_secs(1);
 pub(super) enum Holder<'a> {
     /// Another node owns the shard.
     Replica,
+    /// No node serves the shard, and none can be made its owner.
+    StandIn,
     /// An owner that waits for the catalog.
     Unclaimed,
     Owner(&'a ShardFence),
@@ -52,7 +54,7 @@ pub(super) async fn fetch(
 ) -> Result<Option<Arc<SparseRestore>>, ManagerError> {
     let restore = match held.restore().filter(|it| it.manifest().origin == content.origin) {
         Some(restore) => restore,
-        None => begin(backend, shards, held, content).await?,
+        None => begin(backend, shards, held, (content, holder)).await?,
     };
     let is_update = held.has_whole_copy() && matches!(holder, Holder::Replica);
     if backend.opens_restoring() && !is_update {
@@ -68,7 +70,7 @@ pub(super) async fn fetch(
         match holder {
             Holder::Owner(fence) => Err(ManagerError::from(fenced_off(shards, fence).await)),
             Holder::Unclaimed => claim(backend, shards, held).await,
-            Holder::Replica => std::future::pending().await,
+            Holder::Replica | Holder::StandIn => std::future::pending().await,
         }
     };
     tokio::select! {
@@ -99,7 +101,7 @@ async fn begin(
     backend: &impl ShardBackend,
     shards: &Shards,
     held: &ShardHandle,
-    content: &ColdManifest,
+    (content, holder): (&ColdManifest, Holder<'_>),
 ) -> Result<Arc<SparseRestore>, ManagerError> {
     let (places, wanted, earlier) = (backend.places(held.shard), content.clone(), held.restore());
     let (known, is_first) = (copies::exact_content(backend, held), earlier.is_none());
@@ -114,6 +116,9 @@ async fn begin(
     .await?;
     abandon(backend, held).await?;
     let missing = content.only(|name| !local.contains(name));
+    if matches!(holder, Holder::StandIn) {
+        backend.reserve_space(held, missing.bytes()).await?;
+    }
     let restore = shards.config.cold.begin_restore(&missing, &places.restoring, earlier).await?;
     let linking = move || Ok(local.iter().try_for_each(|name| places.link(name))?);
     blocking::run("link-files", linking).await?;
@@ -162,7 +167,7 @@ async fn search(
     let is_fenced = matches!(holder, Holder::Owner(_));
     let mut copy = CopyState::new(Polled::from_listing(content, Instant::now()), 0);
     copy.restore = Some(SearchedRestore { files: Arc::clone(restore), is_fenced });
-    copy.awaits_takeover = !matches!(holder, Holder::Replica);
+    copy.awaits_takeover = matches!(holder, Holder::Unclaimed | Holder::Owner(_));
     held.set_copy_state(Some(copy));
     if replaces_copy {
         backend.show_newer(held).await?;
@@ -200,7 +205,7 @@ pub(super) async fn abandon(
     backend.close(held.shard).await
 }
 
-/// Downloads the rest. Only owners take turns, so that none waits for a replica; the callers limit those.
+/// Downloads the rest. Replicas take no turns, so that no unserved shard waits for one; the callers limit those.
 async fn download(
     shards: &Shards,
     held: &ShardHandle,
@@ -212,7 +217,9 @@ async fn download(
     let downloading = async {
         let _turn = match holder {
             Holder::Replica => None,
-            Holder::Unclaimed | Holder::Owner(_) => shards.turns.download(held, missing).await,
+            Holder::StandIn | Holder::Unclaimed | Holder::Owner(_) => {
+                shards.turns.download(held, missing).await
+            }
         };
         restore.download(progress).await
     };

@@ -24,7 +24,7 @@ pub struct ShardEntry {
 
 #[derive(Clone, Copy, Debug)]
 pub struct CopyEntry {
-    /// Epoch of the owner; `None` while this node takes the shard over.
+    /// Epoch of the owner; `None` if no owner can be asked, because this node takes the shard over or stands in.
     pub follows: Option<u64>,
     /// Generation of the index in the copied upload.
     pub generation: u64,

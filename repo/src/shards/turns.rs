@@ -1,4 +1,4 @@
-//! Limits the takeovers of a node: many shards are opened at once, and few are downloaded.
+//! Limits the takeovers and stand-ins of a node: many shards are opened at once, and few are downloaded.
 
 use std::sync::{Arc, OnceLock};
 

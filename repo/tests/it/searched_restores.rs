@@ -9,7 +9,10 @@ use std::time::{Duration, Instant};
 use aeterna_index::RepositoryId;
 use aeterna_index::search::SearchRequest;
 use aeterna_repo::cold_storage::{ColdFile, ColdLimits, ColdStorage};
-use aeterna_repo::{Activated, DEFAULT_TENANT, ManagerError, RepoManager, ShardSource, ShardState};
+use aeterna_repo::{
+    Activated, DEFAULT_TENANT, DiskProbe, DiskSpace, ManagerError, RepoManager, ShardSource,
+    ShardState,
+};
 use async_trait::async_trait;
 use futures_util::stream::{self, BoxStream};
 use object_store::local::LocalFileSystem;
@@ -23,7 +26,7 @@ use sqlx::{Connection, Executor, SqliteConnection};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use crate::shared::{SharedStorage, activate_all, quiet, search, settled};
+use crate::shared::{SHARDS, SharedStorage, activate_all, quiet, search, settled};
 use crate::support::{Origin, TIMEOUT, add, sync};
 
 /// An odd size, by which the store tells the parts of a download from the ranges of searches.
@@ -169,6 +172,20 @@ impl Orphan {
     async fn successor(&self) -> Arc<RepoManager> {
         let mut config = self.shared.config("b");
         config.cluster.as_mut().unwrap().cold = self.cold.clone();
+        RepoManager::open(config).await.unwrap()
+    }
+
+    /// Opens a node whose disk is `room` bytes below its limit, whatever it writes.
+    async fn survivor(&self, room: &Arc<AtomicU64>) -> Arc<RepoManager> {
+        let (mut config, room) = (self.shared.config("b"), room.clone());
+        let cluster = config.cluster.as_mut().unwrap();
+        (cluster.cold, cluster.follow_every) = (self.cold.clone(), Duration::from_millis(10));
+        cluster.list_every = Duration::from_secs(3600);
+        config.disk_critical_percent = 50;
+        config.disk = DiskProbe::new(move |_| {
+            let total = 2 * room.load(Ordering::Acquire);
+            Ok(DiskSpace { total, free: total })
+        });
         RepoManager::open(config).await.unwrap()
     }
 
@@ -385,6 +402,62 @@ async fn a_new_replica_is_searched_and_a_takeover_continues_its_download() {
     orphan.set(Gate::Open);
     assert_eq!(activation.await.unwrap().unwrap().lost, [""; 0]);
     assert_eq!(count(&b, "common count:all"), Some(FILES as usize));
+    b.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_download_of_a_stand_in_is_searched_reserves_its_space_and_is_continued() {
+    let (orphan, room) = (Orphan::new().await, Arc::new(AtomicU64::new(1 << 40)));
+    let (b, shard) = (orphan.survivor(&room).await, orphan.shard);
+    let follows = || b.shard_table()[shard as usize].copy.map(|copy| copy.follows);
+    let node = b.clone();
+    let standing_in = tokio::spawn(async move { node.stand_in(shard, 1).await });
+    until(|| follows() == Some(None)).await;
+    assert_eq!(count(&b, &word(7)), Some(1));
+    let open = b.index().shard(shard).unwrap();
+
+    let (other, files) = ((shard + 1) % SHARDS, tempfile::TempDir::new().unwrap());
+    std::fs::write(files.path().join("manifest"), "tiny").unwrap();
+    let mut fence = orphan.shared.cold.fence(other, 2).await.unwrap();
+    orphan.shared.cold.upload(&mut fence, files.path(), 1, quiet()).await.unwrap();
+    room.store(orphan.segment.bytes / 2, Ordering::Release);
+    assert_eq!(b.stand_in(other, 1).await.unwrap_err().code(), "disk-full");
+
+    let node = b.clone();
+    let copying = tokio::spawn(async move { node.replicate_shard(shard, 1, quiet()).await });
+    until(|| follows() == Some(Some(1))).await;
+    assert_eq!(standing_in.await.unwrap().unwrap_err().code(), "shard-not-held");
+    assert!(Arc::ptr_eq(&open, &b.index().shard(shard).unwrap()), "the restore began again");
+    orphan.set(Gate::Open);
+    copying.await.unwrap().unwrap();
+    assert_eq!(count(&b, "common count:all"), Some(FILES as usize));
+    b.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stand_in_needs_room_for_its_mirrors_writes_nothing_and_follows_later_owners() {
+    let orphan = Orphan::new().await;
+    orphan.set(Gate::Open);
+    let index = orphan.shared.cold.newest(orphan.shard).await.unwrap().unwrap().bytes();
+    let room = Arc::new(AtomicU64::new(index + 1));
+    let (b, shard) = (orphan.survivor(&room).await, orphan.shard);
+    let recorded =
+        async || (b.catalog().epochs().await.unwrap(), b.catalog().total_changes().await.unwrap());
+    let before = recorded().await;
+    assert_eq!(b.stand_in(shard, 0).await.unwrap_err().code(), "disk-full");
+    assert!(b.shard_states().is_empty() && !orphan.has_folder());
+
+    room.store(1 << 40, Ordering::Release);
+    b.stand_in(shard, 0).await.unwrap();
+    until(|| b.disk_report().copies == [shard]).await;
+    assert_eq!(b.tree(orphan.id, None, b"").await.unwrap().len(), FILES as usize);
+    assert_eq!(recorded().await, before);
+
+    orphan.push(2, 1).await;
+    until(|| count(&b, &word(FILES)) == Some(1)).await;
+    assert_eq!(orphan.cold.counts().sent, 0);
+    b.activate_shard(shard, 3, quiet()).await.unwrap();
+    assert_eq!(b.holds(shard), Some(3));
     b.shutdown().await;
 }
 

@@ -47,6 +47,10 @@ impl LocalShards for Host {
         self.manager.replicate_shard(shard, epoch, quiet).await
     }
 
+    async fn stand_in(&self, shard: u32, epoch: u64) -> Result<(), ManagerError> {
+        self.manager.stand_in(shard, epoch).await
+    }
+
     async fn hand_over(&self, shard: u32) -> Result<(), ManagerError> {
         self.manager.hand_over_shard(shard).await
     }

@@ -57,7 +57,8 @@ fn accepts_write(folder: &Path) -> bool {
 }
 
 fn reason_to_stop((usage, folder): (DiskUsage, PathBuf), limit: u64) -> Option<String> {
-    let DiskUsage { space_percent: percent, inodes_percent, is_read_only } = usage;
+    let DiskUsage { space, inodes_percent, is_read_only } = usage;
+    let percent = space.used_percent();
     if percent >= limit {
         return Some(ManagerError::DiskNearlyFull { folder, percent, limit }.to_string());
     }

@@ -63,6 +63,7 @@ impl MirrorBackup<'_> {
             Err(ManagerError::Git(error @ GitError::Bundle { .. })) => error.to_string(),
             Err(error) => return Err(error),
             Ok(()) => {
+                self.inner.mirrors.note(self.id, |notes| notes.reserved_bytes = 0);
                 // The retired mirror in cold storage may have removed text, which the archive lacks.
                 if stored.is_none() && self.inner.cluster.is_some() {
                     marks::set_needs_full_bundle(&self.inner.config.mirror_path(self.id))?;

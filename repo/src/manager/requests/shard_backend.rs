@@ -90,6 +90,10 @@ impl ShardBackend for Inner {
         blocking::run("open-restoring", open).await
     }
 
+    async fn reserve_space(&self, held: &ShardHandle, bytes: u64) -> Result<(), ManagerError> {
+        mirrors::reserve_space(self, held, bytes).await
+    }
+
     async fn replace(&self, shard: u32, exchange: Exchange) -> Result<(), ManagerError> {
         let index = self.index.clone();
         blocking::run("open-copy", move || index.replace_shard(shard, exchange).map(drop)).await

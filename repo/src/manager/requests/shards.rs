@@ -78,6 +78,17 @@ impl RepoManager {
         tokio::spawn(work).await.map_err(|error| ManagerError::Internal(error.to_string()))?
     }
 
+    /// Like [`Self::replicate_shard`], for a shard that no node serves; see [`shards::stand_in`].
+    #[doc(hidden)]
+    pub async fn stand_in(&self, shard: u32, epoch: u64) -> Result<(), ManagerError> {
+        self.check_running()?;
+        let cluster = self.cluster()?;
+        let inner = self.inner.clone();
+        let quiet: ColdProgress = Arc::new(|_, _| {});
+        let work = async move { shards::stand_in(&*inner, &cluster, (shard, epoch), quiet).await };
+        tokio::spawn(work).await.map_err(|error| ManagerError::Internal(error.to_string()))?
+    }
+
     /// Returns the copy of a shard that searches may use, even while this node takes the shard over.
     #[inline]
     pub fn searched_copy(&self, shard: u32) -> Option<SearchedCopy> {

@@ -85,6 +85,8 @@ pub(crate) struct Notes {
     pub(crate) unchecked_uploads: usize,
     pub(crate) has_requested_fetch: bool,
     pub(crate) verify_after: Option<Instant>,
+    /// Disk space that a stand-in has reserved for the mirror's download.
+    pub(crate) reserved_bytes: u64,
 }
 
 /// Position in the queue. Urgent passes come first.
@@ -265,6 +267,10 @@ impl MirrorQueue {
 
     pub(crate) fn note(&self, id: RepositoryId, change: impl FnOnce(&mut Notes)) {
         change(&mut self.entries.lock().all.entry(id).or_default().notes);
+    }
+
+    pub(crate) fn reserved_bytes(&self) -> u64 {
+        self.entries.lock().all.values().map(|entry| entry.notes.reserved_bytes).sum()
     }
 
     /// Returns whether an exchange is requested or running, and whether the last pass has failed.

@@ -48,7 +48,7 @@ impl Ownership {
         let Some(cluster) = &self.cluster else { return Ok(self.catalog.clone()) };
         let shard = self.index.number_of(id);
         match cluster.held(shard) {
-            Some(held) if !held.is_replica() => {
+            Some(held) if !held.is_replica() && !held.is_stand_in => {
                 Ok(self.catalog.under(Fence { shard, epoch: held.epoch }))
             }
             _ => Err(IndexError::NotHeld { shard }.into()),
