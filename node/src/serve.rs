@@ -259,6 +259,7 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
     let (cluster, calls) = match opening {
         Some(opening) => {
             let opening = opening.with_restart_grace(config.restart_grace_seconds);
+            let opening = opening.with_machine(config.cluster_machine.0.clone());
             let joined =
                 opening.join(&config, ports.address, Arc::clone(&manager), cluster_metrics);
             tokio::select! {

@@ -295,7 +295,7 @@ impl Reconciler {
     fn is_pointless_hand_over(&self, map: &ShardMap, shard: ShardId, step: Step) -> bool {
         let Step::HandOver(epoch) = step else { return false };
         let is_owned = map.shard(shard).is_some_and(|entry| entry.epoch == epoch);
-        !is_owned || !self.is_useful(map, shard, step)
+        !is_owned || !self.is_useful(map, shard, step) || *self.mode.borrow() == Mode::Close
     }
 
     fn step(

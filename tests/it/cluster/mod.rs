@@ -12,6 +12,7 @@ mod hindered_starts;
 mod idle;
 mod impaired;
 mod import;
+mod machines;
 mod majority;
 mod operations;
 mod outage;

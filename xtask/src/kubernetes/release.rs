@@ -98,7 +98,11 @@ impl Release {
             let states =
                 status["nodes"].as_array().into_iter().flatten().map(|node| &node["state"]);
             let alive = states.filter(|state| *state == "alive").count();
-            match alive == nodes && status["status"] == "green" {
+            // Pods may have to share a machine, which keeps the status yellow.
+            let names_machine =
+                |reason: &Value| reason.as_str().is_some_and(|text| text.starts_with("machine "));
+            let reasons = status["reasons"].as_array();
+            match alive == nodes && reasons.is_some_and(|all| all.iter().all(names_machine)) {
                 true => Ok(()),
                 false => bail!("{alive} of {nodes} nodes are alive: {output}"),
             }

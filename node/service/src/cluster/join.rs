@@ -100,7 +100,8 @@ impl Opening {
             heartbeat_timeout,
             grace: GOSSIP_GRACE.max(heartbeat_timeout * 3),
         };
-        let report = holdings(&manager);
+        let mut report = holdings(&manager);
+        report.machine.clone_from(&self.machine);
         let (consensus, membership) =
             self.take_part(config, gossip_config, &mut facts, &report, &peers).await?;
         let adapter: Arc<dyn MembershipApi> =
@@ -160,6 +161,7 @@ impl Opening {
             saved_map_error,
             grpc,
             constant_facts: facts,
+            machine: self.machine,
             draining: false.into(),
             manager,
             consensus,
@@ -395,6 +397,7 @@ impl Cluster {
             holdings.stand_ins = stand_ins;
             holdings.may_stand_in = holdings.can_write && self.may_stand_in();
             self.checks.report(&mut holdings);
+            holdings.machine.clone_from(&self.machine);
             holdings.has_hung_disk = self.has_hung_disk();
             let oldest_upload = held.iter().filter_map(|held| held.upload_waits_ms).max();
             *self.oldest_upload.lock() = Duration::from_millis(oldest_upload.unwrap_or(0));

@@ -1,6 +1,7 @@
 //! What a node does and says while the Raft group lacks its majority. Reads then continue on stand-ins, which the
 //! supervisor chooses among the nodes that gossip [`Cluster::may_stand_in`].
 
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 use super::{Cluster, registry, witnesses};
@@ -17,15 +18,21 @@ impl Cluster {
         }
     }
 
-    /// Returns how many of the newest committed voters run, and their number. A change of the voters that is under way
-    /// still needs the old ones.
-    pub(super) fn running_voters(&self) -> Option<(usize, usize)> {
+    /// Returns the Raft ids of the newest committed voters, since a change that is under way still needs the old ones.
+    pub(super) fn committed_voters(&self) -> Option<BTreeSet<u64>> {
         let (peers, own) = (self.peers(), self.known_voters());
-        let running = || peers.values().filter(|peer| !peer.gone());
-        let known = running().filter_map(|peer| peer.facts.voters.as_ref()).chain(&own);
-        let voters =
-            &known.filter(|voters| !voters.ids.is_empty()).max_by_key(|voters| voters.since)?.ids;
-        let runs = |id: &&u64| running().any(|peer| peer.facts.raft_id == **id);
+        let running = peers.values().filter(|peer| !peer.gone());
+        let known = running.filter_map(|peer| peer.facts.voters.as_ref()).chain(&own);
+        let newest =
+            known.filter(|voters| !voters.ids.is_empty()).max_by_key(|voters| voters.since);
+        newest.map(|voters| voters.ids.clone())
+    }
+
+    /// Returns how many of these voters run, and their number.
+    pub(super) fn running_voters(&self) -> Option<(usize, usize)> {
+        let (voters, peers) = (self.committed_voters()?, self.peers());
+        let runs =
+            |id: &&u64| peers.values().any(|peer| !peer.gone() && peer.facts.raft_id == **id);
         Some((voters.iter().filter(runs).count(), voters.len()))
     }
 

@@ -114,6 +114,7 @@ pub struct Opening {
     tls: Option<PeerTls>,
     listener: TcpListener,
     restart_grace: Option<Duration>,
+    machine: Option<String>,
     pub cold: Arc<ColdStorage>,
 }
 
@@ -150,7 +151,23 @@ impl Opening {
         let listener = TcpListener::bind(listen)
             .await
             .map_err(|source| StartError::Listen { address: listen, source })?;
-        Ok(Self { folder, claimed, name, keys, tls, listener, restart_grace: None, cold })
+        Ok(Self {
+            folder,
+            claimed,
+            name,
+            keys,
+            tls,
+            listener,
+            restart_grace: None,
+            machine: None,
+            cold,
+        })
+    }
+
+    /// Applies `cluster.machine`.
+    #[doc(hidden)]
+    pub fn with_machine(self, machine: Option<String>) -> Self {
+        Self { machine, ..self }
     }
 
     /// Applies `cluster.restart_grace_seconds`.
@@ -180,6 +197,7 @@ pub struct Cluster {
     saved_map_error: Option<String>,
     grpc: SocketAddr,
     constant_facts: Facts,
+    machine: Option<String>,
     draining: AtomicBool,
     manager: Arc<RepoManager>,
     consensus: Arc<Consensus>,

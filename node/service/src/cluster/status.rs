@@ -1,6 +1,7 @@
 //! The status of the cluster as this node sees it, computed without calls to other nodes.
 
 mod copies;
+mod machines;
 mod outside;
 mod reasons;
 mod rollout;
@@ -83,6 +84,7 @@ impl Cluster {
     pub fn measure(&self) {
         self.metrics.set(&self.gauges());
         self.measure_health();
+        self.measure_machines();
         self.metrics.set_search_fetches(self.cold.fetched_for_searches());
         self.metrics.set_missing_copies(self.view().missing_copies().len());
     }

@@ -33,7 +33,7 @@ impl Cluster {
     }
 
     fn critical_machines(&self, view: &StatusInputs) -> Vec<CriticalMachine> {
-        let voters = self.committed_voters(view).unwrap_or_default();
+        let voters = self.committed_voters().unwrap_or_default();
         let votes = |name: &NodeName| {
             view.peers.get(name).is_some_and(|peer| voters.contains(&peer.facts.raft_id))
         };

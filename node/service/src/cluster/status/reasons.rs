@@ -77,6 +77,7 @@ impl Cluster {
         }
         summary.copy_warnings.iter().cloned().for_each(&mut yellow);
         self.raft_warnings(view, nodes, raft).into_iter().for_each(&mut yellow);
+        self.machine_warnings(view).into_iter().for_each(&mut yellow);
         hung_disk_warning(view, &impaired).into_iter().for_each(&mut yellow);
         let used = |node: &Node| match node.state.as_str() {
             "dead" | "left" => 0,

@@ -1,7 +1,5 @@
 //! Whether the Raft group would survive the loss of one more node.
 
-use std::collections::BTreeSet;
-
 use aeterna_cluster::supervisor::rules::wanted_voters;
 use aeterna_node_api::cluster::{ClusterStatus, Node};
 
@@ -9,18 +7,8 @@ use super::StatusInputs;
 use crate::cluster::Cluster;
 
 impl Cluster {
-    /// Returns the Raft ids of the newest committed voters, since a change that is under way still needs the old ones.
-    pub(super) fn committed_voters(&self, view: &StatusInputs) -> Option<BTreeSet<u64>> {
-        let running = view.peers.values().filter(|peer| !peer.gone());
-        let own = self.known_voters();
-        let known = running.filter_map(|peer| peer.facts.voters.as_ref()).chain(&own);
-        known.max_by_key(|voters| voters.since).map(|voters| voters.ids.clone())
-    }
-
     pub(super) fn vote_warning(&self, view: &StatusInputs, nodes: &[Node]) -> Option<String> {
-        let running = || view.peers.values().filter(|peer| !peer.gone());
-        let voters = self.committed_voters(view)?;
-        let runs = |id: &&u64| running().any(|peer| peer.facts.raft_id == **id);
+        let (running, voters) = self.running_voters()?;
         let staying = view
             .map
             .members()
@@ -29,7 +17,7 @@ impl Cluster {
         let absent =
             nodes.iter().filter(|node| node.voter && matches!(&*node.state, "dead" | "left"));
         let absent = Vec::from_iter(absent.map(|node| node.name.as_str()));
-        warning(voters.iter().filter(runs).count(), voters.len(), staying.count(), &absent)
+        warning(running, voters, staying.count(), &absent)
     }
 }
 
