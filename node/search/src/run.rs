@@ -116,6 +116,7 @@ impl Next<'_> {
         let narrowed = shards.is_some().then(|| request.clone().with_shards(shards));
         let request = narrowed.as_ref().unwrap_or(request);
         let node = (cluster, &state.access, &state.pages);
-        Ok(gather::find(node, &state.routes, caller, request, self.lists, sink)?)
+        let known = (&state.routes, &state.repository_lists);
+        Ok(gather::find(node, known, caller, request, self.lists, sink)?)
     }
 }

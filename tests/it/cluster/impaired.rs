@@ -87,7 +87,10 @@ fn an_owner_without_the_database_and_a_leader_doubts_its_shards() {
     proxy.cut();
     cluster.wait_until("in doubt", || reports("indexStale"));
     proxy.reconnect();
-    cluster.wait_until("confirmed", || reports("shardUnavailable") && !reports("indexStale"));
+    // The shards of the leader are empty, so the doubt was the only gap.
+    cluster.wait_until("confirmed", || {
+        cluster.search(1 - leader, "haystack", "").json()["complete"] == true
+    });
 }
 
 #[test]

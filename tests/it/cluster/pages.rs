@@ -5,6 +5,7 @@ use std::time::Instant;
 
 use serde_json::{Value, json};
 
+use super::empty_shards::add_apart;
 use super::{NEVER_DEAD, PATIENCE, PATIENT_PEERS, give, repositories};
 use crate::harness::{
     Cluster, Git, Request, back_off, comparable_answer, escape, wait_until_whole,
@@ -133,6 +134,7 @@ fn a_search_of_named_repositories_needs_only_their_holders() {
     if cluster.owner_of(0, "owner/repository0") != 0 {
         give(&cluster, 0, "owner/repository0", 0);
     }
+    let _origins = add_apart(&cluster, "repository0-", "owner/repository0", 1);
     let saved = cluster.cli(0, &["set", "save", "mine", "owner/repository0", "owner/gone"]);
     assert_eq!(saved.code, 0, "{saved:?}");
     let search = |cluster: &Cluster, query: &str| cluster.search(0, query, "&facets=true").json();
@@ -141,7 +143,13 @@ fn a_search_of_named_repositories_needs_only_their_holders() {
         let answer = search(&cluster, history);
         answer["complete"] == true && answer["results"] != json!([])
     });
+    let broken =
+        |cluster: &Cluster| cluster.metric(0, "code_search_search_parts_total{outcome=\"broken\"}");
+    let before = broken(&cluster);
     cluster.kill(1);
+    cluster.search(0, "repo:owner/repository0 needle", "&mode=exact");
+    let is_spared = broken(&cluster) == before;
+    assert!(is_spared || cluster.log(0).contains(SLOW_LOOKUP), "the other node was asked");
 
     let outcome = |answer: Value| {
         (

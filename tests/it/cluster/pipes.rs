@@ -1,5 +1,6 @@
 //! Tests of pipes that are read while nodes fail.
 
+use super::empty_shards::add_in;
 use super::{NEVER_DEAD, PATIENT_PEERS};
 use crate::forges::succeeded;
 use crate::harness::Cluster;
@@ -18,6 +19,11 @@ fn a_pipe_survives_a_killed_node_and_fails_if_it_lacks_a_shard() {
     cluster.settled(0, 3);
     let gits = [repository("one"), repository("two")];
     gits.iter().for_each(|git| cluster.add_whole(0, &git.url()));
+    // Without the other nodes, the first one must lack a repository.
+    cluster.copied(12);
+    let _origins = add_in(&cluster, "filler", |shard| {
+        shard["owner"] != "node-1" && !shard["replicas"].to_string().contains("node-1")
+    });
     let before = cluster.cli(0, &["search", "needle"]);
     assert_eq!((before.code, lines(&before).len()), (0, 2 * FILES), "{}", before.stderr);
 

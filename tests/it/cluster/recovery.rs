@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use aeterna_testkit::cluster::storage_settings;
 use serde_json::Value;
 
-use super::{SOON, found, repositories};
+use super::{SOON, found, give, repositories};
 use crate::harness::{Cluster, Ran, run};
 
 const QUERY: &str = "haystack count:all";
@@ -73,6 +73,9 @@ fn one_survivor_of_three_voters_recovers_the_cluster() {
     cluster.start_again(other);
     cluster.settled(other, 3);
     cluster.settled(survivor, 3);
+    if cluster.owner_of(survivor, "owner/repository0") == survivor {
+        give(&cluster, survivor, "owner/repository0", leader);
+    }
 
     // Two of three voters are lost. Searches continue, and all changes of the shard map stop.
     cluster.kill(leader);

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use super::empty_shards::add_apart;
 use super::{PATIENT_PEERS, SOON, found, give, repositories};
 use crate::harness::{Cluster, ExtraNode, Request, comparable_answer, run};
 
@@ -146,6 +147,7 @@ fn a_node_that_does_not_vote_is_ready_before_the_others_are_there() {
         give(&cluster, 0, "owner/repository0", alone);
         0
     });
+    let _origins = add_apart(&cluster, "filler", &format!("owner/repository{own}"), voter);
     let kept = cluster.data(alone).join("cluster/shard-map");
     cluster.wait_until("kept", || {
         let version = cluster.status(alone)["mapVersion"].clone();

@@ -221,6 +221,7 @@ impl Gathering<'_> {
     /// Ends a call whose part is complete.
     pub(super) fn answered(&mut self, source: usize) {
         self.cluster.metrics().part("answered");
+        self.has_answer = true;
         self.calls[source].parts = None;
     }
 
@@ -243,11 +244,8 @@ impl Gathering<'_> {
         let assignment = &mut self.plan.assignments[source];
         assignment.shards.retain(|shard, _| !shards.contains(shard));
         away.retain(|away| left.contains(&away.shard));
-        if self.request.require_complete && !away.is_empty() {
-            return Err(SearchFailure::Incomplete(unserved_warnings(&away)).into());
-        }
-        self.away.extend(away);
-        Ok(())
+        self.plan.cursor.missing.extend(away.iter().map(|away| away.shard));
+        unserved_warnings(&away).into_iter().try_for_each(|gap| self.miss(gap))
     }
 
     fn failed(&mut self, source: usize, failed: NodeFailure) -> Result<(), GatherFailure> {
@@ -295,17 +293,16 @@ impl Gathering<'_> {
             }
             // The error already lists what is missing.
             NodeFailure::Refused(error) if error.is_incomplete() => return Err(error),
-            _ if self.request.require_complete => {
-                return Err(SearchFailure::Incomplete(vec![skipped]).into());
-            }
             _ => {}
         }
         tracing::warn!(%node, shards = left.len(), "{}", skipped.message);
-        if left.len() == shards.len() {
-            self.gather.fail(source, skipped);
-        } else {
+        if left.len() < shards.len() {
             self.plan.cursor.missing.extend(left);
-            self.gather.miss(skipped);
+            return self.miss(skipped);
+        }
+        match self.confirm(skipped)? {
+            Some(gap) => self.gather.fail(source, gap),
+            None => _ = self.gather.leave_out(source),
         }
         Ok(())
     }

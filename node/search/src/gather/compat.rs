@@ -16,6 +16,7 @@ use aeterna_node_service::access::Access;
 use aeterna_node_service::cluster::Cluster;
 use aeterna_node_service::cluster::metrics::PartRunning;
 use aeterna_proto::SearchPart;
+use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::timeout;
 
@@ -23,6 +24,7 @@ use super::part::{AdmittedPart, CancelOnDrop, KEEPALIVE_INTERVAL};
 use super::wire::encode_message;
 use super::{Begin, GatherFailure, NodeFailure, NodeMessage, PartStream, ShardEpochs};
 use crate::first_pages::FirstPages;
+use crate::missing::RepositoryLists;
 use crate::parsed::ParsedRequest;
 use crate::sink::Sink;
 
@@ -251,5 +253,6 @@ pub fn search(
     sink: &mut dyn Sink,
 ) -> Result<SearchResponse, GatherError> {
     let (routes, caller) = (super::Routes::default(), Actor::from(caller));
-    Ok(super::find(node, &routes, &caller, &request.to_request(), None, sink)?.into())
+    let lists = RepositoryLists::new(Handle::current());
+    Ok(super::find(node, (&routes, &lists), &caller, &request.to_request(), None, sink)?.into())
 }

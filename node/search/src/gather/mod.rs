@@ -3,7 +3,8 @@
 //!
 //! Nodes send keepalives while they search. If a node falls silent, other holders of its shards are
 //! asked, even if some of its results were already returned. If there are no other holders, the
-//! response names the missing shards and is otherwise complete.
+//! response names the missing shards and is otherwise complete. Shards without a repository that the search
+//! selects are not missed: `Gathering::confirm` decides that for all kinds of searches.
 
 mod calls;
 mod compat;
@@ -22,6 +23,7 @@ mod serve;
 mod shards;
 mod wire;
 
+use std::collections::HashSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -56,12 +58,13 @@ pub(crate) use self::releases::{has_earlier_release, lacks_submodules};
 pub(crate) use self::scope::{NameLookups, shards_of};
 #[doc(hidden)]
 pub use self::serve::PartService;
-use self::shards::{UnservedShard, unserved_warnings};
+use self::shards::UnservedShard;
 pub use self::wire::{
     AFTER_METADATA, COUNT_METADATA, LINE_BYTES_METADATA, LINES_METADATA, RANGES_METADATA,
     WITHOUT_ACCESS, refusal_status,
 };
 use crate::first_pages::FirstPages;
+use crate::missing::RepositoryLists;
 use crate::sink::Sink;
 
 const BATCH: usize = 64;
@@ -148,7 +151,7 @@ impl NodeFailure {
 /// When the query or the cursor is invalid, or when the response must be complete and is not.
 pub(crate) fn find(
     (cluster, access, pages): (&Arc<Cluster>, &Arc<Access>, &Arc<FirstPages>),
-    routes: &Routes,
+    (routes, repositories): (&Routes, &RepositoryLists),
     caller: &Actor,
     request: &Request,
     lists: Option<&ShardLists>,
@@ -160,16 +163,13 @@ pub(crate) fn find(
     let holders = routes.holders(cluster);
     let mut plan = Plan::for_request(cluster, &holders, request)?;
     plan.assignments = long_lists::split(cluster, lists, plan.assignments);
-    if request.require_complete && !plan.skipped.is_empty() {
-        return Err(SearchFailure::Incomplete(plan.skipped).into());
-    }
-    shed(cluster, &plan, request.caller)?;
-    cluster.metrics().scattered(plan.assignments.len());
+    let unavailable = std::mem::take(&mut plan.skipped);
     let (page, parsed) = (request.results_per_page()?, request.query());
     let begins: Vec<_> = plan.assignments.iter().map(|assignment| assignment.begin).collect();
     let mut gathering = Gathering {
         access,
         pages,
+        repositories,
         caller,
         runtime,
         until: started + request.limits.deadline + DEADLINE_SLACK,
@@ -181,7 +181,8 @@ pub(crate) fn find(
         gather: Gatherer::new(&begins, page),
         page,
         calls: Vec::new(),
-        away: Vec::new(),
+        harmless: Vec::new(),
+        has_answer: false,
         reported_map_version: 0,
         progress: None,
         last: None,
@@ -195,6 +196,9 @@ pub(crate) fn find(
         held_back: Vec::new(),
         held: request.require_complete.then(Held::default),
     };
+    unavailable.into_iter().try_for_each(|gap| gathering.miss(gap))?;
+    shed(cluster, &gathering.plan, request.caller)?;
+    cluster.metrics().scattered(gathering.plan.assignments.len());
     gathering.gather.pass_over(gathering.plan.cursor.repeats.clone());
     gathering.gather.pass_over_united(gathering.plan.cursor.united);
     gathering.start();
@@ -203,13 +207,13 @@ pub(crate) fn find(
     if request.cancel.is_cancelled() {
         return Err(SearchFailure::Cancelled.into());
     }
-    let Gathering { mut gather, mut plan, held_back, away, .. } = gathering;
-    plan.cursor.missing.extend(away.iter().map(|away| away.shard));
-    for skipped in plan.skipped.iter().cloned().chain(unserved_warnings(&away)) {
-        gather.miss(skipped);
+    if let Some(gap) = unaccounted(cluster, &mut gathering.plan) {
+        gathering.miss(gap)?;
     }
-    if let Some(skipped) = unaccounted(cluster, &mut plan) {
-        gather.miss(skipped);
+    let Gathering { mut gather, mut plan, held_back, harmless, has_answer, .. } = gathering;
+    // Only a node that runs the query reports its unknown revisions and its alerts.
+    if !has_answer {
+        harmless.into_iter().for_each(|gap| gather.miss(gap));
     }
     let gathered = gather.finish(started.elapsed());
     let mut response = gathered.response;
@@ -265,6 +269,7 @@ fn shed(cluster: &Arc<Cluster>, plan: &Plan, caller: u64) -> Result<(), GatherFa
 struct Gathering<'a> {
     access: &'a Arc<Access>,
     pages: &'a Arc<FirstPages>,
+    repositories: &'a RepositoryLists,
     caller: &'a Actor,
     runtime: Handle,
     until: Instant,
@@ -278,8 +283,10 @@ struct Gathering<'a> {
     page: usize,
     /// The calls in progress, in the order of `plan.assignments`.
     calls: Vec<Call>,
-    /// Shards that no queried node serves.
-    away: Vec<UnservedShard>,
+    /// Gaps whose shards have no repository that the search selects.
+    harmless: Vec<Gap>,
+    /// Whether some node has finished its part.
+    has_answer: bool,
     /// The newest version of the shard map that a queried node has. Gossip may not show it yet.
     reported_map_version: u64,
     /// Progress of all nodes, until the sink has received it.
@@ -300,6 +307,32 @@ impl Gathering<'_> {
         for place in 0..self.plan.assignments.len() {
             self.start_call(place);
         }
+    }
+
+    /// Returns the gap of shards that no node searches, unless the answer loses nothing without them.
+    ///
+    /// # Errors
+    ///
+    /// When the gap remains, and the answer must be complete.
+    fn confirm(&mut self, gap: Gap) -> Result<Option<Gap>, GatherFailure> {
+        let shards: HashSet<u32> = gap.shards().collect();
+        let node = (self.cluster.manager(), &**self.access);
+        if self.repositories.lacks_nothing(node, self.caller, self.request, &shards) {
+            self.harmless.push(gap);
+            return Ok(None);
+        }
+        match self.request.require_complete {
+            true => Err(SearchFailure::Incomplete(vec![gap]).into()),
+            false => Ok(Some(gap)),
+        }
+    }
+
+    /// Adds a gap to the answer if it is [confirmed](Self::confirm).
+    fn miss(&mut self, gap: Gap) -> Result<(), GatherFailure> {
+        if let Some(gap) = self.confirm(gap)? {
+            self.gather.miss(gap);
+        }
+        Ok(())
     }
 
     /// Sends results in rank order until the page is full or none is left.

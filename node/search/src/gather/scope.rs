@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, HashSet};
 use std::time::{Duration, Instant};
 
 use aeterna_access::Actor;
+use aeterna_index::RepositoryId;
 use aeterna_node_request::search::Request;
 use aeterna_query::{About, Query};
 use aeterna_repo::catalog::{Record, without_waiting};
@@ -62,12 +63,16 @@ pub(crate) fn shards_of(
         }
     }
     let parts = records.iter().flat_map(|one| std::iter::once(&one.repository).chain(&one.others));
-    // The holder of the repository that a listing has reached reports if it was removed.
-    let reached = request.file_order().and_then(|position| position.repository());
-    let mounted = request.mounts().iter().flat_map(|mount| &mount.parts).copied();
-    let ids = parts.map(|part| part.id).chain(reached).chain(mounted);
+    let ids = parts.map(|part| part.id).chain(referenced_ids(request));
     let shards: BTreeSet<u32> = ids.map(|id| state.manager.index().number_of(id)).collect();
     Some(shards.into_iter().collect())
+}
+
+/// Returns the repositories whose holders a search needs although its query may not select them.
+pub(crate) fn referenced_ids(request: &Request) -> impl Iterator<Item = RepositoryId> {
+    // The holder of the repository that a listing has reached reports if it was removed.
+    let reached = request.file_order().and_then(|position| position.repository());
+    request.mounts().iter().flat_map(|mount| &mount.parts).copied().chain(reached)
 }
 
 fn has_all(records: &[Record], names: &[String]) -> bool {
