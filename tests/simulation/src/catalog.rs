@@ -91,12 +91,21 @@ impl Catalog {
         }
     }
 
+    async fn change(
+        &self,
+        fence: Fence,
+        work: impl FnOnce(&mut Tables) -> Result<(), CatalogError> + Send + 'static,
+    ) -> Result<(), CatalogError> {
+        self.checker.check_write((self.node, fence.shard), "the catalog");
+        self.call(work).await
+    }
+
     /// Raises the epoch under which a shard can be changed.
     ///
     /// # Errors
     /// [`CatalogError::Fenced`] if the shard already has a later epoch.
     pub async fn raise_epoch(&self, fence: Fence) -> Result<(), CatalogError> {
-        self.call(move |tables| {
+        self.change(fence, move |tables| {
             let known = tables.epochs.entry(fence.shard).or_default();
             if *known > fence.epoch {
                 return Err(CatalogError::Fenced);
@@ -111,6 +120,10 @@ impl Catalog {
         self.call(|_| Ok(())).await.is_ok()
     }
 
+    pub async fn epochs(&self) -> Result<BTreeMap<u32, u64>, CatalogError> {
+        self.call(|tables| Ok(tables.epochs.clone())).await
+    }
+
     /// Returns the queued documents of a shard at once, for checks.
     pub fn planned(&self, shard: u32) -> BTreeSet<Document> {
         self.database.rows(shard).planned
@@ -122,7 +135,7 @@ impl Catalog {
 
     /// Adds a document and queues it for indexing. Has no effect if the document already exists.
     pub async fn add(&self, fence: Fence, document: Document) -> Result<(), CatalogError> {
-        self.call(move |tables| {
+        self.change(fence, move |tables| {
             tables.check(fence)?;
             let rows = tables.shards.entry(fence.shard).or_default();
             if rows.added.insert(document) {
@@ -134,7 +147,7 @@ impl Catalog {
     }
 
     pub async fn plan(&self, fence: Fence, document: Document) -> Result<(), CatalogError> {
-        self.call(move |tables| {
+        self.change(fence, move |tables| {
             tables.check(fence)?;
             tables.shards.entry(fence.shard).or_default().planned.insert(document);
             Ok(())
@@ -144,7 +157,7 @@ impl Catalog {
 
     pub async fn indexed(&self, fence: Fence, document: Document) -> Result<(), CatalogError> {
         let checker = Arc::clone(&self.checker);
-        self.call(move |tables| {
+        self.change(fence, move |tables| {
             tables.check(fence)?;
             let rows = tables.shards.entry(fence.shard).or_default();
             rows.planned.remove(&document);

@@ -50,6 +50,8 @@ struct History {
     /// For each shard, the documents of every upload that has begun.
     contents: BTreeMap<u32, BTreeSet<BTreeSet<Document>>>,
     acknowledged: BTreeMap<u32, BTreeSet<Document>>,
+    /// Each node and shard with a stand-in, until that node begins to take the shard over.
+    stand_ins: BTreeSet<(usize, u32)>,
 }
 
 #[derive(Default)]
@@ -117,6 +119,24 @@ impl Checker {
         let other = *state.servers.entry((shard, epoch)).or_insert(node);
         if other != node {
             state.fail(format!("nodes {other} and {node} serve shard {shard} under epoch {epoch}"));
+        }
+    }
+
+    pub fn stands_in(&self, node: usize, shard: u32) {
+        let mut state = self.0.lock();
+        state.log(&format!("node {node} stands in for shard {shard}"));
+        state.stand_ins.insert((node, shard));
+    }
+
+    pub fn takes_over(&self, node: usize, shard: u32) {
+        self.0.lock().stand_ins.remove(&(node, shard));
+    }
+
+    /// Checks a request that would change a shard in the catalog or in cold storage, even if it is refused.
+    pub fn check_write(&self, (node, shard): (usize, u32), target: &str) {
+        let mut state = self.0.lock();
+        if state.stand_ins.contains(&(node, shard)) {
+            state.fail(format!("node {node} stands in for shard {shard}, and writes to {target}"));
         }
     }
 
@@ -455,6 +475,18 @@ mod tests {
         assert_eq!(checker.failure(), None);
         checker.serves(1, OLD);
         assert_failure(&checker, "nodes 0 and 1 serve shard 0 under epoch 1");
+    }
+
+    #[test]
+    fn a_write_of_a_stand_in_is_found() {
+        let checker = Checker::default();
+        (0..2).for_each(|node| checker.stands_in(node, 0));
+        checker.takes_over(0, 0);
+        checker.check_write((0, 0), "the catalog");
+        checker.check_write((1, 1), "the catalog");
+        assert_eq!(checker.failure(), None);
+        checker.check_write((1, 0), "the catalog");
+        assert_failure(&checker, "node 1 stands in for shard 0, and writes");
     }
 
     #[test]

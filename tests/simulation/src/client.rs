@@ -241,6 +241,13 @@ impl Clients {
         }
     }
 
+    pub async fn read_until_answered(&self, through: usize, shard: u32, may_be_incomplete: bool) {
+        let is_enough = |found: ShardResponse| found.is_complete || may_be_incomplete;
+        while !self.read(through, shard, false).await.is_some_and(is_enough) {
+            sleep(RETRY).await;
+        }
+    }
+
     async fn read_acknowledged(&self, through: usize, shard: u32, hedges: bool) -> Option<String> {
         let Some(found) = self.read(through, shard, hedges).await else {
             return Some(format!("shard {shard} cannot be read through node {through}"));

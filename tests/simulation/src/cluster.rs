@@ -1,6 +1,7 @@
 //! Simulates one cluster with its clients and faults, as determined by a seed.
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::sync::{Arc, Once};
 use std::time::Duration;
 
@@ -234,7 +235,12 @@ impl Cluster {
             election,
             packets: machine.link.listen(),
             link: Arc::clone(&machine.link),
-            store: Store::new(number, Arc::clone(&self.bucket), Arc::clone(&self.store)),
+            store: Store::new(
+                number,
+                Arc::clone(&self.bucket),
+                Arc::clone(&self.store),
+                Arc::clone(&self.checker),
+            ),
             catalog: Catalog::new(
                 number,
                 Arc::clone(&self.tables),
@@ -398,6 +404,34 @@ impl Cluster {
         left
     }
 
+    /// Returns the shards with indexed documents that cold storage lacks.
+    pub fn not_uploaded(&self) -> BTreeSet<u32> {
+        let is_ahead = |shard: &u32| {
+            !self.tables.rows(*shard).indexed.is_subset(&self.checker.uploads_of(*shard, u64::MAX))
+        };
+        (0..self.size.shards).filter(is_ahead).collect()
+    }
+
+    /// Starts [`Clients::read_until_answered`] for every running node and shard. The result has the pairs that are left.
+    pub fn read_through_survivors(
+        &self,
+        may_be_incomplete: &BTreeSet<u32>,
+    ) -> Arc<Mutex<BTreeSet<(usize, u32)>>> {
+        let unread = shared(BTreeSet::new());
+        for (node, _) in self.running_nodes() {
+            for shard in 0..self.size.shards {
+                unread.lock().insert((node, shard));
+                let (clients, unread) = (Arc::clone(&self.clients), Arc::clone(&unread));
+                let may_be_incomplete = may_be_incomplete.contains(&shard);
+                self.client_clock.spawn(async move {
+                    clients.read_until_answered(node, shard, may_be_incomplete).await;
+                    unread.lock().remove(&(node, shard));
+                });
+            }
+        }
+        unread
+    }
+
     pub fn cut_database(&self, is_cut: bool) {
         (0..self.slots.len()).for_each(|node| self.database.set_cut(node, is_cut));
     }
@@ -413,6 +447,11 @@ impl Cluster {
         }
         if self.clients.are_busy() {
             return Some("clients wait for answers".to_owned());
+        }
+        for (number, process) in &processes {
+            if let Some(shard) = process.supervisor.stand_ins().pop_first() {
+                return Some(format!("node {number} still stands in for shard {shard}"));
+            }
         }
         let maps: Vec<_> = processes.iter().map(|(_, process)| process.router.map()).collect();
         let versions: Vec<u64> = maps.iter().map(|map| map.version()).collect();

@@ -317,8 +317,13 @@ impl Host {
                 index.is_on_disk() && self.indexes.checker.is_recent(fence, index.documents())
             })
         };
+        let copies = self.shards.current_copies();
+        let is_incomplete =
+            |shard: &u32| !copies.contains(shard) && self.shards.searched_copy(*shard).is_some();
+        let incomplete_copies = (0..self.count).filter(is_incomplete).collect();
         DiskReport {
-            copies: self.shards.current_copies(),
+            copies,
+            incomplete_copies,
             on_disk: self.on_disk(),
             can_write: self.indexes.can_write(),
             reaches_database: self.failed_probes.load(Ordering::Relaxed) < PROBES,
@@ -472,6 +477,7 @@ impl Drop for InFlight<'_> {
 #[async_trait]
 impl LocalShards for Host {
     async fn activate(&self, shard: u32, epoch: u64) -> Result<Activated, ManagerError> {
+        self.indexes.checker.takes_over(self.indexes.node, shard);
         let quiet = Arc::new(|_, _| {});
         let activated = shards::activate(&*self.indexes, &self.shards, (shard, epoch), quiet).await;
         activated.inspect_err(|error| {
@@ -482,6 +488,16 @@ impl LocalShards for Host {
     async fn replicate(&self, shard: u32, epoch: u64) -> Result<(), ManagerError> {
         let quiet = Arc::new(|_, _| {});
         shards::replicate(&*self.indexes, &self.shards, (shard, epoch), quiet).await
+    }
+
+    async fn stand_in(&self, shard: u32, epoch: u64) -> Result<(), ManagerError> {
+        self.indexes.checker.stands_in(self.indexes.node, shard);
+        let quiet = Arc::new(|_, _| {});
+        shards::stand_in(&*self.indexes, &self.shards, (shard, epoch), quiet).await
+    }
+
+    fn interrupt_hand_over(&self, shard: u32) {
+        self.shards.interrupt_hand_over(shard);
     }
 
     async fn hand_over(&self, shard: u32) -> Result<(), ManagerError> {

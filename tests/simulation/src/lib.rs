@@ -15,6 +15,7 @@ mod host;
 mod impairments;
 mod index;
 mod machine;
+mod majority;
 mod membership;
 pub mod mistakes;
 mod network;
@@ -27,7 +28,7 @@ mod scenarios;
 mod shutdown;
 mod store;
 
-pub use run::{Report, run};
+pub use run::{Report, run, run_majority_loss};
 
 #[expect(clippy::expect_used, reason = "the file is a part of this program")]
 pub fn regressions() -> Vec<u64> {

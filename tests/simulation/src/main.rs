@@ -4,7 +4,7 @@ use std::process::ExitCode;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
-use aeterna_simulation::{Report, regressions, run};
+use aeterna_simulation::{Report, regressions, run, run_majority_loss};
 use clap::Parser;
 
 /// Simulates a cluster with clients and faults, deterministically for each seed.
@@ -26,6 +26,9 @@ struct Arguments {
     /// Simulate each seed twice, and compare the logs
     #[arg(long)]
     twice: bool,
+    /// Inject no other fault than the loss of a majority of the voters
+    #[arg(long)]
+    majority_loss: bool,
     /// Inject a known bug, to check that it is found
     #[cfg(feature = "mistakes")]
     #[arg(long, value_name = "NAME")]
@@ -68,6 +71,7 @@ fn main() -> ExitCode {
 
 fn simulate(seed: u64, arguments: &Arguments) -> bool {
     let times = if arguments.twice { 2 } else { 1 };
+    let run = if arguments.majority_loss { run_majority_loss } else { run };
     let reports: anyhow::Result<Vec<Report>> = (0..times).map(|_| run(seed)).collect();
     let reports = match reports {
         Ok(reports) => reports,
@@ -91,7 +95,11 @@ fn simulate(seed: u64, arguments: &Arguments) -> bool {
     }
     if let Some(wrong) = &report.wrong {
         println!("seed {seed}: {wrong}");
-        println!("  to see it again: cargo xtask simulate --from {seed} --seeds 1 --log");
+        let command = match arguments.majority_loss {
+            true => "aeterna-simulation --majority-loss",
+            false => "cargo xtask simulate",
+        };
+        println!("  to see it again: {command} --from {seed} --seeds 1 --log");
     }
     report.wrong.is_none()
 }

@@ -26,6 +26,8 @@ pub struct NodeReport {
     pub raft_id: u64,
     /// The newest committed voters that the node has heard of.
     pub electorate: Option<Electorate>,
+    /// Whether the node leads, and a majority follows it.
+    pub leads: bool,
     pub ready: bool,
     pub draining: bool,
     pub left: bool,
@@ -34,6 +36,10 @@ pub struct NodeReport {
     pub serving: BTreeMap<u32, u64>,
     pub disk: DiskReport,
     pub checks: CheckResults,
+    pub may_stand_in: bool,
+    /// Only those that the node searches already.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stand_ins: Vec<u32>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,6 +67,8 @@ impl CheckResults {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiskReport {
     pub copies: Vec<u32>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub incomplete_copies: Vec<u32>,
     pub on_disk: Vec<u32>,
     pub can_write: bool,
     pub reaches_database: bool,
@@ -70,6 +78,11 @@ pub struct DiskReport {
 }
 
 impl NodeReport {
+    fn has_same_holdings(&self, other: &Self) -> bool {
+        (&self.disk, &self.checks) == (&other.disk, &other.checks)
+            && (self.may_stand_in, &self.stand_ins) == (other.may_stand_in, &other.stand_ins)
+    }
+
     fn holdings(&self) -> Arc<Holdings> {
         let mut disk = aeterna_repo::shards::DiskReport::default();
         disk.copies.extend(&self.disk.copies);
@@ -80,6 +93,9 @@ impl NodeReport {
         holdings.reaches_cold_storage = self.checks.has_store;
         holdings.has_passed_checks = self.checks.has_passed;
         holdings.has_hung_disk = self.checks.has_hung_disk;
+        holdings.incomplete_copies.extend(self.disk.incomplete_copies.iter().copied().map(ShardId));
+        holdings.stand_ins.extend(self.stand_ins.iter().copied().map(ShardId));
+        holdings.may_stand_in = self.may_stand_in;
         Arc::new(holdings)
     }
 }
@@ -206,7 +222,7 @@ impl Peers {
                 let was = (known.facts.generation, known.facts.heartbeat);
                 let is = (facts.generation, facts.heartbeat);
                 if is > was {
-                    if facts.disk != known.facts.disk || facts.checks != known.facts.checks {
+                    if !facts.has_same_holdings(&known.facts) {
                         Arc::make_mut(&mut self.holdings).insert(name.clone(), facts.holdings());
                     }
                     let is_seen = known.is_seen || is.0 == was.0;
@@ -228,5 +244,11 @@ impl MembershipApi for Heartbeats {
 
     fn holdings(&self) -> Arc<HoldingsView> {
         Arc::clone(&self.state.lock().holdings)
+    }
+
+    fn leader_heartbeat_age(&self) -> Option<Duration> {
+        let state = self.state.lock();
+        let leaders = state.known.values().filter(|known| known.facts.leads && !known.facts.left);
+        leaders.map(|known| known.since.elapsed()).min()
     }
 }

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use aeterna_cluster::consensus::{Consensus, ConsensusConfig};
+use aeterna_cluster::consensus::{Consensus, ConsensusConfig, Status};
 use aeterna_cluster::copies::Copies;
-use aeterna_cluster::health::{Checks, Services};
+use aeterna_cluster::health::{Checks, Services, check_interval};
 use aeterna_cluster::name::{NodeName, ShardId};
 use aeterna_cluster::peers::ControlService;
 use aeterna_cluster::router::{Router, Target};
@@ -32,7 +32,7 @@ use crate::catalog::{Catalog, Document};
 use crate::checker::Checker;
 use crate::disk::{Disk, DiskLatency};
 use crate::host::{self, Host};
-use crate::membership::{CheckResults, Heartbeats, INTERVAL, NodeReport};
+use crate::membership::{CheckResults, DiskReport, Heartbeats, INTERVAL, NodeReport};
 use crate::mistakes::{Mistake, is_made};
 use crate::network::{Link, host_name};
 use crate::shutdown::{self, Shutdown, ShutdownPhase};
@@ -44,6 +44,8 @@ pub const PAGE: usize = 2;
 const INDEX_INTERVAL: Duration = Duration::from_millis(300);
 const FORWARD_DEADLINE: Duration = Duration::from_secs(3);
 const PROPOSE_DEADLINE: Duration = Duration::from_secs(6);
+/// A leader has lost its quorum after this many milliseconds without an answer from a majority.
+const QUORUM_LOST: u64 = 5_000;
 /// Delay between attempts at the steps of a node's start.
 const RETRY: Duration = Duration::from_millis(500);
 
@@ -118,6 +120,25 @@ impl RunningNode {
         self.supervisor.impaired().is_empty()
             && map.members().iter().all(is_well)
             && (0..).map(ShardId).zip(map.shards()).all(is_complete)
+    }
+
+    /// Like `node::cluster::facts`.
+    fn leads(&self, status: &Status) -> bool {
+        let has_quorum = status.quorum_ack_millis.is_some_and(|millis| millis < QUORUM_LOST);
+        status.is_leader()
+            && (has_quorum || status.voters.len() == 1)
+            && !(status.removed || self.supervisor.is_replaced() || self.disk.is_hung())
+    }
+
+    /// Like `node::cluster::majority`, but more willing: a node never learns that the others have excluded it, and one
+    /// without a map only has to hear all nodes.
+    fn may_stand_in(&self, status: &Status, disk: &DiskReport, nodes: usize) -> bool {
+        let has_map = self.router.map().version() > 0 || status.is_member();
+        let heard = self.heartbeats.last_peers().values().filter(|peer| peer.alive()).count();
+        disk.can_write
+            && disk.reaches_database
+            && !self.ending.is(ShutdownPhase::Draining)
+            && (has_map || heard == nodes)
     }
 }
 
@@ -248,6 +269,7 @@ pub async fn run(setup: Setup, begun: Arc<Mutex<Option<RunningNode>>>) {
     tokio::spawn(beat(*number, *generation, size.nodes, running.clone(), Arc::clone(&calls)));
     tokio::spawn(shutdown::run(running.clone(), *number, Arc::clone(checker)));
     tokio::spawn(work(Arc::clone(&running.host)));
+    tokio::spawn(track_epochs(Arc::clone(&running.supervisor), setup.catalog.clone()));
     running.host.start();
     if is_made(Mistake::BootstrapFromGossip) {
         tokio::spawn(found_if_first(running.clone()));
@@ -316,22 +338,41 @@ async fn beat(
         ticks.tick().await;
         heartbeat += 1;
         let serving = process.host.serving().into_keys().map(|shard| (shard, 1)).collect();
+        let (status, disk) = (process.consensus.status(), process.host.report());
+        let (leads, may_stand_in) =
+            (process.leads(&status), process.may_stand_in(&status, &disk, nodes));
+        let mut stand_ins = Vec::from_iter(process.supervisor.stand_ins().iter().map(|id| id.0));
+        stand_ins.retain(|id| disk.copies.contains(id) || disk.incomplete_copies.contains(id));
         let message = process.heartbeats.beat(NodeReport {
             generation,
             heartbeat,
             raft_id: process.consensus.raft_id().0,
-            electorate: Some(process.consensus.status().electorate)
-                .filter(|known| known.is_settled),
+            electorate: Some(status.electorate).filter(|known| known.is_settled),
+            leads,
             ready: true,
             draining: process.ending.is(ShutdownPhase::Draining),
             left: process.ending.is(ShutdownPhase::Left),
             map_version: process.router.map().version(),
             serving,
-            disk: process.host.report(),
+            disk,
             checks: CheckResults::of(&process.checks, process.disk.is_hung()),
+            may_stand_in,
+            stand_ins,
         });
         for other in (0..nodes).filter(|other| *other != number) {
             calls.send_heartbeat(other, &message);
+        }
+    }
+}
+
+/// Tells a node without a leader which of its shards have later owners, like `node::cluster::majority`.
+async fn track_epochs(supervisor: Arc<Supervisor>, catalog: Catalog) {
+    loop {
+        sleep(check_interval(HEARTBEAT_TIMEOUT)).await;
+        if supervisor.lacks_leader()
+            && let Ok(epochs) = catalog.epochs().await
+        {
+            supervisor.note_recorded_epochs(Arc::new(epochs));
         }
     }
 }

@@ -14,6 +14,7 @@ use crate::cluster::{Cluster, NORMAL_NETWORK_LATENCY, THREAD_PREFIX, record_pani
 use crate::faults::{BAD_DATABASE, BAD_STORE, Fault, Plan};
 use crate::impairments::{hang_disk, impair};
 use crate::machine::{MachineState, NORMAL_CLOCK_RATE, NORMAL_DISK_LATENCY, cloned};
+use crate::majority::kill_majority;
 use crate::mistakes::{Mistake, is_made};
 use crate::network::host_name;
 use crate::node::HEARTBEAT_TIMEOUT;
@@ -31,7 +32,7 @@ const LEADERLESS: Duration = Duration::from_secs(4);
 const SHARDS_LOST_AFTER: Duration = HEARTBEAT_TIMEOUT.saturating_add(Duration::from_secs(2));
 
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(60);
-const FOREVER: Duration = Duration::from_secs(100_000);
+pub const FOREVER: Duration = Duration::from_secs(100_000);
 
 #[derive(Clone, Debug)]
 pub struct Report {
@@ -61,11 +62,30 @@ struct FaultInjector {
 /// # Errors
 /// When the real machine cannot run the simulation. Problems of the simulated cluster are in the report.
 pub fn run(seed: u64) -> anyhow::Result<Report> {
+    run_script(seed, inject_all)
+}
+
+/// Like [`run`], with no other fault than the loss of a majority of the voters.
+///
+/// # Errors
+/// When the real machine cannot run the simulation.
+pub fn run_majority_loss(seed: u64) -> anyhow::Result<Report> {
+    run_script(seed, |cluster| {
+        let mut rng = cluster.rng.fork();
+        pass(cluster, FAULT_PHASE / 3)?;
+        heal(cluster)?;
+        kill_majority(cluster, &mut rng)
+    })
+}
+
+type Script = fn(&mut Cluster) -> anyhow::Result<()>;
+
+fn run_script(seed: u64, script: Script) -> anyhow::Result<Report> {
     record_panics();
     let thread = std::thread::Builder::new().name(format!("{THREAD_PREFIX}{seed}"));
     let simulating = thread.spawn(move || {
         randomness::seed_this_thread(seed)?;
-        let simulated = catch_unwind(|| simulate(seed));
+        let simulated = catch_unwind(|| simulate(seed, script));
         simulated.unwrap_or_else(|_| {
             let what = take_panic().unwrap_or_default();
             Err(anyhow::anyhow!("the simulation itself panicked: {what}"))
@@ -75,49 +95,9 @@ pub fn run(seed: u64) -> anyhow::Result<Report> {
     ended.unwrap_or_else(|_| Err(anyhow::anyhow!("a thread ended without a result")))
 }
 
-fn simulate(seed: u64) -> anyhow::Result<Report> {
+fn simulate(seed: u64, script: Script) -> anyhow::Result<Report> {
     let mut cluster = Cluster::new(seed)?;
-    let mut rng = cluster.rng.fork();
-    let plan = Plan::new(&mut rng, cluster.size.nodes);
-    let size = cluster.size;
-    cluster.checker.log(|| format!("{size:?}, {plan:?}"));
-    let (active, next) = Default::default();
-    let mut injector = FaultInjector { rng, plan, active, next, at_votes: None, at_work: None };
-    let mut fault_phase = FAULT_PHASE;
-    if size.copies > 1 && injector.rng.permille(500) {
-        restart_all(&mut cluster, &mut injector.rng)?;
-        fault_phase = cluster.now + FAULT_PHASE / 2;
-    } else if injector.rng.permille(300) {
-        impair(&mut cluster, &mut injector.rng)?;
-        fault_phase = cluster.now + FAULT_PHASE / 2;
-    }
-    cluster.clients.allow_moves();
-    while cluster.now < fault_phase && cluster.checker.failure().is_none() {
-        injector.advance(&mut cluster)?;
-        cluster.step()?;
-    }
-    if cluster.checker.failure().is_none() {
-        injector.end(&mut cluster);
-        heal(&mut cluster)?;
-    }
-    if cluster.checker.failure().is_none() && injector.rng.permille(333) {
-        leave_together(&mut cluster, &mut injector.rng)?;
-    }
-    // A recovery needs the claim, which this bug does not make.
-    let has_claim = !is_made(Mistake::BootstrapFromGossip);
-    if cluster.checker.failure().is_none() && injector.rng.permille(250) && has_claim {
-        lose_majority(&mut cluster, &mut injector.rng)?;
-    }
-    if cluster.checker.failure().is_none() && injector.rng.permille(100) {
-        lose_database(&mut cluster, &mut injector.rng)?;
-        heal(&mut cluster)?;
-    } else if cluster.checker.failure().is_none() && injector.rng.permille(100) {
-        hang_disk(&mut cluster, &mut injector.rng)?;
-        heal(&mut cluster)?;
-    }
-    if cluster.checker.failure().is_none() && size.nodes > 3 && injector.rng.permille(150) {
-        kill_in_a_row(&mut cluster, &mut injector.rng)?;
-    }
+    script(&mut cluster)?;
     wait_until(&mut cluster, "after everything has healed", Cluster::undeleted)?;
     let checker = Arc::clone(&cluster.checker);
     Ok(Report {
@@ -128,8 +108,56 @@ fn simulate(seed: u64) -> anyhow::Result<Report> {
     })
 }
 
+fn inject_all(cluster: &mut Cluster) -> anyhow::Result<()> {
+    let mut rng = cluster.rng.fork();
+    let plan = Plan::new(&mut rng, cluster.size.nodes);
+    let size = cluster.size;
+    cluster.checker.log(|| format!("{size:?}, {plan:?}"));
+    let (active, next) = Default::default();
+    let mut injector = FaultInjector { rng, plan, active, next, at_votes: None, at_work: None };
+    let mut fault_phase = FAULT_PHASE;
+    if size.copies > 1 && injector.rng.permille(500) {
+        restart_all(cluster, &mut injector.rng)?;
+        fault_phase = cluster.now + FAULT_PHASE / 2;
+    } else if injector.rng.permille(300) {
+        impair(cluster, &mut injector.rng)?;
+        fault_phase = cluster.now + FAULT_PHASE / 2;
+    }
+    cluster.clients.allow_moves();
+    while cluster.now < fault_phase && cluster.checker.failure().is_none() {
+        injector.advance(cluster)?;
+        cluster.step()?;
+    }
+    if cluster.checker.failure().is_none() {
+        injector.end(cluster);
+        heal(cluster)?;
+    }
+    if cluster.checker.failure().is_none() && injector.rng.permille(333) {
+        leave_together(cluster, &mut injector.rng)?;
+    }
+    // A recovery needs the claim, which this bug does not make.
+    let has_claim = !is_made(Mistake::BootstrapFromGossip);
+    if cluster.checker.failure().is_none() && injector.rng.permille(250) && has_claim {
+        lose_majority(cluster, &mut injector.rng)?;
+    }
+    if cluster.checker.failure().is_none() && injector.rng.permille(100) {
+        lose_database(cluster, &mut injector.rng)?;
+        heal(cluster)?;
+    } else if cluster.checker.failure().is_none() && injector.rng.permille(100) {
+        hang_disk(cluster, &mut injector.rng)?;
+        heal(cluster)?;
+    }
+    if cluster.checker.failure().is_none() && size.nodes > 3 && injector.rng.permille(150) {
+        kill_in_a_row(cluster, &mut injector.rng)?;
+    }
+    if cluster.checker.failure().is_none() && injector.rng.permille(120) {
+        kill_majority(cluster, &mut injector.rng)?;
+    }
+    Ok(())
+}
+
 /// Ends all faults, and checks that the cluster settles and stays settled.
-fn heal(cluster: &mut Cluster) -> anyhow::Result<()> {
+pub fn heal(cluster: &mut Cluster) -> anyhow::Result<()> {
     cluster.checker.log(|| "everything heals".to_owned());
     let deadline = cluster.now + SETTLE_TIMEOUT;
     cluster.clients.stop();
@@ -239,7 +267,7 @@ fn lose_majority(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()> 
     heal(cluster)
 }
 
-fn return_all(cluster: &mut Cluster) {
+pub fn return_all(cluster: &mut Cluster) {
     for slot in &mut cluster.slots {
         if let MachineState::Down { until } = &mut slot.machine.state {
             *until = cluster.now;
@@ -457,7 +485,7 @@ fn end(fault: &Fault, cluster: &mut Cluster) {
 
 /// Returns the leader and the other two voters, if all three run and agree on the voters, and a majority has just
 /// confirmed the leader.
-fn healthy_voters(cluster: &Cluster) -> Option<(usize, (usize, usize))> {
+pub fn healthy_voters(cluster: &Cluster) -> Option<(usize, (usize, usize))> {
     let nodes = cluster.running_nodes().into_iter();
     let running = nodes.filter(|(number, _)| cluster.slots[*number].machine.is_running());
     let statuses: Vec<(usize, Status)> =

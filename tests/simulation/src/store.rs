@@ -13,19 +13,35 @@ use object_store::{
     ObjectStore, PutMultipartOptions, PutOptions, PutPayload, PutResult, Result,
 };
 
+use crate::checker::Checker;
 use crate::remote::{NoAnswer, Remote};
 
 pub type Bucket = Arc<InMemory>;
 
+#[derive(Clone)]
 pub struct Store {
     node: usize,
     bucket: Bucket,
     remote: Arc<Remote>,
+    checker: Arc<Checker>,
 }
 
 impl Store {
-    pub fn new(node: usize, bucket: Bucket, remote: Arc<Remote>) -> Arc<Self> {
-        Arc::new(Self { node, bucket, remote })
+    pub fn new(
+        node: usize,
+        bucket: Bucket,
+        remote: Arc<Remote>,
+        checker: Arc<Checker>,
+    ) -> Arc<Self> {
+        Arc::new(Self { node, bucket, remote, checker })
+    }
+
+    fn check_write(&self, location: &Path) {
+        let key: &str = location.as_ref();
+        let number = key.strip_prefix("shards/").and_then(|rest| rest.split('/').next());
+        if let Some(shard) = number.and_then(|number| number.parse::<u32>().ok()) {
+            self.checker.check_write((self.node, shard), key);
+        }
     }
 
     async fn call<T: Send + 'static>(
@@ -67,6 +83,7 @@ impl ObjectStore for Store {
         payload: PutPayload,
         options: PutOptions,
     ) -> Result<PutResult> {
+        self.check_write(location);
         let location = location.clone();
         self.call(move |bucket| now(bucket.put_opts(&location, payload, options))).await
     }
@@ -90,12 +107,11 @@ impl ObjectStore for Store {
         &self,
         locations: BoxStream<'static, Result<Path>>,
     ) -> BoxStream<'static, Result<Path>> {
-        let (node, bucket, remote) =
-            (self.node, Arc::clone(&self.bucket), Arc::clone(&self.remote));
-        let store = Arc::new(Self { node, bucket, remote });
+        let store = Arc::new(self.clone());
         let deleting = locations.and_then(move |location| {
             let store = Arc::clone(&store);
             async move {
+                store.check_write(&location);
                 let gone = location.clone();
                 let deleted = store.call(move |bucket| {
                     let one = stream::iter([Ok(gone)]).boxed();
@@ -108,9 +124,7 @@ impl ObjectStore for Store {
     }
 
     fn list(&self, prefix: Option<&Path>) -> BoxStream<'static, Result<ObjectMeta>> {
-        let (node, bucket, remote) =
-            (self.node, Arc::clone(&self.bucket), Arc::clone(&self.remote));
-        let store = Self { node, bucket, remote };
+        let store = self.clone();
         let prefix = prefix.cloned();
         let listing = async move {
             let all =
@@ -129,6 +143,7 @@ impl ObjectStore for Store {
     }
 
     async fn copy_opts(&self, from: &Path, to: &Path, options: CopyOptions) -> Result<()> {
+        self.check_write(to);
         let (from, to) = (from.clone(), to.clone());
         self.call(move |bucket| now(bucket.copy_opts(&from, &to, options))).await
     }
