@@ -21,6 +21,7 @@ use crate::network::Host;
 const START: Duration = Duration::from_secs(60);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const DISK: &str = "size=256m";
+pub(crate) const NOT_UPLOADED: &str = "code_search_shards_not_uploaded";
 
 pub(crate) struct Node {
     pub(crate) name: String,
@@ -94,6 +95,13 @@ impl Node {
     /// Returns the node's view of the cluster; `None` if it does not answer.
     pub(crate) fn cluster(&self) -> Option<Value> {
         self.get("/api/v1/cluster").filter(|reply| reply.status == 200).map(|reply| reply.json())
+    }
+
+    /// Returns whether any of these gauges is not zero; `None` if the node does not answer.
+    pub(crate) fn has_any(&self, gauges: &[&str]) -> Option<bool> {
+        let metrics = self.get("/metrics").filter(|reply| reply.status == 200)?.text();
+        let mut samples = metrics.lines().filter_map(|line| line.split_once(' '));
+        Some(samples.any(|(name, value)| gauges.contains(&name) && value.trim() != "0"))
     }
 
     pub(crate) fn signal(&self, signal: Signal) -> Result<()> {

@@ -40,6 +40,7 @@ pub(crate) struct Plan {
 pub(crate) struct Testbed {
     pub(crate) folder: PathBuf,
     pub(crate) nodes: Vec<Node>,
+    pub(crate) heartbeat_timeout: Duration,
     pub(crate) database: Server,
     pub(crate) store: Server,
     pub(crate) forge: Forge,
@@ -76,6 +77,7 @@ impl Testbed {
         Ok(Arc::new(Self {
             folder: plan.folder.clone(),
             nodes,
+            heartbeat_timeout: Duration::from_secs(plan.heartbeat_seconds),
             database,
             store,
             forge: Forge::start(SERVERS.into(), &plan.folder.join("remotes"))?,

@@ -36,7 +36,7 @@ pub(crate) const RUN_WITH_COPIES: [&str; 5] = [
     "--minutes=2",
     "--replicas=2",
     "--first=no-fragments,no-calls-in,no-calls-out,no-database,no-bucket,no-peers,no-peers-in,no-peers-out,failover,\
-     hung-disk,hung-leader-disk,wrong-clock,kills-in-a-row",
+     hung-disk,hung-leader-disk,wrong-clock,kills-in-a-row,kill-majority",
 ];
 
 const IP: DebianProgram = DebianProgram {

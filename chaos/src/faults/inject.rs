@@ -11,10 +11,11 @@ use serde_json::{Value, json};
 use super::forge::without_forge;
 use super::lasting::{self, Loss};
 use super::subject::Placement;
-use super::{Kind, Step, clock, failover, restore, sequence};
+use super::{Kind, Step, clock, failover, majority, restore, sequence};
 use crate::history::{FaultRecord, Micros, Outage, Span};
 use crate::http::Request;
 use crate::network::SERVERS;
+use crate::node::NOT_UPLOADED;
 use crate::testbed::Testbed;
 
 /// Time limit for a node's stop.
@@ -166,6 +167,7 @@ impl Fault<'_> {
             Kind::HungLeaderDisk => self.outlast(Loss::Disk { of_leader: true }),
             Kind::WrongClock => self.wrong_clock(),
             Kind::KillsInARow => self.kills_in_a_row(),
+            Kind::KillMajority => self.kill_majority(),
             Kind::KillThenPause => self.kill_then_pause(),
             Kind::RemoveWhileCutOff => {
                 let owner = lasting::remove_while_cut_off(self.testbed, || self.strike())?;
@@ -199,6 +201,15 @@ impl Fault<'_> {
         let (victims, detail) =
             sequence::kill_while_green(self.testbed, self.random.clone(), || self.strike())?;
         Ok(Injected::new(detail, &victims))
+    }
+
+    fn kill_majority(&self) -> Result<Injected> {
+        let (victims, detail) =
+            majority::kill(self.testbed, self.random.clone(), || self.strike())?;
+        // The writers work again meanwhile.
+        self.wait();
+        victims.iter().try_for_each(|place| self.testbed.nodes[*place].start())?;
+        Ok(Injected::new(format!("{} killed; {detail}", self.names(&victims)), &victims))
     }
 
     /// Starts an outage now, so that the time of its preparation does not count.
@@ -334,10 +345,8 @@ impl Fault<'_> {
 
     fn kill_during_upload(&mut self) -> Result<Injected> {
         let victim = self.wait_for_state(|fault| {
-            (0..fault.testbed.nodes.len()).find(|place| {
-                let metrics = fault.testbed.nodes[*place].get("/metrics");
-                metrics.is_some_and(|metrics| has_pending_uploads(&metrics.text()))
-            })
+            let mut nodes = fault.testbed.nodes.iter();
+            nodes.position(|node| node.has_any(&[NOT_UPLOADED]) == Some(true))
         });
         // There may be no upload if all writers wait for a node whose disk was full.
         let seen = victim.is_some();
@@ -477,12 +486,4 @@ impl Fault<'_> {
             std::thread::sleep(POLL_INTERVAL);
         }
     }
-}
-
-/// Returns whether a node's metrics show shards that are not uploaded yet.
-fn has_pending_uploads(metrics: &str) -> bool {
-    metrics
-        .lines()
-        .filter_map(|line| line.strip_prefix("code_search_shards_not_uploaded "))
-        .any(|value| value.trim() != "0")
 }

@@ -5,6 +5,7 @@ mod failover;
 mod forge;
 mod inject;
 mod lasting;
+mod majority;
 mod restore;
 mod sequence;
 mod subject;
@@ -90,6 +91,8 @@ pub(crate) enum Kind {
     WrongClock,
     /// SIGKILL of one voter after another, each as soon as a node reports green
     KillsInARow,
+    /// SIGKILL of a majority of the voters at once; they return when the other nodes answer completely
+    KillMajority,
 }
 
 impl Kind {

@@ -20,7 +20,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Returns the placement of a repository that fills a part. The first call adds it.
 ///
-/// A restore needs a leader. If the holders are a majority of the voters, the shard first moves to a node without a vote.
+/// A takeover needs a leader. If the holders are a majority of the voters, the shard first moves to a node without a vote.
 pub(super) fn large_shard(testbed: &Testbed, random: &mut Random) -> Result<Placement> {
     let is_added = testbed.survivors.lock().iter().any(|remote| remote.name() == NAME);
     if !is_added {
@@ -48,7 +48,7 @@ pub(super) fn large_shard(testbed: &Testbed, random: &mut Random) -> Result<Plac
     }
 }
 
-fn voters(testbed: &Testbed) -> Vec<usize> {
+pub(super) fn voters(testbed: &Testbed) -> Vec<usize> {
     let status = testbed.nodes.iter().find_map(|node| node.cluster()).unwrap_or_default();
     let names = status["raft"]["voters"].as_array().into_iter().flatten();
     names.filter_map(|name| testbed.index_of(name.as_str()?)).collect()
