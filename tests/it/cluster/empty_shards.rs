@@ -48,6 +48,20 @@ pub(super) fn add_apart(
     (name, origins)
 }
 
+/// Moves a shard until the node serves it. A move is refused if the node owns the shard, or is no member yet.
+fn place(cluster: &Cluster, shard: u64, node: &str, token: Option<&str>) {
+    let target = format!("/api/v1/cluster/shards/{shard}");
+    cluster.wait_until("moved", || {
+        let mut command = cluster.client(0, &["shard", "move", &shard.to_string(), node]);
+        run(command.envs(token.map(|token| ("AETERNA_TOKEN", token))));
+        let now = match token {
+            Some(token) => signed("GET", &target, token).send(cluster.nodes[0].http).json(),
+            None => cluster.get(0, &target).json(),
+        };
+        now["owner"] == node && now["state"] == "serving"
+    });
+}
+
 /// On a busy machine, the catalog may be too slow for the first answers.
 #[track_caller]
 fn wait_until_complete(cluster: &Cluster, target: &str) {
@@ -67,11 +81,7 @@ fn a_dead_node_is_missed_only_for_the_repositories_that_a_search_selects() {
         give(&cluster, 0, "owner/repository0", 0);
     }
     let empty = (shard_of(&cluster, "owner/repository0")["shard"].as_u64().unwrap() + 1) % 4;
-    let moved = cluster.cli(0, &["shard", "move", &empty.to_string(), "node-2"]);
-    assert_eq!(moved.code, 0, "{moved:?}");
-    cluster.wait_until("moved", || {
-        cluster.get(0, &format!("/api/v1/cluster/shards/{empty}")).json()["owner"] == "node-2"
-    });
+    place(&cluster, empty, "node-2", None);
     cluster.all_settled();
     cluster.kill(1);
 
@@ -138,17 +148,8 @@ fn a_hidden_repository_on_a_dead_node_leaves_an_answer_complete() {
     let git = Git::with_files("secret", &[("a.txt", b"needle\n")]);
     administer(&["repo", "add", &git.url(), "--wait"]);
     let secret = get("/api/v1/repos/owner%2Fsecret", ADMINISTRATOR)["shard"].as_u64().unwrap();
-    for (shard, node) in [(secret, "node-2"), ((secret + 1) % 4, "node-1")] {
-        // A node that gossips may not be a member yet.
-        cluster.wait_until("the move is accepted", || {
-            let mut command = cluster.client(0, &["shard", "move", &shard.to_string(), node]);
-            run(command.env("AETERNA_TOKEN", ADMINISTRATOR)).code == 0
-        });
-        cluster.wait_until("moved", || {
-            let shard = get(&format!("/api/v1/cluster/shards/{shard}"), ADMINISTRATOR);
-            shard["owner"] == node && shard["state"] == "serving"
-        });
-    }
+    place(&cluster, secret, "node-2", Some(ADMINISTRATOR));
+    place(&cluster, (secret + 1) % 4, "node-1", Some(ADMINISTRATOR));
     let forbidden = "forbid (principal, action, resource is CodeSearch::Repository) \
                      when { resource.name == \"owner/secret\" };";
     let file = folder.path().join("policies.cedar");
