@@ -234,7 +234,7 @@ pub async fn undrain(
 }
 
 /// Recovers the Raft group after most voters were lost permanently. This node restarts, and is the
-/// only voter until others join.
+/// only voter until others join. If no running node knows the voters, `lost` may have any names.
 #[utoipa::path(post, path = "/api/v1/cluster/recover", tag = "cluster", request_body = RecoverRequest, responses(
     (status = 202, description = "The node restarts, and recovers the group before it joins", body = RecoverPlan),
     (status = 404, description = "The server is not in a cluster"),
@@ -245,8 +245,9 @@ pub async fn recover(
     JsonBody(request): JsonBody<RecoverRequest>,
 ) -> Result<(StatusCode, Json<RecoverPlan>), Problem> {
     let cluster = cluster_of(&state)?;
-    let refused =
-        |error: RecoverRefusal| Problem::new(StatusCode::CONFLICT, error.code(), error.to_string());
+    let refused = |error: RecoverRefusal| {
+        Problem::new(StatusCode::CONFLICT, error.code(), cluster.explain_refusal(&error))
+    };
     let stays = cluster.check_lost(&request.lost).await.map_err(refused)?;
     let plan = RecoverPlan { node: cluster.name().to_string(), stays, dry_run: request.dry_run };
     if !request.dry_run {

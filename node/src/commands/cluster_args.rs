@@ -30,7 +30,8 @@ pub enum ClusterCommand {
 #[derive(Debug, Args)]
 #[command(
     after_help = "With --lost, a running node recovers the group: it checks that the named voters do not answer, and exits. \
-Once it is started again, it is the only voter until others join it. Without --lost, run it on a stopped node, with that node's \
+Once it is started again, it is the only voter until others join it. If all nodes have new disks, send the command to any one \
+of them. Without --lost, run it on a stopped node, with that node's \
 configuration; prefer a node that was a voter. `aeterna docs cluster` describes the procedure and what can be lost.
 
 Examples:
@@ -39,7 +40,7 @@ Examples:
   aeterna cluster recover --config node.toml             recover; then start this node and the others"
 )]
 pub struct ClusterRecoverArgs {
-    /// Voter that is permanently lost; name every voter that is not running.
+    /// Node whose disk is permanently lost; name every such voter.
     #[arg(long, value_name = "NODE")]
     pub lost: Vec<String>,
     #[command(flatten)]

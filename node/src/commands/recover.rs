@@ -1,7 +1,9 @@
 //! `aeterna cluster recover`: recreates the Raft group after most voters were lost permanently.
 
 use std::fmt::Write as _;
+use std::fs::{File, TryLockError};
 use std::io::{self, BufRead, IsTerminal, Write};
+use std::path::Path;
 
 use aeterna_node_api::cluster::{RecoverPlan, RecoverRequest};
 use aeterna_node_cli::client::Client;
@@ -9,6 +11,7 @@ use aeterna_node_cli::terminal::printable;
 use aeterna_node_cli::{CommandError, Exit};
 use aeterna_node_service::cluster::recover::{MapSource, PlanError, PreparedRecovery};
 use aeterna_node_service::config;
+use aeterna_repo::SERVER_MARK;
 use reqwest::Method;
 
 use super::cluster_args::ClusterRecoverArgs;
@@ -21,6 +24,13 @@ pub async fn run(args: &ClusterRecoverArgs) -> Result<Exit, CommandError> {
         .map_err(CommandError::other)?;
     for warning in &loaded.warnings {
         eprintln!("warning: {warning}");
+    }
+    if !loaded.config.cluster_join.0.is_empty() && has_server(&loaded.config.data) {
+        return Err(CommandError::Other(format!(
+            "another process of this node runs. Stop it, or use the command with `--lost` that `aeterna cluster status` \
+             shows. If all nodes have new disks, run `aeterna cluster recover --lost {}`",
+            loaded.config.node_name
+        )));
     }
     let failed =
         |error: PlanError| CommandError::Other(format!("cannot recover the cluster: {error}"));
@@ -49,6 +59,11 @@ pub async fn run(args: &ClusterRecoverArgs) -> Result<Exit, CommandError> {
     }
 }
 
+fn has_server(data: &Path) -> bool {
+    let mark = File::open(data.join(SERVER_MARK));
+    mark.is_ok_and(|mark| matches!(mark.try_lock_shared(), Err(TryLockError::WouldBlock)))
+}
+
 /// Asks the server to restart and to recover the group during its start.
 async fn recover_running_node(args: &ClusterRecoverArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
@@ -60,8 +75,8 @@ async fn recover_running_node(args: &ClusterRecoverArgs) -> Result<Exit, Command
     let plan = ask(true).await?;
     let node = printable(plan.node.as_bytes());
     println!(
-        "{node} will exit. Once it is started again, it is the only voter until others join it. These voters are removed permanently: {}. \
-         Continue only if they will never return with their disks. No repositories or indexed data are lost.",
+        "{node} will exit. Once it is started again, it is the only voter of a new Raft group until others join it. \
+         Continue only if these nodes will never return with their former disks: {}. No repositories or indexed data are lost.",
         printable(args.lost.join(", ").as_bytes())
     );
     if args.dry_run || !(args.yes || confirm()?) {
@@ -70,8 +85,8 @@ async fn recover_running_node(args: &ClusterRecoverArgs) -> Result<Exit, Command
     }
     ask(false).await?;
     println!(
-        "{node} is exiting; the other voters exit once it is back. Start each again unless a supervisor does, then \
-         check `aeterna cluster status`."
+        "{node} is exiting; other voters that have their disks exit once it is back. Start each again unless a supervisor \
+         does, then check `aeterna cluster status`. If there is still no leader, the log of {node} says why."
     );
     Ok(Exit::Success)
 }

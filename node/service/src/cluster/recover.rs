@@ -1,5 +1,5 @@
 //! Recovery of the Raft group after the majority of its voters was lost for good. It runs on a
-//! stopped node.
+//! stopped node, or at the next start of a running node that an operator has asked for it.
 //!
 //! The new group starts with the newest shard map available, from this disk's log or from a running
 //! node. If there is no map, no shard has an owner. Cold storage records which node recovers the
@@ -153,18 +153,7 @@ impl PreparedRecovery {
     ) -> Result<Findings, PlanError> {
         let token = start::token(folder)?;
         let remains = disk.contents(claim.cluster, claim.shards).await?;
-        let incarnation = remains.as_ref().map_or(0, |remains| remains.incarnation);
-        let newest = cold.newest_recovery().await?;
-        let number = newest.as_ref().map_or(0, |newest| newest.number);
-        let later = newest.filter(|_| number > incarnation);
-        let has_past = remains.as_ref().is_some_and(|remains| remains.map.is_some());
-        // This disk began a recovery earlier, and a crash interrupted it.
-        let begun = match later {
-            Some(other) if other.founder != token && has_past => {
-                return Err(RecoverError::Done { by: other.founder_name, number }.into());
-            }
-            later => later.filter(|later| later.founder == token),
-        };
+        last_recovery(cold, remains.as_ref(), token).await?;
         let (connections, events) = CATALOG;
         let catalog = Catalog::open(&config.database(), connections, events).await?;
         let surveyed = async {
@@ -177,6 +166,8 @@ impl PreparedRecovery {
         let surveyed = surveyed.await;
         catalog.close().await;
         let (around, epochs) = surveyed?;
+        // Another node may have recovered the group meanwhile, and not lead yet.
+        let (number, begun) = last_recovery(cold, remains.as_ref(), token).await?;
         let (source, known) = around.newest_map(remains.as_ref(), claim);
         let is_claimed = begun.is_some();
         let mine = begun.unwrap_or_else(|| Recovery {
@@ -261,6 +252,27 @@ impl Findings {
             running: running.into_keys().collect(),
             without_vote,
         }
+    }
+}
+
+/// Returns the number of the last recovery, and that recovery if this disk began it and a crash interrupted it.
+///
+/// # Errors
+///
+/// [`RecoverError::Done`] if another node has recovered the group since this disk was last used.
+async fn last_recovery(
+    cold: &ColdStorage,
+    remains: Option<&DiskContents>,
+    token: u64,
+) -> Result<(u32, Option<Recovery>), RecoverError> {
+    let newest = cold.newest_recovery().await?;
+    let number = newest.as_ref().map_or(0, |newest| newest.number);
+    let incarnation = remains.map_or(0, |remains| remains.incarnation);
+    match newest.filter(|_| number > incarnation) {
+        Some(other) if other.founder != token && remains.is_some() => {
+            Err(RecoverError::Done { by: other.founder_name, number })
+        }
+        later => Ok((number, later.filter(|later| later.founder == token))),
     }
 }
 
@@ -429,9 +441,7 @@ const REQUEST_FILE: &str = "recover.json";
 pub enum RecoverRefusal {
     #[error("{0} leads the Raft group: there is nothing to recover")]
     Leads(String),
-    #[error(
-        "this node knows no voter of the Raft group; ask one of the nodes that `aeterna cluster status` calls voters"
-    )]
+    #[error("this node knows no voter of the Raft group")]
     NoVoters,
     #[error("{name} is not a voter of the Raft group; the voters are {voters}")]
     NoVoter {
@@ -468,6 +478,9 @@ impl RecoverRefusal {
 impl Cluster {
     /// Checks that exactly these voters are lost, and that the remaining voters are not a majority.
     /// A node that runs with a new disk counts as lost. Returns the remaining voters.
+    ///
+    /// If no running node knows the voters, the names cannot be checked, and any will do. The recovery itself still looks for
+    /// nodes that gossip has missed.
     pub async fn check_lost(&self, lost: &[String]) -> Result<Vec<String>, RecoverRefusal> {
         let status = self.consensus.status();
         if let Some(leader) = self.leader_name() {
@@ -476,7 +489,10 @@ impl Cluster {
         let voters: BTreeMap<&NodeName, &RaftNode> =
             status.voters.values().map(|node| (&node.name, node)).collect();
         if voters.is_empty() {
-            return Err(RecoverRefusal::NoVoters);
+            return match lost.is_empty() || self.peer_with_voters().is_some() {
+                true => Err(RecoverRefusal::NoVoters),
+                false => Ok(Vec::new()),
+            };
         }
         if let Some(name) =
             lost.iter().find(|name| !voters.keys().any(|voter| voter.as_str() == *name))
@@ -513,6 +529,32 @@ impl Cluster {
         Ok(stays)
     }
 
+    /// Returns a running node that knows the voters, if possible one that votes.
+    fn peer_with_voters(&self) -> Option<NodeName> {
+        let knows_voters = |peer: &&Peer| {
+            peer.facts.group.votes
+                || peer.facts.voters.as_ref().is_some_and(|voters| !voters.ids.is_empty())
+        };
+        let peers = self.peers();
+        let running = peers.values().filter(|peer| !peer.gone()).filter(knows_voters);
+        running.min_by_key(|peer| !peer.facts.group.votes).map(|peer| peer.name.clone())
+    }
+
+    /// Returns the message of a refusal, with the remedy for a node that knows no voter.
+    #[doc(hidden)]
+    pub fn explain_refusal(&self, refusal: &RecoverRefusal) -> String {
+        match (refusal, self.peer_with_voters()) {
+            (RecoverRefusal::NoVoters, Some(node)) => {
+                format!("{refusal}; send the command to {node}, which does")
+            }
+            (RecoverRefusal::NoVoters, None) => format!(
+                "{refusal}; if all disks are lost for good, run `aeterna cluster recover --lost {}`",
+                self.name
+            ),
+            _ => refusal.to_string(),
+        }
+    }
+
     pub fn recover_at_next_start(&self, lost: &[String]) -> Result<(), RecoverRefusal> {
         let path = self.folder.join(REQUEST_FILE);
         let written = write_durably(&path, &json(&lost));
@@ -520,9 +562,9 @@ impl Cluster {
     }
 }
 
-/// Recovers the group if an operator has requested it. Skips the recovery if the group works again
-/// or a lost voter is back with its disk; the node then starts as usual. After other errors, the next start tries
-/// again.
+/// Recovers the group if an operator has requested it. Skips the recovery if the group works again, another node has
+/// recovered it, or a lost voter is back with its disk; the node then starts as usual. After other errors, the next start
+/// tries again.
 pub async fn recover_if_requested(config: &Config) -> Result<(), RecoverError> {
     let path = config.data.join(FOLDER).join(REQUEST_FILE);
     let text = match std::fs::read(&path) {
@@ -538,25 +580,29 @@ pub async fn recover_if_requested(config: &Config) -> Result<(), RecoverError> {
             return Err(StartError::File { path, source }.into());
         }
     };
-    match PreparedRecovery::plan(config).await {
-        Ok(found) => {
-            let is_lost = |name: &&NodeName| lost.iter().any(|lost| lost == name.as_str());
-            let back = found.running.difference(&found.without_vote).find(is_lost).cloned();
-            if let Some(name) = back {
-                tracing::error!(%name, "the Raft group is not recovered: a node that was named as lost is back");
-                found.abandon().await;
-            } else {
-                found.carry_out().await?;
-                tracing::warn!(
-                    ?lost,
-                    "the Raft group was recovered with this node as its only voter; others join it"
-                );
-            }
-        }
+    match recover_unless_back(config, &lost).await {
+        Ok(()) => {}
         Err(PlanError::Other(error @ (RecoverError::Start(_) | RecoverError::Catalog(_)))) => {
             return Err(error);
         }
         Err(error) => tracing::warn!(%error, "the Raft group is not recovered"),
     }
     std::fs::remove_file(&path).map_err(|source| StartError::File { path, source }.into())
+}
+
+async fn recover_unless_back(config: &Config, lost: &[String]) -> Result<(), PlanError> {
+    let found = PreparedRecovery::plan(config).await?;
+    let is_lost = |name: &&NodeName| lost.iter().any(|lost| lost == name.as_str());
+    let back = found.running.difference(&found.without_vote).find(is_lost).cloned();
+    if let Some(name) = back {
+        tracing::error!(%name, "the Raft group is not recovered: a node that was named as lost is back");
+        found.abandon().await;
+        return Ok(());
+    }
+    found.carry_out().await?;
+    tracing::warn!(
+        ?lost,
+        "the Raft group was recovered with this node as its only voter; others join it"
+    );
+    Ok(())
 }

@@ -103,13 +103,15 @@ fn with_new_heartbeat(before: &[NodeRow], mut rows: Vec<NodeRow>) -> Vec<Running
 }
 
 impl Cluster {
-    /// Only voters answer, so that the requests do not grow with the cluster.
+    /// Only voters answer, so that the requests do not grow with the cluster. A cluster on new disks has no voters, so nodes
+    /// without a shard map answer too.
     pub(super) async fn answer_roll_calls(&self) {
         let node = RunningNode { name: self.name.to_string(), generation: self.generation };
         let mut answered = None;
         loop {
             tokio::time::sleep(ROLL_CALL_INTERVAL).await;
-            if !self.consensus.status().voters.contains_key(&self.consensus.raft_id()) {
+            let votes = self.consensus.status().voters.contains_key(&self.consensus.raft_id());
+            if !votes && self.map().version() > 0 {
                 continue;
             }
             let answer = self.cold.answer_roll_call(&node, answered);
