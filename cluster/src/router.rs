@@ -367,8 +367,9 @@ fn choices<'a>(
     let stand_ins = holdings.iter().filter(move |(name, held)| {
         held.stand_ins.contains(&id) && named_holders(shard).all(|named| named != *name)
     });
-    named.chain(stand_ins.map(move |(name, _)| {
-        match named_holders(shard).any(|named| is_searched_by(named, id, view, holdings)) {
+    named.chain(stand_ins.map(move |(name, held)| {
+        let is_served = named_holders(shard).any(|named| is_searched_by(named, id, view, holdings));
+        match is_served || !held.reaches_database {
             true => (Choice::SpareStandIn, name),
             false => (Choice::NeededStandIn, name),
         }

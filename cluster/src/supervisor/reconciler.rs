@@ -84,6 +84,7 @@ struct ReconcilerState {
     retries: BTreeMap<ShardId, Retry>,
     sizes: Sizes,
     stand_ins: BTreeSet<ShardId>,
+    opened_as_stand_ins: BTreeSet<ShardId>,
     /// The inputs of the last pass, if no step was needed or running.
     idle: Option<PassInputs>,
 }
@@ -188,7 +189,8 @@ impl Reconciler {
         let mut steps = match mode {
             Mode::Follow => {
                 let mut steps = next_steps(map, me, holding);
-                stand_ins::replace_steps(&mut steps, &memory.stand_ins, map, &held);
+                let stand_ins = (&memory.stand_ins, &memory.opened_as_stand_ins);
+                stand_ins::replace_steps(&mut steps, stand_ins, map, &held);
                 steps
             }
             Mode::Close => closing_steps(map, me, holding),
@@ -218,7 +220,13 @@ impl Reconciler {
     ) {
         memory.busy.insert(shard, step);
         self.activity.begin(shard, step);
-        let task = tasks.spawn(self.step(map, (shard, step), memory.stand_ins.contains(&shard)));
+        let stands_in = memory.stand_ins.contains(&shard);
+        match step {
+            Step::Replicate(_) if stands_in => _ = memory.opened_as_stand_ins.insert(shard),
+            Step::TellCopied(_) => {}
+            _ => _ = memory.opened_as_stand_ins.remove(&shard),
+        }
+        let task = tasks.spawn(self.step(map, (shard, step), stands_in));
         memory.running.insert(task.id(), shard);
     }
 

@@ -185,6 +185,12 @@ impl Supervisor {
         self.stand_ins.lock().recorded_epochs = epochs;
     }
 
+    /// Sets whether a majority is known to go on without this node, which then needs no stand-ins.
+    #[doc(hidden)]
+    pub fn set_excluded(&self, is_excluded: bool) {
+        self.stand_ins.lock().is_excluded = is_excluded;
+    }
+
     /// Replaces [`Rules::restart_grace`].
     #[doc(hidden)]
     pub fn set_restart_grace(&self, grace: Duration) {

@@ -18,7 +18,7 @@ use super::{HostedShard, HostedState, MembershipApi};
 use crate::gossip::HoldingsView;
 use crate::name::{NodeName, ShardId};
 use crate::router::{is_searched_by, named_holders};
-use crate::shard_map::ShardMap;
+use crate::shard_map::{Shard, ShardMap};
 
 pub(super) struct StandIns {
     heartbeat_timeout: Duration,
@@ -26,15 +26,24 @@ pub(super) struct StandIns {
     leader_heard_at: Instant,
     /// The epoch of each shard in the catalog. It may be later than in the map, which only a leader's nodes renew.
     pub recorded_epochs: Arc<BTreeMap<u32, u64>>,
+    /// Whether a leader that this node does not hear goes on without it. Nobody then asks this node.
+    pub is_excluded: bool,
     unsearched_since: BTreeMap<ShardId, Instant>,
     pub shards: BTreeSet<ShardId>,
 }
 
 impl StandIns {
     pub fn new(heartbeat_timeout: Duration) -> Self {
-        let (recorded_epochs, unsearched_since, shards) = Default::default();
+        let (recorded_epochs, is_excluded, unsearched_since, shards) = Default::default();
         let leader_heard_at = Instant::now();
-        Self { heartbeat_timeout, leader_heard_at, recorded_epochs, unsearched_since, shards }
+        Self {
+            heartbeat_timeout,
+            leader_heard_at,
+            recorded_epochs,
+            is_excluded,
+            unsearched_since,
+            shards,
+        }
     }
 
     pub fn lacks_leader(&self) -> bool {
@@ -53,8 +62,8 @@ impl StandIns {
         self.leader_heard_at = self.leader_heard_at.max(heard_at.unwrap_or(self.leader_heard_at));
         let lacks_leader = self.lacks_leader();
         let mut unsearched_before = std::mem::take(&mut self.unsearched_since);
-        if !lacks_leader && self.shards.is_empty() {
-            return;
+        if self.is_excluded || !lacks_leader && self.shards.is_empty() {
+            return self.shards.clear();
         }
         let (peers, holdings) = (membership.peers(), membership.holdings());
         let mut kept = std::mem::take(&mut self.shards);
@@ -70,7 +79,10 @@ impl StandIns {
                 continue;
             }
             let has_other_stand_in = holdings.iter().any(|(name, held)| {
-                held.stand_ins.contains(&id) && name != me && is_present(name, &peers)
+                held.stand_ins.contains(&id)
+                    && held.reaches_database
+                    && name != me
+                    && is_present(name, &peers)
             });
             if kept.contains(&id) {
                 self.shards.insert(id);
@@ -78,10 +90,11 @@ impl StandIns {
                 let since = unsearched_before.remove(&id).unwrap_or(now);
                 self.unsearched_since.insert(id, since);
                 // The others still ask a former owner, and take the shard for served.
-                let turn = turn_of(me, id, &peers, &holdings).map(|turn| match is_former_owner {
-                    true => Duration::ZERO,
-                    false => self.heartbeat_timeout.saturating_mul(turn),
-                });
+                let turn =
+                    turn_of(me, (id, shard), &peers, &holdings).map(|turn| match is_former_owner {
+                        true => Duration::ZERO,
+                        false => self.heartbeat_timeout.saturating_mul(turn),
+                    });
                 self.shards.extend(turn.filter(|turn| now - since >= *turn).map(|_| id));
             }
         }
@@ -95,27 +108,38 @@ fn is_present(node: &NodeName, peers: &PeersView) -> bool {
 /// Returns how many nodes come before `me` as a shard's stand-in, or `None` if `me` may not stand in.
 fn turn_of(
     me: &NodeName,
-    shard: ShardId,
+    (id, shard): (ShardId, &Shard),
     peers: &PeersView,
     holdings: &HoldingsView,
 ) -> Option<u32> {
-    let rank = |node: &NodeName| DefaultHashBuilder.hash_one((node.as_str(), shard.0));
+    let rank = |node: &NodeName| DefaultHashBuilder.hash_one((node.as_str(), id.0));
     let own = holdings.get(me).filter(|own| own.may_stand_in).map(|_| rank(me))?;
-    let willing =
-        holdings.iter().filter(|(name, held)| held.may_stand_in && is_present(name, peers));
+    let willing = holdings.iter().filter(|(name, held)| {
+        held.may_stand_in
+            && is_present(name, peers)
+            && named_holders(shard).all(|named| named != *name)
+    });
     u32::try_from(willing.filter(|(name, _)| rank(name) < own).count()).ok()
 }
 
-/// Replaces the steps that the map gives for the shards in which this node stands in.
+/// Replaces the steps that the map gives for the shards in which this node stands in. `opened` has the shards that the
+/// host holds as stand-ins; one that the map now names becomes a replica.
 pub(super) fn replace_steps(
     steps: &mut BTreeMap<ShardId, Step>,
-    stand_ins: &BTreeSet<ShardId>,
+    (stand_ins, opened): (&BTreeSet<ShardId>, &BTreeSet<ShardId>),
     map: &ShardMap,
     held: &BTreeMap<ShardId, HostedShard>,
 ) {
+    let state = |id: &ShardId| held.get(id).map(|held| held.state);
+    let replicate = |id: &ShardId| map.shard(*id).map(|shard| Step::Replicate(shard.epoch));
+    for id in opened.difference(stand_ins).filter(|id| state(id) == Some(HostedState::Replica)) {
+        if !steps.contains_key(id) {
+            steps.extend(replicate(id).map(|step| (*id, step)));
+        }
+    }
     for id in stand_ins {
-        let step = match held.get(id).map(|held| held.state) {
-            None => map.shard(*id).map(|shard| Step::Replicate(shard.epoch)),
+        let step = match state(id) {
+            None => replicate(id),
             Some(HostedState::Opening | HostedState::Closing | HostedState::Replica) => None,
             Some(HostedState::Serving | HostedState::HandedOver | HostedState::Failed) => {
                 Some(Step::Release)

@@ -73,6 +73,15 @@ async fn a_node_stands_in_only_without_a_leader_and_if_it_may() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_node_that_is_only_cut_off_releases_its_stand_ins() {
+    let node = survivor(Host::with_replicas);
+    node.until("some are copied", |node| !held(node).is_empty()).await;
+    node.supervisor.set_excluded(true);
+    sleep(10 * HEARTBEAT_TIMEOUT).await;
+    assert_eq!(held(&node), [].into());
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_stand_in_answers_until_a_named_holder_does() {
     let node = survivor(Host::with_replicas);
     node.until("all are copied", |node| held(node).len() == SHARDS as usize).await;

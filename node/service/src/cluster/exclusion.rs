@@ -71,6 +71,7 @@ impl Cluster {
                 last_mark = None;
             }
             marked_at.take_if(|at| at.elapsed() >= MARK_HOLDS);
+            self.supervisor.set_excluded(marked_at.is_some() && !self.hears_leader());
             if !self.is_marked.swap(marked_at.is_some(), Ordering::AcqRel) && marked_at.is_some() {
                 tracing::warn!("the other nodes go on without this one, so it is not ready");
             }

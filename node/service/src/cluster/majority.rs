@@ -36,8 +36,7 @@ impl Cluster {
         Some((voters.iter().filter(runs).count(), voters.len()))
     }
 
-    /// Without the database, a copy could not be compared with the catalog. A node that the others have excluded gets no
-    /// searches.
+    /// Without the database, a copy could not be compared with the catalog.
     pub(super) fn may_stand_in(&self) -> bool {
         self.manager.catalog().is_available()
             && !self.is_draining()
