@@ -65,9 +65,13 @@ impl Cluster {
             match (before, tokio::try_join!(catalog.nodes(), catalog.epochs())) {
                 (Ok(before), Ok((rows, epochs))) => {
                     let peers = self.peers();
-                    let hears_all = witnesses::with_new_heartbeat(&before, rows)
-                        .iter()
-                        .all(|node| peers.keys().any(|name| name.as_str() == node.name));
+                    let hears_all =
+                        witnesses::with_new_heartbeat(&before, rows).iter().all(|node| {
+                            peers.values().any(|peer| {
+                                peer.name.as_str() == node.name
+                                    && peer.generation == node.generation
+                            })
+                        });
                     let had_owners = epochs.values().any(|epoch| *epoch > 0);
                     self.is_survivor.store(hears_all && had_owners, Ordering::Release);
                 }

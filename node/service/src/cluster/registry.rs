@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use aeterna_cluster::gossip::Liveness;
 use aeterna_repo::ManagerError;
-use aeterna_repo::catalog::{NodeReport, NodeStatus};
+use aeterna_repo::catalog::{NodeReport, NodeRow, NodeStatus};
 
 use super::Cluster;
 
@@ -73,6 +73,17 @@ impl Cluster {
     }
 
     async fn write_row(&self, status: NodeStatus) -> Result<(), ManagerError> {
+        // This may be a staging copy, whose later generation would hide the heartbeats of its original from a recovery.
+        if !self.has_map() {
+            let is_foreign = |row: &NodeRow| {
+                row.shard_id == self.name.as_str()
+                    && row.status == NodeStatus::Active.as_str()
+                    && row.generation.unsigned_abs() != self.generation
+            };
+            if self.manager.catalog().nodes().await?.iter().any(is_foreign) {
+                return Ok(());
+            }
+        }
         let facts = self.facts();
         let node = NodeReport {
             name: self.name.to_string(),

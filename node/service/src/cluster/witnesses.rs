@@ -88,7 +88,7 @@ impl<'a> Witnesses<'a> {
 }
 
 /// A node that has started meanwhile is left out, because gossip may not have found it yet.
-fn with_new_heartbeat(before: &[NodeRow], mut rows: Vec<NodeRow>) -> Vec<RunningNode> {
+pub(super) fn with_new_heartbeat(before: &[NodeRow], mut rows: Vec<NodeRow>) -> Vec<RunningNode> {
     rows.retain(|row| {
         let earlier = before.iter().find(|earlier| earlier.shard_id == row.shard_id);
         earlier.is_some_and(|earlier| {
