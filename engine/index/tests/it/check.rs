@@ -1,5 +1,6 @@
 //! Compares the results of searches with those of a plain scan.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use aeterna_index::ShardSet;
@@ -9,7 +10,7 @@ use aeterna_index::search::{
 };
 
 use crate::naive::{Expected, Naive};
-use crate::support::{request, search, sent};
+use crate::support::{request, search, sent, serialized};
 use crate::world::Doc;
 
 /// Identity of a document: repository, path, content and branches.
@@ -45,10 +46,19 @@ pub fn check(set: &ShardSet, docs: &[Doc], query: &str, page_size: usize) -> Opt
     let all = request(&format!("{query} count:all"));
     let all = SearchRequest { facets: true, context_lines: 2, ..all };
     let every = search(set, &all).unwrap();
-    let results: Vec<String> = every.results.iter().map(|found| format!("{found:?}")).collect();
+    let results: Vec<Vec<u8>> = every.results.iter().map(serialized).collect();
     // These memory limits make the search serialize all, some or none of its results during verification.
     for held_bytes in [usize::MAX, 1_000, 0] {
-        assert_eq!(sent(set, &all, held_bytes), results, "{query}: sent, {held_bytes} bytes held");
+        let written = sent(set, &all, held_bytes);
+        assert_eq!(written.len(), results.len(), "{query}: sent, {held_bytes} bytes held");
+        for (written, wanted) in written.iter().zip(&results) {
+            assert!(
+                written == wanted,
+                "{query}: sent, {held_bytes} bytes held:\n{}\n{}",
+                written.escape_ascii(),
+                wanted.escape_ascii()
+            );
+        }
     }
     compare(query, &expected, &every.results, 2);
     check_totals(query, &expected, &every);
@@ -206,7 +216,8 @@ fn check_result(place: &str, result: &Finding, doc: &Doc, wanted: &Expected, con
     let most = hits.len().min(1_000);
     let cut = result.chunks.iter().any(|chunk| chunk.cut);
     if cut {
-        assert!(shown.iter().all(|range| hits.contains(range)), "{place}: a false range");
+        let is_hit = |range: &(usize, usize)| hits.binary_search(range).is_ok();
+        assert!(shown.iter().all(is_hit), "{place}: a false range");
         assert_eq!(shown.first(), hits.first(), "{place}: the first range");
     } else {
         assert_eq!(shown, hits[..most], "{place}: ranges");
@@ -240,12 +251,15 @@ fn check_chunk(place: &str, chunk: &Chunk, doc: &Doc, lines: &Lines, context: us
 struct Lines<'a> {
     text: &'a [u8],
     starts: Vec<usize>,
+    /// The latest position at the start of a character, and the number of characters before it in its line. Counting
+    /// from the start of a long line for each match would take quadratic time.
+    counted: Cell<(usize, usize)>,
 }
 
 impl<'a> Lines<'a> {
     fn of(text: &'a [u8]) -> Self {
         let feeds = memchr::memchr_iter(b'\n', text).map(|feed| feed + 1);
-        Self { text, starts: std::iter::once(0).chain(feeds).collect() }
+        Self { text, starts: std::iter::once(0).chain(feeds).collect(), counted: Cell::default() }
     }
 
     /// Returns the 0-based line of a position.
@@ -261,14 +275,22 @@ impl<'a> Lines<'a> {
     fn position(&self, doc: &Doc, offset: u64) -> Position {
         let place = doc.in_text(offset);
         let line = self.at(place);
-        let before = &self.text[self.start(line)..place];
-        let points = match before.is_ascii() {
+        let (from, earlier) = match self.counted.get() {
+            (from, earlier) if (self.start(line)..=place).contains(&from) => (from, earlier),
+            _ => (self.start(line), 0),
+        };
+        let before = &self.text[from..place];
+        let further: usize = match before.is_ascii() {
             true => before.len(),
             false => before
                 .utf8_chunks()
                 .map(|chunk| chunk.valid().chars().count() + chunk.invalid().len())
                 .sum(),
         };
+        let points = earlier + further;
+        if !matches!(self.text.get(place).copied(), Some(0x80..=0xbf)) {
+            self.counted.set((place, points));
+        }
         Position { offset, line: line as u32 + 1, column: points as u32 + 1 }
     }
 }

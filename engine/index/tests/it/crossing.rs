@@ -9,6 +9,7 @@ use crate::support::{open, settle};
 use crate::world::{Doc, World};
 
 const UNIT: usize = 16 << 10;
+const MIN_SPANNING: usize = 31;
 const WORDS: [&str; 9] =
     ["alpha", "Alpha", "get_id", "set_id", "größe", "GRÖẞE", "kelvin", "\u{212a}elvin", "ab"];
 const SEPARATORS: [&str; 12] =
@@ -132,9 +133,11 @@ fn compare(seed: u64) {
         // Shown when the test fails.
         println!("seed {seed}: {query}");
         check(&set, &docs, &query, 20).unwrap();
-        spanned += spanning(&docs, &query);
+        if spanned < MIN_SPANNING {
+            spanned += spanning(&docs, &query);
+        }
     }
-    assert!(spanned > 30, "only {spanned} matches span units");
+    assert!(spanned >= MIN_SPANNING, "only {spanned} matches span units");
 }
 
 #[test]

@@ -7,8 +7,8 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use aeterna_index::search::{
-    Chunk, ChunkView, Finding, Gap, GapReason, Limits, ResultWriter, SearchEvent, SearchFailure,
-    SearchOutcome, SearchRequest, Visible,
+    Chunk, ChunkView, Finding, Gap, GapReason, Limits, Position, ResultWriter, SearchEvent,
+    SearchFailure, SearchOutcome, SearchRequest, Visible,
 };
 use aeterna_index::{
     ContentId, ContentReader, ContentSource, FileEntry, FileKind, Maintenance, NoProgress,
@@ -207,28 +207,53 @@ pub fn search(set: &ShardSet, request: &SearchRequest) -> Result<SearchOutcome, 
     set.find(request)
 }
 
-/// Writes the `Debug` form that a result would have with its chunks.
-struct AsDebug;
+/// Writes the chunks of a result, and then the `Debug` form of its other fields.
+struct AllFields;
 
-impl ResultWriter for AsDebug {
+impl ResultWriter for AllFields {
     fn begin(&self, _: &Finding, _: &mut Vec<u8>) {}
 
     fn chunk(&self, chunk: ChunkView<'_>, into: &mut Vec<u8>) {
-        let comma = if into.is_empty() { "" } else { ", " };
-        write!(into, "{comma}{:?}", Chunk::from(chunk)).unwrap();
+        write_chunk(&Chunk::from(chunk), into);
     }
 
     fn end(&self, result: &Finding, into: &mut Vec<u8>) {
-        let chunks = format!("chunks: [{}]", str::from_utf8(into).unwrap());
-        *into = format!("{result:?}").replacen("chunks: []", &chunks, 1).into_bytes();
+        into.extend(serialized(result));
     }
 }
 
-/// Returns the results that a search with this limit on held bytes sends, in their `Debug` form.
-pub fn sent(set: &ShardSet, request: &SearchRequest, held_bytes: usize) -> Vec<String> {
+/// Texts and ranges are written in binary, because their `Debug` form is many times as long.
+fn write_chunk(chunk: &Chunk, into: &mut Vec<u8>) {
+    let Chunk { content, decoded, start, ranges, symbols, cut } = chunk;
+    let encoding = decoded.as_ref().map(|decoded| decoded.encoding);
+    let text = decoded.as_ref().map_or("", |decoded| decoded.text.as_str());
+    let lengths = [content.len(), text.len(), ranges.len()];
+    write!(into, "{lengths:?} {encoding:?} {symbols:?} {cut} ").unwrap();
+    into.extend_from_slice(content);
+    into.extend_from_slice(text.as_bytes());
+    let ends = ranges.iter().flat_map(|range| [range.start, range.end]);
+    for Position { offset, line, column } in ends.chain([*start]) {
+        into.extend(offset.to_le_bytes());
+        into.extend(line.to_le_bytes());
+        into.extend(column.to_le_bytes());
+    }
+}
+
+/// Returns a result in the form of [`sent`].
+pub fn serialized(result: &Finding) -> Vec<u8> {
+    let (mut result, mut bytes) = (result.clone(), Vec::new());
+    for chunk in std::mem::take(&mut result.chunks) {
+        write_chunk(&chunk, &mut bytes);
+    }
+    write!(bytes, "{result:?}").unwrap();
+    bytes
+}
+
+/// Returns the results that a search with this limit on held bytes sends, with all of their fields.
+pub fn sent(set: &ShardSet, request: &SearchRequest, held_bytes: usize) -> Vec<Vec<u8>> {
     let limits = Limits { held_bytes, ..request.limits.clone() };
     let request = SearchRequest { limits, ..request.clone() };
-    let (mut search, mut sent) = (set.run_in_steps(&request, &AsDebug), Vec::new());
+    let (mut search, mut sent) = (set.run_in_steps(&request, &AllFields), Vec::new());
     for event in &mut search {
         if let SearchEvent::Results(ranked) = event.unwrap() {
             sent.extend(ranked.into_iter().flat_map(|ranked| ranked.results));
@@ -236,7 +261,7 @@ pub fn sent(set: &ShardSet, request: &SearchRequest, held_bytes: usize) -> Vec<S
     }
     let response = search.response().unwrap();
     assert!(response.results.is_empty(), "{}: sent, and given back too", request.query);
-    sent.into_iter().map(|result| String::from_utf8(result).unwrap()).collect()
+    sent
 }
 
 pub fn paths(response: &SearchOutcome) -> Vec<String> {
