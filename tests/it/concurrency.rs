@@ -67,10 +67,13 @@ fn searches_during_syncs_see_one_commit_each() {
                     let mut newest = 0;
                     let mut searches = 0;
                     while !done.load(Ordering::Acquire) {
+                        let begun = Instant::now();
                         let state = check(&server);
                         assert!(state >= newest, "an answer went back from {newest} to {state}");
                         newest = state;
                         searches += 1;
+                        // On average, one search is running. Without pauses, the searches would starve the syncs.
+                        std::thread::sleep(begun.elapsed() * (SEARCHERS as u32 - 1));
                     }
                     searches
                 })
