@@ -11,6 +11,7 @@ use sqlx::{Connection, SqliteConnection};
 use crate::harness::{
     Cluster, Git, GitHost, Reply, Request, SETTLED, Server, ServerOptions, escape, run,
 };
+use crate::requests::wait_until;
 
 const KILLS: u64 = 20;
 /// Maximum time in milliseconds between the start of a server and its kill.
@@ -344,17 +345,11 @@ fn usage_counts_what_was_searched_and_read() {
     server.search("nowhere", "");
     let file = server.get("/api/v1/repos/owner%2Fother/file?path=a.txt");
     assert_eq!(file.status, 200, "{}", file.text());
-    let until = Instant::now() + SETTLED;
-    let rows = loop {
-        let ran = server.cli(&["code-search", "usage"]);
-        assert_eq!(ran.code, 0, "{ran:?}");
-        if ran.stdout.lines().count() == 2 {
-            break ran.stdout;
-        }
-        assert!(Instant::now() < until, "{ran:?}");
-        // Usage counts are saved only every few seconds.
-        std::thread::sleep(Duration::from_millis(200));
-    };
+    // Usage counts are saved only every few seconds.
+    wait_until("saved", || server.get("/api/v1/usage").json()["repositories"].get(1).is_some());
+    let ran = server.cli(&["code-search", "usage"]);
+    assert_eq!((ran.code, ran.stdout.lines().count()), (0, 2), "{ran:?}");
+    let rows = ran.stdout;
     let columns: Vec<Vec<&str>> = rows.lines().map(|line| line.split('\t').collect()).collect();
     assert_eq!(
         (&columns[0][..3], &columns[1][..3]),

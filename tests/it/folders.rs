@@ -94,10 +94,17 @@ fn two_servers_do_not_share_a_folder_whatever_its_name() {
     let server = Server::start_in(&one, &options);
     let id = server.add(&git.url())["id"].as_str().unwrap().to_owned();
     let in_use = ["is in use by a running server", one.to_str().unwrap(), "`base_path`"];
-    refused(&two, &[&with("other-name")], &in_use);
-    refused(&one, &[], &["is in use by a running server", "--data"]);
     let database = format!("database_url=sqlite://{}", one.join("catalog.db").display());
-    refused(&two, &[&database], &["catalog.db is in use by a running server", "`database_url`"]);
+    // Each start waits some seconds for its lock.
+    std::thread::scope(|scope| {
+        scope.spawn(|| refused(&one, &[], &["is in use by a running server", "--data"]));
+        refused(&two, &[&with("other-name")], &in_use);
+        refused(
+            &two,
+            &[&database],
+            &["catalog.db is in use by a running server", "`database_url`"],
+        );
+    });
 
     server.kill();
     let belongs = ["belongs to the server with the data folder", one.to_str().unwrap(), MARK];

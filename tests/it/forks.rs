@@ -9,10 +9,10 @@ use aeterna_testkit::Random;
 use serde_json::Value;
 
 use crate::access::{ADMINISTRATOR, Guarded, signed};
-use crate::concurrency::wait_until;
 use crate::credentials::PLAIN;
 use crate::forges::Forge;
-use crate::harness::{Git, Server, ServerOptions, wait_until_whole};
+use crate::harness::{Git, Server, ServerOptions, escape, wait_until_whole};
+use crate::requests::wait_until;
 
 const FILES: u64 = 200;
 const NAMES: [&str; 2] = ["a/project", "b/project"];
@@ -59,7 +59,7 @@ fn forks_share_a_segment() {
         let added = server.cli(&["repo", "add", &git.url(), "--name", name, "--wait"]);
         assert_eq!(added.code, 0, "{added:?}");
     }
-    wait_until(|| segments(&server) == 1);
+    wait_until("merged", || segments(&server) == 1);
     assert_eq!(contents(&server), FILES);
     assert_eq!(server.paths("file_7_end"), ["a/project:7.rs", "b/project:7.rs"]);
 }
@@ -85,7 +85,7 @@ fn a_fork_finds_the_changes_of_its_own_objects_and_paths() {
             server.cli(&[&["repo", "add", url, "--name", &name, "--wait"], options].concat());
         assert_eq!(added.code, 0, "{added:?}");
         let commits = format!("type:commit repo:{name}");
-        wait_until(|| server.search(&commits, "").json()["results"].get(5).is_some());
+        wait_until("listed", || server.search(&commits, "").json()["results"].get(5).is_some());
         let paths = server.paths(&format!("type:diff added:former repo:{name}"));
         ["a.txt", "b.txt", "c.md"].map(|file| paths.contains(&format!("{name}:{file}")))
     };
@@ -111,7 +111,7 @@ fn private_forks_share_contents_only_if_the_setting_allows_it() {
             wait_until_whole(repository["id"].as_str().unwrap(), get);
         }
         // Segments that may not share contents are merged once the shard is quiet.
-        wait_until(|| segments(&guarded.server) == 1);
+        wait_until("merged", || segments(&guarded.server) == 1);
         assert_eq!(contents(&guarded.server), expected * FILES);
         assert_eq!(guarded.found(ADMINISTRATOR, "file_7_end"), NAMES);
     }
@@ -173,8 +173,8 @@ fn namesakes_are_spread_and_their_forks_join_them() {
 
     for name in ["listed", "added"] {
         let shard = |(_, name): (String, String)| {
-            let shown = server.cli(&["repo", "show", &name, "--json"]);
-            serde_json::from_str::<Value>(&shown.stdout).unwrap()["shard"].as_u64().unwrap()
+            let shown = server.get(&format!("/api/v1/repos/{}", escape(&name))).json();
+            shown["shard"].as_u64().unwrap()
         };
         let shards: Vec<u64> = folders(name).into_iter().map(shard).collect();
         assert!(BTreeSet::from_iter(&shards).len() > 1, "{name}: {shards:?}");

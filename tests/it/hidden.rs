@@ -3,6 +3,7 @@
 mod features;
 mod routes;
 
+use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
@@ -53,7 +54,7 @@ const PARAMETERS: [&str; 5] =
 /// A server with repositories that everyone finds, and a repository that a policy hides.
 struct World {
     guarded: Guarded,
-    visible: Vec<Git>,
+    visible: [OnceCell<Git>; MERGED - 1],
     secret: Git,
     filler: Git,
     ann: String,
@@ -72,26 +73,6 @@ impl World {
         succeeded(&guarded.cli(ADMINISTRATOR, &set));
         let [ann, lea] = [("ann", "developer"), ("lea", "lead")]
             .map(|(name, role)| guarded.token("default", name, role));
-        let file = |number| {
-            format!("fn needle_{number}() {{}} // visible wvk\n// {}\n", "other words ".repeat(125))
-        };
-        let visible = (0..MERGED - 1).map(|number| {
-            let git =
-                Git::with_files(&format!("v{number}"), &[("src/a.rs", file(number).as_bytes())]);
-            // One repository has more candidates than a page of results needs.
-            if number == 1 {
-                // Together, the files have more matches than Sourcegraph's API shows.
-                let bulk = |number| {
-                    format!("bulk {number}\n").repeat(2) + &format!("sand {number}\n").repeat(498)
-                };
-                let files = (0..300).map(|one| (format!("tests/bulk_{one}.txt"), bulk(one)));
-                files.for_each(|(path, text)| git.write(&path, text.as_bytes()));
-                // These are more than the sample of an estimate holds.
-                (0..600).for_each(|one| git.write(&format!("hay/{one}"), b"straw\n"));
-                git.commit("bulk");
-            }
-            git
-        });
         let secret = Git::with_files(
             "plans",
             &[
@@ -101,7 +82,12 @@ impl World {
         );
         secret.git(&["branch", "falcon"]);
         let (filler, connected) = (Git::new("filler"), Default::default());
-        Self { visible: visible.collect(), guarded, secret, filler, ann, lea, connected }
+        Self { visible: Default::default(), guarded, secret, filler, ann, lea, connected }
+    }
+
+    /// Returns a repository for everyone, which is created on first use.
+    fn visible(&self, number: usize) -> &Git {
+        self.visible[number].get_or_init(|| visible_repository(number))
     }
 
     /// Connects a forge with a public repository, which has a pull request.
@@ -241,6 +227,24 @@ impl World {
     }
 }
 
+fn visible_repository(number: usize) -> Git {
+    let text =
+        format!("fn needle_{number}() {{}} // visible wvk\n// {}\n", "other words ".repeat(125));
+    let git = Git::with_files(&format!("v{number}"), &[("src/a.rs", text.as_bytes())]);
+    // One repository has more candidates than a page of results needs.
+    if number == 1 {
+        // Together, the files have more matches than Sourcegraph's API shows.
+        let bulk =
+            |number| format!("bulk {number}\n").repeat(2) + &format!("sand {number}\n").repeat(498);
+        let files = (0..300).map(|one| (format!("tests/bulk_{one}.txt"), bulk(one)));
+        files.for_each(|(path, text)| git.write(&path, text.as_bytes()));
+        // These are more than the sample of an estimate holds.
+        (0..600).for_each(|one| git.write(&format!("hay/{one}"), b"straw\n"));
+        git.commit("bulk");
+    }
+    git
+}
+
 /// Returns a public repository.
 fn shown(forge: &Forge) -> Value {
     let mut shown = forge.repository(1, "open/forged");
@@ -364,8 +368,8 @@ fn answers_do_not_depend_on_a_hidden_repository() {
     let (mut world, forge) = (World::start(&settings), Forge::start());
     world.connect(&forge);
     // Together with the forge's repository and the hidden ones, there are enough segments for a merge.
-    for (git, number) in world.visible.iter().skip(1).take(MERGED - 3).zip(0..) {
-        world.add(git, &format!("open/v{number}"));
+    for number in 0..MERGED - 3 {
+        world.add(world.visible(number + 1), &format!("open/v{number}"));
     }
     let without = world.answers();
     for caller in ["ann", "visitor"] {
@@ -403,7 +407,7 @@ fn adding_reveals_only_that_a_name_or_url_is_taken() {
         ["symbols-ready", "history-ready"].iter().all(|kind| shown().1.contains(kind))
     });
     let before = shown();
-    let (taken, other) = (world.secret.url(), world.visible[0].url());
+    let (taken, other) = (world.secret.url(), world.visible(0).url());
     let add =
         |body: Value, token: &str| world.send("POST", "/api/v1/repos", &body.to_string(), token);
     // The answer is the same for all branches, including those that the repository has.
@@ -440,7 +444,7 @@ fn an_approval_reveals_nothing_of_a_conflicting_repository() {
         let shown = world.send("GET", &target, "", &world.lea).json();
         (approved, shown["error"].as_str().unwrap_or_default().to_owned())
     };
-    let (taken, other) = (world.secret.url(), world.visible[0].url());
+    let (taken, other) = (world.secret.url(), world.visible(0).url());
     // The answer does not depend on whether the repository has these branches.
     for branches in [["*"], ["main"]] {
         let (refused, error) = approve(json!({"url": taken, "reason": "x", "branches": branches}));
@@ -507,7 +511,7 @@ fn places_in_the_queue_leave_out_hidden_repositories() {
 #[test]
 fn usage_leaves_out_hidden_repositories() {
     let world = World::start(&[]);
-    world.add(&world.visible[0], "open/v0");
+    world.add(world.visible(0), "open/v0");
     world.add(&world.secret, "secret/plans");
     for file in ["open%2Fv0/file?path=src/a.rs", "secret%2Fplans/file?path=plans.txt"] {
         let read = world.send("GET", &format!("/api/v1/repos/{file}"), "", ADMINISTRATOR);

@@ -7,7 +7,7 @@ mod requests;
 mod submodules;
 
 use self::requests::Outsider;
-use super::{VISITOR, World, comparable};
+use super::{MERGED, VISITOR, World, comparable};
 use crate::access::ADMINISTRATOR;
 use crate::harness::Git;
 use crate::requests::wait_until;
@@ -144,8 +144,8 @@ fn features_and_pages_do_not_depend_on_a_hidden_repository() {
     };
 
     world.add_with_history(&open, "open/v0");
-    for (number, git) in world.visible.iter().enumerate().skip(1) {
-        world.add_with_history(git, &format!("open/v{number}"));
+    for number in 1..MERGED - 1 {
+        world.add_with_history(world.visible(number), &format!("open/v{number}"));
     }
     let before = answers();
     world.add_with_history(&hidden, "secret/plans");
