@@ -12,7 +12,9 @@ use tempfile::TempDir;
 
 use super::http::escape;
 use super::server::wait_until_whole;
-use super::{Ran, Reply, Request, aeterna, back_off, evidence, free_address, run, send_signal};
+use super::{
+    Ran, Reply, Request, aeterna, back_off, catalog, evidence, free_address, run, send_signal,
+};
 
 const START: Duration = Duration::from_secs(120);
 pub(super) const SETTLE: Duration = Duration::from_secs(120);
@@ -41,6 +43,7 @@ pub struct Cluster {
 impl Cluster {
     pub fn start(nodes: usize, settings: &[&str]) -> Self {
         let folder = tempfile::tempdir().unwrap();
+        catalog::create_in(folder.path(), settings);
         let mut cluster = Self::start_in(folder.path().to_owned(), nodes, settings);
         cluster.folder = Some(folder);
         cluster

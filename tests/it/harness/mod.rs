@@ -1,6 +1,7 @@
 //! Test harness: the built binary, the servers that it runs, fake services and git repositories.
 
 mod api_host;
+mod catalog;
 mod cluster;
 mod collector;
 mod evidence;

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::http::escape;
-use super::{Git, Ran, Reply, Request, aeterna, back_off, evidence, run, send_signal};
+use super::{Git, Ran, Reply, Request, aeterna, back_off, catalog, evidence, run, send_signal};
 
 const START: Duration = Duration::from_secs(60);
 const STOP: Duration = Duration::from_secs(60);
@@ -47,13 +47,14 @@ pub struct Server {
 }
 
 impl Server {
-    /// Starts a server on a free port with an empty data folder.
+    /// Starts a server on a free port with an empty catalog, which is migrated already.
     pub fn start() -> Self {
         Self::start_with(&ServerOptions::default())
     }
 
     pub fn start_with(options: &ServerOptions) -> Self {
         let data = tempfile::tempdir().unwrap();
+        catalog::create_in(data.path(), &options.arguments);
         let mut server = Self::start_in(data.path(), options);
         server.data = Some(data);
         server
