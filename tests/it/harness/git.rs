@@ -24,7 +24,7 @@ impl Git {
         for (path, content) in files {
             git.write(path, content);
         }
-        git.commit("first");
+        git.commit_all("first");
         git
     }
 
@@ -50,9 +50,14 @@ impl Git {
 
     /// Commits everything and returns the commit's id.
     pub fn commit(&self, message: &str) -> String {
-        self.git(&["add", "-A"]);
-        self.git(&["commit", "-q", "--allow-empty", "-m", message]);
+        self.commit_all(message);
         self.git(&["rev-parse", "HEAD"]).trim().to_owned()
+    }
+
+    fn commit_all(&self, message: &str) {
+        self.git(&["add", "-A"]);
+        // Automatic maintenance would start another process for each commit.
+        self.git(&["-c", "maintenance.auto=false", "commit", "-q", "--allow-empty", "-m", message]);
     }
 
     /// Runs git in the repository, without the user's configuration.
