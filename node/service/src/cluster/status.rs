@@ -142,8 +142,8 @@ impl Cluster {
         if status.role == Role::Waiting || self.has_hung_disk() {
             return raft_from_gossip("waiting", &self.peers());
         }
-        // A leader without the support of a majority cannot decide anything.
-        let is_alone = status.is_leader() && !leads(&status);
+        // A leader without the support of a majority cannot decide anything. A follower may still name a dead one.
+        let is_alone = status.is_leader() && !leads(&status) || self.lacks_majority();
         let lost_voters = self.lost_voters(&status);
         // The leader's calls may not arrive at an impaired node. A learner holds no elections, so it never forgets a leader.
         let leader = match self.impairment().is_some() || status.role == Role::Learner {
