@@ -74,10 +74,9 @@ fn a_backup_succeeds_after_one_that_was_killed() {
     backups.succeeds(&["backup"]);
     let large = backups.path("large");
     // The file cannot be compressed, so that the upload takes time.
-    let noise = (0_u64..4 << 20).flat_map(|n| {
-        n.wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(29).wrapping_mul(n | 1).to_le_bytes()
-    });
-    fs::write(&large, noise.collect::<Vec<u8>>()).unwrap();
+    let mut noise = vec![0; 32 << 20];
+    std::io::Read::read_exact(&mut fs::File::open("/dev/urandom").unwrap(), &mut noise).unwrap();
+    fs::write(&large, noise).unwrap();
     let mut command = backups.command("restic");
     command.args(["backup", "--quiet", "--limit-upload", "100"]).arg(&large);
     let killed = Started(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());

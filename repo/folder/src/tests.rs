@@ -65,7 +65,7 @@ fn change(root: &Path, random: &mut Random, step: usize) {
 
 #[test]
 fn the_reported_changes_keep_a_copy_equal_to_the_files() {
-    for (seed, max_watches) in [(1, 100), (2, 100), (3, 100), (4, 3), (5, 0)] {
+    let follow_changes = |seed, max_watches: usize| {
         let ((_folder, root), mut random) = (temporary(), Random::new(seed));
         let mut folder = open_watched(&root, max_watches);
         let (mut copy, mut generation) = (BTreeMap::new(), folder.refresh().unwrap());
@@ -89,7 +89,13 @@ fn the_reported_changes_keep_a_copy_equal_to_the_files() {
                 std::thread::sleep(std::time::Duration::from_millis(20));
             }
         }
-    }
+    };
+    // The runs mostly sleep.
+    std::thread::scope(|scope| {
+        for (seed, max_watches) in [(1, 100), (2, 100), (3, 100), (4, 3), (5, 0)] {
+            scope.spawn(move || follow_changes(seed, max_watches));
+        }
+    });
 }
 
 #[test]

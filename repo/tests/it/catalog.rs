@@ -454,7 +454,7 @@ async fn an_existing_database_is_opened_again() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn other_databases_are_refused_without_their_password() {
     let url = DatabaseUrl::new("mysql://user:s3cret@localhost/x");
     let error = Catalog::open(&url, 1, 1).await.unwrap_err();
@@ -502,6 +502,8 @@ async fn unavailability_is_distinguished_from_other_errors() {
     let refused = catalog.set_state(id, State::Ready).await.unwrap_err();
     assert!(!refused.is_unavailable(), "{refused}");
     proxy.abort();
+    // The pool repeats a refused login until its timeout.
+    tokio::time::pause();
     let away = catalog.set_state(id, State::Cloning).await.unwrap_err();
     assert!(away.is_unavailable(), "{away}");
     assert_eq!(ManagerError::from(away).code(), "catalog-unavailable");

@@ -79,7 +79,7 @@ async fn the_first_change_after_a_failover_succeeds() {
     assert_eq!(catalog.rewinds(), 0, "new connections to the same server lose nothing");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn errors_have_the_reason_of_the_server_and_no_password() {
     let url = postgres().await;
     Catalog::open(&url, 1, 5).await.unwrap().close().await;
@@ -87,6 +87,8 @@ async fn errors_have_the_reason_of_the_server_and_no_password() {
     let wrong = DatabaseUrl::new(refused.expose().replace("hunter2", "hunter3"));
     let user = url::Url::parse(limited.expose()).unwrap().username().to_owned();
     run(&mut connect(&url).await, format!("ALTER ROLE {user} CONNECTION LIMIT 0")).await;
+    // The pool waits for a free slot until its timeout. Logins run on blocking threads, which hold a paused clock still.
+    tokio::time::pause();
     for (url, reason) in
         [(wrong, "password authentication failed"), (limited, "too many connections")]
     {

@@ -91,7 +91,7 @@ fn a_node_that_has_waited_for_cold_storage_begins_when_it_is_there() {
 fn a_node_waits_for_one_thing_after_another_and_ends_when_it_is_asked_to() {
     let cluster = Cluster::start(1, &[]);
     let [.., address, _] = server(S3);
-    for by_call in [false, true] {
+    let start_and_end = |by_call: bool| {
         let (http, s3) = (free_address(), TcpProxy::to(address.parse().unwrap()));
         s3.cut();
         let database = format!("postgres://someone:secret@{}/some", free_address());
@@ -114,7 +114,12 @@ fn a_node_waits_for_one_thing_after_another_and_ends_when_it_is_asked_to() {
             "{}",
             extra_node.log()
         );
-    }
+    };
+    // Each node waits for the database's timeout.
+    std::thread::scope(|scope| {
+        scope.spawn(|| start_and_end(true));
+        start_and_end(false);
+    });
 }
 
 #[test]

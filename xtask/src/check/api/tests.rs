@@ -18,32 +18,56 @@ const CART: &str = "
     pub trait Till { fn ring(&self) {} }
     pub const fn weigh<T: Copy>(_: T) -> f32 { 0. }";
 
-/// Documents the crate `shop` and its internal dependency `stock`.
-fn documented(shop: &str, stock: &str) -> Workspace {
-    let folder = tempfile::tempdir().unwrap();
-    let folder = folder.path();
-    fs::write(folder.join("shop.rs"), shop).unwrap();
-    fs::write(folder.join("stock.rs"), format!("//! An internal crate.\n{stock}")).unwrap();
-    let run = |program: &str, file: &str, flags: &str| {
-        let mut command = Command::new(program);
+/// A folder with the crate `shop` and its internal dependency `stock`.
+struct Crates(tempfile::TempDir);
+
+impl Crates {
+    fn new() -> Self {
+        Self(tempfile::tempdir().unwrap())
+    }
+
+    fn with_stock(source: &str) -> Self {
+        let crates = Self::new();
+        crates.document_stock(source);
+        crates.run("rustc", "stock.rs", "--emit=metadata --cap-lints=allow");
+        crates
+    }
+
+    fn document_stock(&self, source: &str) -> &Self {
+        let source = format!("//! An internal crate.\n{source}");
+        fs::write(self.0.path().join("stock.rs"), source).unwrap();
+        self.run("rustdoc", "stock.rs", RUSTDOC_FLAGS);
+        self
+    }
+
+    fn document_shop(&self, source: &str) -> &Self {
+        fs::write(self.0.path().join("shop.rs"), source).unwrap();
+        self.run("rustdoc", "shop.rs", &format!("{RUSTDOC_FLAGS} --extern=stock"));
+        self
+    }
+
+    fn run(&self, program: &str, file: &str, flags: &str) {
+        let (folder, mut command) = (self.0.path(), Command::new(program));
         command.env("RUSTC_BOOTSTRAP", "1").args(flags.split_whitespace());
         command.args(["--edition=2024", "--crate-type=lib", "--out-dir"]).arg(folder);
         children::run(command.arg("-L").arg(folder).arg(folder.join(file))).unwrap();
-    };
-    if !stock.is_empty() {
-        run("rustc", "stock.rs", "--emit=metadata --cap-lints=allow");
-        run("rustdoc", "stock.rs", RUSTDOC_FLAGS);
     }
-    run("rustdoc", "shop.rs", &format!("{RUSTDOC_FLAGS} --extern=stock"));
-    Workspace::read(folder).unwrap()
+
+    fn read(&self) -> Workspace {
+        Workspace::read(self.0.path()).unwrap()
+    }
+}
+
+fn documented(shop: &str) -> Workspace {
+    Crates::new().document_shop(shop).read()
 }
 
 fn changed(released: &str, current: &str) -> Vec<String> {
-    changes(&documented(released, ""), &documented(current, ""))
+    changes(&documented(released), &documented(current))
 }
 
 fn closed(released: &str, current: &str) -> Vec<String> {
-    let found = documented(current, "").types_that_cannot_grow(&documented(released, ""));
+    let found = documented(current).types_that_cannot_grow(&documented(released));
     found.iter().map(|problem| problem.split(' ').next().unwrap().to_owned()).collect()
 }
 
@@ -80,14 +104,16 @@ fn items_and_modules_may_move_to_an_internal_crate() {
     let stock = format!(
         "mod private {{ {CART} }} pub use private::*; pub mod inner {{ pub use crate::private::*; }}"
     );
+    let (before, now) = (Crates::new(), Crates::with_stock(&stock));
+    before.document_shop(&format!("pub mod cart {{ {CART} }} {kept}"));
     for export in [
         "pub use stock as cart;",
         "pub use stock::inner as cart;",
         "pub mod cart { pub use stock::*; }",
         "pub mod cart { pub use stock::{Cart, Lock, State, Till, weigh}; }",
     ] {
-        let released = documented(&format!("pub mod cart {{ {CART} }} {kept}"), "");
-        let current = documented(&format!("{export} {kept}"), &stock);
+        let released = before.read();
+        let current = now.document_shop(&format!("{export} {kept}")).read();
         assert_eq!(changes(&released, &current), [""; 0], "{export}");
         assert_eq!(current.types_that_cannot_grow(&released), [""; 0], "{export}");
 
@@ -102,7 +128,9 @@ fn items_and_modules_may_move_to_an_internal_crate() {
 
 #[test]
 fn changes_of_moved_items_are_reported() {
-    let released = documented(CART, "");
+    let (released, crates) = (documented(CART), Crates::with_stock(CART));
+    // rustdoc does not expand the glob, so the items of `shop` are the same after each change.
+    crates.document_shop("pub use stock::*;");
     for (before, now, problem) in [
         ("i8", "i32", "shop::Cart::add: parameter 2 was `i8`, and is `i32`"),
         ("f32", "f64", "shop::weigh: the result was `f32`, and is `f64`"),
@@ -123,7 +151,7 @@ fn changes_of_moved_items_are_reported() {
             "impl core::marker::Send for stock::Lock is missing",
         ),
     ] {
-        let current = documented("pub use stock::*;", &CART.replace(before, now));
+        let current = crates.document_stock(&CART.replace(before, now)).read();
         assert_eq!(changes(&released, &current), [problem]);
     }
 }
