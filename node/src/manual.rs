@@ -90,6 +90,7 @@ pub static PAGES: &[Page] = pages![
         "decisions/0016-sieves-rule-out-segments"
         "decisions/0017-pull-requests-are-a-companion-repository"
         "decisions/0018-long-lines-and-random-data"
+        "decisions/0019-reads-need-no-leader"
     ];
 ];
 

@@ -9,7 +9,7 @@ use crate::harness::{Cluster, Git};
 
 const QUERY: &str = "haystack count:all";
 
-/// Starts three voters, of which each owns the only copy of the repository with its number.
+/// Starts three voters. Each owns the only copy of the repository with its number.
 fn three_owners() -> (Cluster, Vec<Git>) {
     let (cluster, gits) = (Cluster::start(3, &[SOON, "rebalance.auto=false"]), repositories(3));
     cluster.settled(0, 3);

@@ -15,7 +15,6 @@ use super::host::{Event, Host};
 use super::tasks::{Node, start};
 
 const SHARDS: u32 = 40;
-/// The default.
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(10);
 const MOMENT: Duration = Duration::from_secs(1);
 

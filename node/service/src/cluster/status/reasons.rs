@@ -125,12 +125,12 @@ impl Cluster {
     }
 
     fn raft_warnings(&self, view: &StatusInputs, nodes: &[Node], raft: &Raft) -> Vec<String> {
-        let no_leader = || match self.running_voters() {
+        let no_leader = || match raft.voters.is_empty() {
             _ if !self.lacks_majority() => format!(
                 "{NO_LEADER}; an election needs a majority of the voters that reach each other"
             ),
-            Some(_) => no_majority_warning(nodes, raft),
-            None => no_voters_warning(nodes, self.has_map()),
+            false => no_majority_warning(nodes, raft),
+            true => no_voters_warning(nodes, self.has_map()),
         };
         let mut warnings = Vec::from_iter(raft.leader.is_none().then(no_leader));
         warnings.extend(lost_disk_warning(raft));
@@ -248,7 +248,7 @@ fn no_majority_warning(nodes: &[Node], raft: &Raft) -> String {
         return format!("{what}. Start the other nodes with their former disks");
     }
     format!(
-        "{what}. Start {} with the former disks, which the Raft group needs; only if these are lost for ever, run {}",
+        "{what}. Start {} with the former disks, which the Raft group needs; only if these are lost permanently, run {}",
         silent.join(", "),
         recover_command(silent.iter().copied())
     )
@@ -259,7 +259,7 @@ fn no_voters_warning(nodes: &[Node], has_map: bool) -> String {
     let lacking = if has_map { "knows a voter" } else { "has a shard map" };
     format!(
         "{NO_LEADER}, because the majority of the voters is missing: no running node {lacking}. Start the voters with \
-         their former disks; only if these are lost for ever, run {}",
+         their former disks; only if these are lost permanently, run {}",
         recover_command(running)
     )
 }
