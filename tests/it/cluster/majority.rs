@@ -1,11 +1,12 @@
 //! Tests of reads while the majority of the voters is missing.
 
+use std::cell::RefCell;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use super::{SOON, found, give, repositories, results};
-use crate::harness::{Cluster, Git};
+use super::{PATIENT_PEERS, SOON, found, give, repositories, results};
+use crate::harness::{Cluster, Git, comparable_answer};
 
 const QUERY: &str = "haystack count:all";
 
@@ -22,9 +23,13 @@ fn three_owners() -> (Cluster, Vec<Git>) {
     (cluster, gits)
 }
 
-fn complete_answer(cluster: &Cluster, node: usize, query: &str) -> Value {
-    cluster.wait_until("complete", || cluster.search(node, query, "").json()["complete"] == true);
-    cluster.search(node, query, "").json()
+pub(super) fn complete_answer(cluster: &Cluster, node: usize, query: &str) -> Value {
+    let answer = RefCell::new(Value::Null);
+    cluster.wait_until("complete", || {
+        answer.replace(cluster.search(node, query, "").json());
+        answer.borrow()["complete"] == true
+    });
+    answer.into_inner()
 }
 
 fn files_below(folder: &Path) -> Vec<PathBuf> {
@@ -106,10 +111,11 @@ fn nodes_with_new_disks_are_ready_once_they_answer() {
         cluster.kill(node);
     }
     (0..3).for_each(|node| std::fs::remove_dir_all(cluster.data(node)).unwrap());
+    cluster.set_for_restarts(PATIENT_PEERS);
     cluster.start_all();
     for node in 0..3 {
         cluster.wait_until("ready", || cluster.get(node, "/readyz").status == 200);
-        assert_eq!(found(&cluster.search(node, QUERY, "").json()), before);
+        assert_eq!(found(&comparable_answer(&cluster.search(node, QUERY, "").json())), before);
     }
     let status = cluster.status(0);
     let command = "`aeterna cluster recover --lost node-1 --lost node-2 --lost node-3`";

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use aeterna_testkit::cluster::storage_settings;
 use serde_json::Value;
 
+use super::majority::complete_answer;
 use super::{SOON, found, give, repositories};
 use crate::harness::{Cluster, Ran, run};
 
@@ -92,7 +93,7 @@ fn one_survivor_of_three_voters_recovers_the_cluster() {
         asked.elapsed() < Duration::from_secs(1)
     });
     cluster.wait_for(survivor, "yellow", |status| status["status"] == "yellow");
-    assert_eq!(found(&cluster.search(survivor, QUERY, "").json()), found(&before));
+    assert_eq!(found(&complete_answer(&cluster, survivor, QUERY)), found(&before));
     let status = cluster.cli(survivor, &["cluster", "status"]);
     assert_eq!(status.code, 1, "{status:?}");
     assert!(status.stdout.contains("no shard changes its owner"), "{status:?}");

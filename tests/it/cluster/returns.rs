@@ -165,7 +165,7 @@ fn a_node_that_does_not_vote_is_ready_before_the_others_are_there() {
     let ready = cluster.get(alone, "/readyz").json();
     assert!(ready["alone"].as_str().is_some_and(|why| why.contains("no other node")), "{ready}");
     // The node owns its former shards, and searches copies of the others.
-    assert_eq!(found(&cluster.search(alone, QUERY, "").json()), wanted);
+    assert_eq!(found(&comparable_answer(&cluster.search(alone, QUERY, "").json())), wanted);
     let synced = cluster.cli(alone, &["repo", "sync", &format!("owner/repository{own}"), "--wait"]);
     assert_eq!(synced.code, 0, "{synced:?}");
     cluster.start_again(voter);
