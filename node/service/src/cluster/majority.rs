@@ -4,6 +4,8 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
+use aeterna_cluster::gossip::Peer;
+
 use super::{Cluster, registry, witnesses};
 
 pub(super) const NO_MAJORITY: &str =
@@ -12,8 +14,13 @@ pub(super) const NO_MAJORITY: &str =
 impl Cluster {
     /// Returns whether too few voters run to elect a leader. Without any known voter, only the leader's silence shows it.
     pub(super) fn lacks_majority(&self) -> bool {
+        // This node's own gossip says for a moment longer that it leads.
+        let is_other_leader =
+            |peer: &Peer| peer.name != self.name && peer.alive() && peer.facts.group.leads;
+        let has_leader =
+            || self.peers().values().any(is_other_leader) || self.leads(&self.consensus.status());
         match self.running_voters() {
-            Some((running, voters)) => running * 2 <= voters && !self.hears_leader(),
+            Some((running, voters)) => running * 2 <= voters && !has_leader(),
             None => self.supervisor.lacks_leader(),
         }
     }
