@@ -97,7 +97,7 @@ impl Holdings {
         self.copies.contains(&shard)
     }
 
-    /// Returns whether the node answers reads of a shard, whatever its copy still lacks.
+    /// Returns whether the node answers reads of a shard, even from an incomplete copy.
     #[doc(hidden)]
     pub fn searches(&self, shard: ShardId) -> bool {
         self.has_copy(shard)

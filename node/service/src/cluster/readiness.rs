@@ -1,4 +1,4 @@
-//! Decides when a node that has started can answer, and says what it still lacks.
+//! Decides when a node that has started is ready, and gives the reason while it is not.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;

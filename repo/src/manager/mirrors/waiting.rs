@@ -211,7 +211,7 @@ pub(crate) async fn wait_until_stored(
 }
 
 /// Finishes the uploads of a shard's mirrors before the node gives it up. A failure is only logged, as the next owner
-/// can fetch what is missing.
+/// can fetch the missing commits from their remotes.
 pub(crate) async fn flush(inner: &Inner, shard: u32) {
     let ids = inner.mirrors.exchanging(inner.ownership.in_shard(shard));
     let held = inner.cluster.as_ref().and_then(|cluster| cluster.held(shard));
@@ -238,7 +238,7 @@ pub(crate) async fn flush(inner: &Inner, shard: u32) {
     if !matches!(flushed.await, Ok(true)) {
         tracing::warn!(
             shard,
-            "some mirrors were not uploaded; the next owner fetches what is missing"
+            "some mirrors were not uploaded; the next owner fetches the missing commits"
         );
     }
 }
