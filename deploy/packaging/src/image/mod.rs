@@ -1,7 +1,7 @@
 //! `cargo xtask image`: builds a container image of the server without a container engine.
 //!
-//! The image only has the program, git and the ssh client with their libraries, and certificates, but no shell or
-//! package manager. The files come from this machine, so the image runs wherever this machine's programs run.
+//! The image only has the program, git, the ssh client, `sh` and `curl` with their libraries, and certificates. The
+//! files come from this machine, so the image runs wherever this machine's programs run.
 
 mod files;
 mod layout;
@@ -41,8 +41,11 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     for name in ["ssh", "ssh-add", "ssh-agent"] {
         files.add_here(Path::new("/usr/bin").join(name))?;
     }
+    // For the lifecycle hooks of pods. ssh also runs `ProxyCommand` and `ProxyJump` in a shell.
+    files.add_here("/bin/sh")?;
+    files.add_here("/usr/bin/curl")?;
     files.add_here("/etc/ssl/certs/ca-certificates.crt")?;
-    files.text("/etc/passwd", &format!("aeterna:x:{USER}:{USER}::/data/home:/sbin/nologin\n"));
+    files.text("/etc/passwd", &format!("aeterna:x:{USER}:{USER}::/data/home:/bin/sh\n"));
     files.text("/etc/group", &format!("aeterna:x:{USER}:\n"));
     files.text("/etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files dns\n");
     files.folder("/data", 0o755, USER);
