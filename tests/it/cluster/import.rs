@@ -201,14 +201,9 @@ fn an_import_checks_both_sides_first_and_leaves_the_folder_as_it_was() {
 }
 
 #[test]
-fn the_servers_of_all_releases_move_into_a_cluster() {
-    // The import does not depend on the number of nodes, so one release covers their cooperation.
-    const WITH_THREE_NODES: &str = "39324536";
+fn the_servers_of_all_releases_move_into_three_nodes() {
     let [key, secret, address, bucket] = server(S3);
-    let releases = Release::all();
-    assert!(releases.iter().any(|release| release.name == WITH_THREE_NODES));
-    for mut release in releases {
-        let (nodes, via) = if release.name == WITH_THREE_NODES { (3, 1) } else { (1, 0) };
+    for mut release in Release::all() {
         // The first release did not read Latin-1, and the cluster's index is new.
         let latin =
             json!({"complete": true, "documents": 1, "paths": ["market/fruit:docs/latin1.txt"]});
@@ -224,7 +219,7 @@ fn the_servers_of_all_releases_move_into_a_cluster() {
             format!("cold_storage.prefix={}", database.url().rsplit('/').next().unwrap()),
         ];
         let settings = settings.each_ref().map(String::as_str);
-        let mut cluster = Cluster::prepare(copy.path().join("cluster"), nodes, &settings);
+        let mut cluster = Cluster::prepare(copy.path().join("cluster"), 3, &settings);
         let administrator = release.text("token-of-administrator");
         cluster.environment.push(("AWS_ACCESS_KEY_ID".to_owned(), key.clone()));
         cluster.environment.push(("AWS_SECRET_ACCESS_KEY".to_owned(), secret.clone()));
@@ -238,15 +233,15 @@ fn the_servers_of_all_releases_move_into_a_cluster() {
         cluster.start_all();
         let (ann, begun) = (release.text("token-of-ann"), Instant::now());
         let get = |target: &str| match &ann {
-            Some(ann) => signed("GET", target, ann).send(cluster.nodes[via].http),
-            None => cluster.get(via, target),
+            Some(ann) => signed("GET", target, ann).send(cluster.nodes[1].http),
+            None => cluster.get(1, target),
         };
         while let Some(wrong) = release.wrong_answer(get).or_else(|| release.wrong_route(get)) {
-            assert!(begun.elapsed() < SETTLED, "{wrong}\n{}", cluster.log(via));
+            assert!(begun.elapsed() < SETTLED, "{wrong}\n{}", cluster.log(1));
             back_off(begun);
         }
         if let Some(token) = administrator {
-            release.check_administration(&token, |arguments| cluster.client(via, arguments));
+            release.check_administration(&token, |arguments| cluster.client(1, arguments));
         }
         assert_eq!(database.session().run("SELECT COUNT(*) FROM codesearch_pushes"), [0]);
     }
