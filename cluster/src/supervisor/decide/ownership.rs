@@ -16,6 +16,10 @@ const ASSIGNMENTS_AT_ONCE: usize = 1_024;
 /// concurrently and little work is wasted if the cluster changes meanwhile.
 const BALANCED_AT_ONCE: usize = 8;
 
+/// How long a new cluster waits for a live node to join, as a multiple of the settling time. The wait is limited, because a
+/// node with a wrong certificate never joins.
+const LONGEST_JOIN: u32 = 5;
+
 type Nodes = BTreeMap<NodeName, Node>;
 
 /// Returns commands that add new members and update changed ones. A leaving member is not added again here: it
@@ -350,16 +354,21 @@ fn is_unwritable(situation: &Situation, name: &NodeName) -> bool {
     situation.memory.reports().is_unwritable_for(name, situation.rules.disk_grace, situation.now)
 }
 
-/// Returns whether a new cluster should wait for more nodes.
+/// Returns whether a new cluster should wait for more nodes. A node gossips some time before it has the map and can join.
 fn is_forming(situation: &Situation) -> bool {
-    let Situation { map, memory, rules, now, .. } = situation;
+    let Situation { map, peers, memory, rules, now, .. } = situation;
     if map.shards().iter().any(|shard| shard.owner.is_some()) {
         return false;
     }
     if memory.watching_for(*now) >= rules.form_timeout {
         return false;
     }
-    map.members().len() < rules.expected_nodes || memory.stable_for(*now) < rules.settle
+    let is_joining = |(name, peer): (&NodeName, &PeerView)| {
+        peer.alive() && !peer.draining && !map.members().contains_key(name)
+    };
+    let wait =
+        if peers.iter().any(is_joining) { rules.settle * LONGEST_JOIN } else { rules.settle };
+    map.members().len() < rules.expected_nodes || memory.stable_for(*now) < wait
 }
 
 /// Returns whether a rebalancing check should run: the check is due, all nodes reach the database, and all shards are

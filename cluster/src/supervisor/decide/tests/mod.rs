@@ -219,6 +219,20 @@ fn a_new_cluster_waits_for_its_nodes() {
 }
 
 #[test]
+fn a_new_cluster_waits_a_limited_time_for_live_nodes_to_join() {
+    for joins in [true, false] {
+        let mut world = TestCluster::new(2, 8);
+        world.peers.get_mut(&name(1)).unwrap().ready = false;
+        world.run(secs(10));
+        assert!(world.owned(0).is_empty());
+        world.peers.get_mut(&name(1)).unwrap().ready = joins;
+        world.run(secs(if joins { 1 } else { 6 }));
+        assert_eq!(world.owned(0).len() + world.owned(1).len(), 8);
+        assert_eq!(world.owned(1).is_empty(), !joins);
+    }
+}
+
+#[test]
 fn the_wait_for_expected_nodes_times_out() {
     let mut world = TestCluster::new(2, 4);
     world.rules.expected_nodes = 3;
