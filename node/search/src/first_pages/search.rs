@@ -240,3 +240,108 @@ impl Drop for LocalRun<'_> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use aeterna_index::search::Visible;
+    use aeterna_index::{
+        ContentId, ContentReader, ContentSource, FileEntry, FileKind, NoProgress, PathAttributes,
+        ReadError, RepositoryInfo, RepositoryUpdate, RevisionChange, ShardSet,
+    };
+    use aeterna_node_service::cache::Cache;
+    use aeterna_node_service::config::Config;
+    use aeterna_repo::{ManagerConfig, RepoManager};
+
+    use super::*;
+
+    const FILES: u8 = 20;
+
+    struct Needles;
+
+    impl ContentSource for Needles {
+        fn reader(&self) -> Result<Box<dyn ContentReader + '_>, ReadError> {
+            Ok(Box::new(Self))
+        }
+    }
+
+    impl ContentReader for Needles {
+        fn read(&mut self, id: &ContentId, _: u64, into: &mut Vec<u8>) -> Result<(), ReadError> {
+            *into = format!("needle {id:?}\n").into_bytes();
+            Ok(())
+        }
+    }
+
+    /// Indexes a repository, and returns the number of its shard.
+    fn add_needles(index: &ShardSet) -> u32 {
+        let id = index.new_id("default", "acme/tools");
+        let repository = RepositoryInfo {
+            id,
+            tenant: "default".to_owned(),
+            name: "acme/tools".to_owned(),
+            default_branch: Some("main".to_owned()),
+            fork: false,
+            archived: false,
+            public: true,
+            license: None,
+            part: None,
+        };
+        let files = (1..=FILES).map(|number| FileEntry {
+            path: format!("{number}.txt").into_bytes(),
+            content: ContentId::from_bytes(&[number; 20]).unwrap(),
+            kind: FileKind::File,
+            attributes: PathAttributes::default(),
+        });
+        let (name, commit) = ("main".to_owned(), "a".repeat(40));
+        let revisions = vec![RevisionChange::Replace { name, commit, files: files.collect() }];
+        let update = RepositoryUpdate { repository, revisions };
+        index.shard_of(id).unwrap().apply(&update, &Needles, &NoProgress).unwrap();
+        index.number_of(id)
+    }
+
+    fn until_pause(search: &mut LocalRun) -> Vec<Vec<u8>> {
+        let mut results = Vec::new();
+        for event in search {
+            if let SearchEvent::Results(ranked) = event.unwrap() {
+                results.extend(ranked.into_iter().flat_map(|one| one.results));
+            }
+        }
+        results
+    }
+
+    fn until_end(search: &mut LocalRun) -> Vec<Vec<u8>> {
+        let mut results = until_pause(search);
+        while search.can_resume() {
+            search.resume();
+            results.extend(until_pause(search));
+        }
+        results
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_cached_page_is_resumed_after_its_shard_was_released() {
+        let data = tempfile::tempdir().unwrap();
+        let manager = RepoManager::open(ManagerConfig::new(data.path())).await.unwrap();
+        let cache = Cache::open(&Config::default(), Arc::default());
+        let pages = FirstPages::new(Arc::clone(&manager), cache);
+        tokio::task::block_in_place(|| {
+            let shard = add_needles(manager.index());
+            let request = Request::from(SearchRequest::new("needle", Visible::All));
+            let request = request.with_shards(Some(vec![shard])).pausing_at(Some(2));
+            let start = || {
+                let facts = CatalogFacts::default();
+                LocalRun::start(&pages, Cow::Borrowed(&request), facts, Reader::Merger)
+            };
+            let expected = until_end(&mut start());
+            assert_eq!(expected.len(), usize::from(FILES));
+
+            let mut cached = start();
+            assert!(cached.can_resume(), "the page is not from the cache");
+            manager.index().close_shard(shard);
+            assert_eq!(until_end(&mut cached), expected);
+            assert!(cached.response().unwrap().complete);
+        });
+        manager.shutdown().await;
+    }
+}
