@@ -1,6 +1,6 @@
 apiVersion: v2
 name: aeterna
-description: Exact code search over git repositories, as a cluster of identical nodes
+description: Exact code search over git repositories, as one server or a cluster of identical nodes
 type: application
 version: 0.6.0
 appVersion: 0.6.0

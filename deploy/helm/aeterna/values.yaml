@@ -1,4 +1,9 @@
-# Number of nodes. With three or more, the cluster survives the loss of one.
+# Run one server on its own volume, with SQLite, instead of a cluster. It needs no database and no bucket.
+standalone: false
+# Stop that server, and copy its data into the database and the bucket; see "From one pod to a cluster" in docs/kubernetes.md.
+importStandalone: false
+
+# Number of nodes of a cluster. With three or more, the cluster survives the loss of one.
 replicas: 3
 
 # Name of the objects, or its part after the release's name. Choose it at the installation: another name makes new nodes.
@@ -17,14 +22,19 @@ image:
   # Names of Secrets for the registry.
   pullSecrets: []
 
-# Settings by their keys in docs/configuration.md, such as search.page_size: 100. Secrets do not belong here.
+# Settings by their keys in docs/configuration.md, such as search.page_size: 100. Values may be lists and tables.
+# Kubernetes replaces $(NAME) with the pod's variable NAME, if there is one, and $$ with $.
 settings:
   # With two copies of each shard, replicas answer reads when a node is lost or replaced.
   cluster.replicas: 2
 
+# Settings from Secrets, such as vault.token_file: {name: search-vault, key: token}. A setting that names a file gets the mounted
+# key. The values of database_replica_urls, smtp.password, traces.endpoint and vault.token are read only when a pod starts.
+secretSettings: {}
+
 # PostgreSQL database that all nodes share.
 database:
-  # Secret with its URL, including user and password. Required.
+  # Secret with its URL, including user and password. Required for a cluster. Pods use a new password without a restart.
   existingSecret: ""
   # Key of the URL in the Secret.
   secretKey: url
@@ -45,7 +55,7 @@ redis:
 coldStorage:
   # s3, gcs or azure
   provider: s3
-  # Name of the bucket, or of the container on Azure. Required.
+  # Name of the bucket, or of the container on Azure. Required for a cluster.
   bucket: ""
   # Storage account on Azure.
   account: ""
@@ -54,7 +64,7 @@ coldStorage:
   # URL of an S3 server, or of the Azure account's blob service. Default: the provider's public endpoint.
   endpoint: ""
   # Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, with GOOGLE_SERVICE_ACCOUNT_KEY or with
-  # AZURE_STORAGE_ACCOUNT_KEY. Default: the identity of the service account.
+  # AZURE_STORAGE_ACCOUNT_KEY. Pods use new keys without a restart. Default: the identity of the service account.
   existingSecret: ""
 
 # Daily backup of the bucket, without the index, and of the cluster's keys; see docs/recovery.md.
@@ -180,6 +190,21 @@ serviceMonitor:
   relabelings: []
   metricRelabelings: []
 
+# PrometheusRule of the Prometheus Operator, with the alerts of docs/runbooks.md.
+prometheusRule:
+  enabled: false
+  labels: {}
+
+# ConfigMaps with the dashboards, for Grafana's sidecar.
+dashboards:
+  enabled: false
+  # Labels that the sidecar selects. Default: grafana_dashboard: "1".
+  labels: {}
+  # Annotations, such as the sidecar's grafana_folder.
+  annotations: {}
+  # Default: the release's namespace.
+  namespace: ""
+
 # NetworkPolicy that lets only nodes reach the ports between nodes.
 networkPolicy:
   enabled: true
@@ -192,6 +217,8 @@ networkPolicy:
 podDisruptionBudget:
   enabled: true
   maxUnavailable: 1
+  # With IfHealthyBudget, pods that are not ready can block a drain.
+  unhealthyPodEvictionPolicy: AlwaysAllow
 
 serviceAccount:
   # With false, the account must exist.
@@ -208,7 +235,7 @@ serviceAccount:
 podSecurityContext: {}
 securityContext: {}
 
-# Fields of all pods, including those of backups. They are written as in Kubernetes.
+# Fields of all pods, including those of backups and the import. They are written as in Kubernetes.
 podLabels: {}
 nodeSelector: {}
 tolerations: []
@@ -227,9 +254,10 @@ statefulSetAnnotations: {}
 updateStrategy: {}
 minReadySeconds: 0
 revisionHistoryLimit: 10
+# Applies to a cluster. The volume of a standalone server is always kept, because it has the only copy of the data.
 persistentVolumeClaimRetentionPolicy: {}
 
-# The remaining values apply only to the pods of nodes.
+# The remaining values apply to the pods of nodes. The import also gets their annotations, init containers, variables and volumes.
 podAnnotations: {}
 # Default: pods spread over zones and machines where possible. An entry without a labelSelector selects the nodes.
 topologySpreadConstraints: []

@@ -40,6 +40,7 @@ spec:
           containers:
             - name: backup
               image: {{ required "backup.image is required: an image with rclone and restic" .Values.backup.image | quote }}
+              terminationMessagePolicy: FallbackToLogsOnError
               command: {{- toJson $.command | nindent 16 }}
               args: {{- toJson $.args | nindent 16 }}
               env:

@@ -1,27 +1,14 @@
-{{/* Environment variables of the server. */}}
+{{/* Environment variables of the server. Takes .root, and .cluster, which is false for a standalone server. */}}
 {{- define "aeterna.environment" -}}
-{{- $name := include "aeterna.name" . -}}
-- name: SHARD_ID
-  valueFrom:
-    fieldRef:
-      fieldPath: metadata.name
-- name: POD_IP
-  valueFrom:
-    fieldRef:
-      fieldPath: status.podIP
-# Kubernetes 1.35 and later copy the node's zone label to its pods.
-- name: AETERNA_CLUSTER_ZONE
-  valueFrom:
-    fieldRef:
-      fieldPath: metadata.labels['topology.kubernetes.io/zone']
-- name: AETERNA_CLUSTER_MACHINE
-  valueFrom:
-    fieldRef:
-      fieldPath: spec.nodeName
-- name: AETERNA_CLUSTER_JOIN
-  value: {{ $name }}-nodes:8082
-- name: AETERNA_CLUSTER_KEY_FILE
+{{- $name := include "aeterna.name" .root -}}
+{{- with .root -}}
+{{- if $.cluster -}}
+{{ include "aeterna.clusterEnvironment" . }}
+{{- else -}}
+# A cluster encrypts with the same key, so the secrets of webhooks survive an import.
+- name: AETERNA_CREDENTIALS_KEY_FILE
   value: /etc/aeterna/key
+{{- end }}
 - name: AETERNA_ADMIN_TOKEN_FILE
   value: /etc/aeterna/token
 # For commands that are run in the pod.
@@ -65,21 +52,68 @@
   value: {{ join "," .organizations | quote }}
 {{- end }}
 {{- end }}
-- name: DATABASE_URL
-  valueFrom:
-    secretKeyRef:
-      name: {{ required "database.existingSecret is required: the Secret with the URL of the PostgreSQL database" .Values.database.existingSecret }}
-      key: {{ .Values.database.secretKey }}
 {{- with .Values.redis.existingSecret }}
 - name: REDIS_URL
   valueFrom:
     secretKeyRef:
       name: {{ . }}
-      key: {{ $.Values.redis.secretKey }}
+      key: {{ $.root.Values.redis.secretKey }}
 {{- end }}
 {{- if (.Values.smtp).existingSecret }}
 - name: AETERNA_SMTP_PASSWORD_FILE
   value: /etc/aeterna/smtp-password
+{{- end }}
+{{- range $key, $secret := .Values.secretSettings }}
+{{- with include "aeterna.secretVariable" $key }}
+- name: {{ . }}
+  valueFrom:
+    secretKeyRef: {{- toYaml $secret | nindent 6 }}
+{{- end }}
+{{- end }}
+{{- with .Values.extraEnv }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The server prefers the files of Secrets, and reads them again. The variables serve images up to 0.5.0. */}}
+{{- define "aeterna.clusterEnvironment" -}}
+{{- $name := include "aeterna.name" . -}}
+- name: SHARD_ID
+  valueFrom:
+    fieldRef:
+      fieldPath: metadata.name
+- name: POD_IP
+  valueFrom:
+    fieldRef:
+      fieldPath: status.podIP
+# Kubernetes 1.35 and later copy the node's zone label to its pods.
+- name: AETERNA_CLUSTER_ZONE
+  valueFrom:
+    fieldRef:
+      fieldPath: metadata.labels['topology.kubernetes.io/zone']
+- name: AETERNA_CLUSTER_MACHINE
+  valueFrom:
+    fieldRef:
+      fieldPath: spec.nodeName
+- name: AETERNA_CLUSTER_JOIN
+  value: {{ $name }}-nodes:8082
+- name: AETERNA_CLUSTER_KEY_FILE
+  value: /etc/aeterna/key
+- name: DATABASE_URL
+  valueFrom:
+    secretKeyRef:
+      name: {{ required "database.existingSecret is required: the Secret with the URL of the PostgreSQL database. For one pod without a database, set standalone=true" .Values.database.existingSecret }}
+      key: {{ .Values.database.secretKey }}
+{{- /* A file must not take precedence over a value with which the operator has replaced the Secret's. */}}
+{{- $own := list (include "aeterna.settings" . | fromYamlArray) .Values.extraArgs .Values.extraEnv | toJson }}
+{{- if not (regexMatch `["=]database_url=|"name":"DATABASE_URL(_FILE)?"` $own) }}
+- name: DATABASE_URL_FILE
+  value: /etc/aeterna/database-url
+{{- end }}
+{{- if and .Values.coldStorage.existingSecret (not (regexMatch `"name":"(AWS_ACCESS_KEY_ID|AWS_SECRET_ACCESS_KEY|GOOGLE_SERVICE_ACCOUNT_KEY|AZURE_STORAGE_ACCOUNT_KEY|COLD_STORAGE_KEYS_FOLDER)"` $own)) }}
+- name: COLD_STORAGE_KEYS_FOLDER
+  value: /etc/aeterna-bucket
 {{- end }}
 - name: COLD_STORAGE_PROVIDER
   value: {{ .Values.coldStorage.provider }}
@@ -94,8 +128,5 @@
 - name: COLD_STORAGE_{{ upper $key }}
   value: {{ . | quote }}
 {{- end }}
-{{- end }}
-{{- with .Values.extraEnv }}
-{{ toYaml . }}
 {{- end }}
 {{- end }}

@@ -5,7 +5,7 @@
 {{- $account.name | default (ternary (include "aeterna.name" .) "default" (dig "create" true $account)) }}
 {{- end }}
 
-{{/* The fields that the pods of nodes and of backups share. */}}
+{{/* The fields that all pods share. */}}
 {{- define "aeterna.podFields" -}}
 serviceAccountName: {{ include "aeterna.serviceAccount" . }}
 automountServiceAccountToken: {{ .Values.serviceAccount.automount | default false }}
@@ -47,7 +47,7 @@ imagePullSecrets:
 {{- $all := .Values.initContainers | default list }}
 {{- with .Values.database.proxy }}
 {{- $_ := required "database.proxy.image is required" .image }}
-{{- $proxy := dict "name" "database" "restartPolicy" "Always" "resources" (dict "requests" (dict "cpu" "100m" "memory" "64Mi")) }}
+{{- $proxy := dict "name" "database" "restartPolicy" "Always" "terminationMessagePolicy" "FallbackToLogsOnError" "resources" (dict "requests" (dict "cpu" "100m" "memory" "64Mi")) }}
 {{- $_ = set $proxy "securityContext" (include "aeterna.securityContext" $ | fromYaml) }}
 {{- $all = prepend $all (mergeOverwrite $proxy (deepCopy .)) }}
 {{- end }}

@@ -1,4 +1,4 @@
-{{- if .Values.backup.enabled }}
+{{- if and .Values.backup.enabled (not .Values.importStandalone) }}
 {{- $server := include "aeterna.name" . }}
 {{- $name := printf "%s-backup" $server }}
 apiVersion: v1

@@ -1,5 +1,5 @@
 {{- with .Values.autoscaling }}
-{{- if .enabled }}
+{{- if and .enabled (not $.Values.importStandalone) }}
 {{- $name := include "aeterna.name" $ }}
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler

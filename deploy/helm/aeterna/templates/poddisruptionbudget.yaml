@@ -6,6 +6,7 @@ metadata:
   labels: {{- include "aeterna.labels" . | nindent 4 }}
 spec:
   maxUnavailable: {{ dig "podDisruptionBudget" "maxUnavailable" 1 .Values.AsMap }}
+  unhealthyPodEvictionPolicy: {{ (.Values.podDisruptionBudget).unhealthyPodEvictionPolicy | default "AlwaysAllow" }}
   selector:
     matchLabels: {{- include "aeterna.selector" . | nindent 6 }}
 {{- end }}

@@ -1,22 +1,31 @@
-{{- include "aeterna.checkClaims" . }}
+{{- include "aeterna.checkMode" . }}
+{{- $disk := include "aeterna.disk" . | fromYaml }}
+{{- $cluster := not (or .Values.standalone .Values.importStandalone) }}
 {{- $name := include "aeterna.name" . }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ $name }}
+  name: {{ include "aeterna.statefulSet" . }}
   labels: {{- include "aeterna.labels" . | nindent 4 }}
   {{- with .Values.statefulSetAnnotations }}
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
+  {{- if $cluster }}
   {{- with ternary (include "aeterna.autoscaled" .) (toString .Values.replicas) .Values.autoscaling.enabled }}
   replicas: {{ . }}
+  {{- end }}
+  {{- with .Values.persistentVolumeClaimRetentionPolicy }}
+  persistentVolumeClaimRetentionPolicy: {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- else }}
+  replicas: {{ if .Values.standalone }}1{{ else }}0{{ end }}
   {{- end }}
   serviceName: {{ $name }}-nodes
   # Pods start in parallel, because a node needs its peers to become ready. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
   revisionHistoryLimit: {{ dig "revisionHistoryLimit" 10 .Values.AsMap }}
-  {{- range $key := list "updateStrategy" "minReadySeconds" "persistentVolumeClaimRetentionPolicy" }}
+  {{- range $key := list "updateStrategy" "minReadySeconds" }}
   {{- with get $.Values $key }}
   {{- dict $key . | toYaml | nindent 2 }}
   {{- end }}
@@ -40,25 +49,16 @@ spec:
       {{- end }}
       containers:
         - name: aeterna
-          image: "{{ .Values.image.repository }}{{ with .Values.image.digest }}@{{ . }}{{ else }}:{{ .Values.image.tag | default .Chart.AppVersion }}{{ end }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "aeterna.container" (dict "root" . "cluster" $cluster) | nindent 10 }}
           args:
             - serve
-            {{- range $key, $value := .Values.settings }}
+            {{- range include "aeterna.settings" . | fromYamlArray }}
             - --set
-            - {{ printf "%s=%s" $key (include "aeterna.text" $value) | quote }}
+            - {{ quote . }}
             {{- end }}
             {{- range .Values.extraArgs }}
             - {{ include "aeterna.text" . | quote }}
             {{- end }}
-          env: {{- include "aeterna.environment" . | nindent 12 }}
-          {{- $sources := .Values.extraEnvFrom | default list }}
-          {{- with .Values.coldStorage.existingSecret }}
-          {{- $sources = prepend $sources (dict "secretRef" (dict "name" .)) }}
-          {{- end }}
-          {{- with $sources }}
-          envFrom: {{- toYaml . | nindent 12 }}
-          {{- end }}
           ports:
             - name: api
               containerPort: 8080
@@ -82,67 +82,10 @@ spec:
               sleep:
                 seconds: 5
             {{- end }}
-          resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext: {{- include "aeterna.securityContext" . | nindent 12 }}
-          volumeMounts:
-            - name: data
-              mountPath: /data
-            - name: tmp
-              mountPath: /tmp
-            - name: secrets
-              mountPath: /etc/aeterna
-              readOnly: true
-            {{- with .Values.extraVolumeMounts }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
         {{- with .Values.extraContainers }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-      volumes:
-        - name: tmp
-          emptyDir: {}
-        - name: secrets
-          projected:
-            defaultMode: 0440
-            sources:
-              - secret:
-                  name: {{ .Values.existingSecret | default $name }}
-                  items:
-                    - key: key
-                      path: key
-                    - key: token
-                      path: token
-              {{- with .Values.database.caKey }}
-              - secret:
-                  name: {{ $.Values.database.existingSecret }}
-                  items:
-                    - key: {{ . | quote }}
-                      path: database-ca.pem
-              {{- end }}
-              {{- with .Values.openid.existingSecret }}
-              - secret:
-                  name: {{ . }}
-                  items:
-                    - key: client-secret
-                      path: client-secret
-              {{- end }}
-              {{- if (.Values.github).clientId }}
-              - secret:
-                  name: {{ required "github.existingSecret is required: the Secret with the app's client secret" .Values.github.existingSecret }}
-                  items:
-                    - key: client-secret
-                      path: github-client-secret
-              {{- end }}
-              {{- with (.Values.smtp).existingSecret }}
-              - secret:
-                  name: {{ . }}
-                  items:
-                    - key: password
-                      path: smtp-password
-              {{- end }}
-        {{- with .Values.extraVolumes }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+      volumes: {{- include "aeterna.volumes" . | nindent 8 }}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim
@@ -150,9 +93,9 @@ spec:
         name: data
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with .Values.persistence.storageClass }}
+        {{- with $disk.storageClass }}
         storageClassName: {{ . }}
         {{- end }}
         resources:
           requests:
-            storage: {{ .Values.persistence.size }}
+            storage: {{ $disk.size }}
