@@ -81,6 +81,15 @@ fn other_value(key: &str, default: &str, range: &str) -> String {
 }
 
 #[test]
+fn a_pod_without_a_cluster_is_told_what_to_set() {
+    let pod = [("SHARD_ID", "indexer-0"), ("POD_IP", "127.0.0.1"), ("AETERNA_CLUSTER_JOIN", "a:1")];
+    for (variables, warns) in [(&pod[..1], false), (&pod[..2], true), (&pod[..], false)] {
+        let ran = run(aeterna(&["config", "show"]).envs(variables.iter().copied()));
+        assert_eq!(ran.stderr.contains("set AETERNA_CLUSTER_JOIN"), warns, "{ran:?}");
+    }
+}
+
+#[test]
 fn every_setting_is_read_from_a_file_and_from_its_variable() {
     let reference = run(&mut aeterna(&["config", "reference"])).stdout;
     // Some ways to sign in exclude each other. Each list has the beginnings of the keys that one of them cannot have.

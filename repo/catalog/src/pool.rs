@@ -24,7 +24,7 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use self::login::{Login, is_out_of_slots, is_transient};
+use self::login::{Login, is_out_of_slots, is_transient, is_wrong_password};
 use super::failover::{self, ConnectionHealth};
 use super::rewinds::Rewinds;
 
@@ -81,6 +81,8 @@ struct State {
     failure: Option<(Instant, String)>,
     /// Time of the last refusal for lack of slots.
     refused_at: Option<Instant>,
+    /// Whether any login has succeeded. A later refusal is an outage that lasts until the new password arrives.
+    was_accepted: bool,
     is_closed: bool,
 }
 
@@ -279,7 +281,7 @@ impl ConnectionPool {
         match timeout(ACQUIRE_TIMEOUT, opened).await {
             Ok(Ok(connection)) => {
                 let mut state = self.state.lock();
-                (state.open, state.failure) = (state.open + 1, None);
+                (state.open, state.failure, state.was_accepted) = (state.open + 1, None, true);
                 drop(state);
                 let counted = CountedAsOpen(Arc::downgrade(self));
                 let (opened_at, rewinds) = (Instant::now(), self.rewinds.count());
@@ -298,6 +300,7 @@ impl ConnectionPool {
             error => error.to_string(),
         };
         let mut state = self.state.lock();
+        let may_pass = is_transient(&error) || state.was_accepted && is_wrong_password(&error);
         if is_out_of_slots(&error) {
             reason = format!("{reason}; {MORE_SLOTS}");
             if !state.lacks_slots() {
@@ -308,7 +311,7 @@ impl ConnectionPool {
             if state.failure.is_none() {
                 tracing::warn!("cannot open a further connection to the database: {reason}");
             }
-        } else if !has_logged_in && !is_transient(&error) {
+        } else if !has_logged_in && !may_pass {
             state.failure = None;
             if state.first_waiter().is_some()
                 && let Some(waiter) = state.waiters.pop_front()

@@ -7,19 +7,44 @@ use std::path::{Path, PathBuf};
 #[derive(Clone, PartialEq, Eq)]
 pub struct DatabaseUrl {
     address: String,
+    url_file: Option<UrlFile>,
     password_file: Option<PathBuf>,
     replicas: Vec<DatabaseUrl>,
+}
+
+/// A file with a PostgreSQL URL, by the part of it that is used.
+#[derive(Clone, PartialEq, Eq)]
+enum UrlFile {
+    Whole(PathBuf),
+    Login(PathBuf),
 }
 
 impl DatabaseUrl {
     /// Takes `sqlite:…` or `postgres:…`. The address is not checked before the database is opened.
     pub fn new(url: impl Into<String>) -> Self {
-        Self { address: url.into(), password_file: None, replicas: Vec::new() }
+        Self { address: url.into(), url_file: None, password_file: None, replicas: Vec::new() }
     }
 
     /// Reads the PostgreSQL password from a file, which may be replaced at any time.
     pub fn with_password_file(self, path: PathBuf) -> Self {
         Self { password_file: Some(path), ..self }
+    }
+
+    /// Reads the whole PostgreSQL URL from a file, which may be replaced at any time.
+    #[doc(hidden)]
+    pub fn with_url_file(self, path: PathBuf) -> Self {
+        Self { url_file: Some(UrlFile::Whole(path)), ..self }
+    }
+
+    /// Gives a replica's URL without a user the user and password from the URL file of its primary, if there is one.
+    #[doc(hidden)]
+    pub fn with_login_of(self, primary: &Self) -> Self {
+        match &primary.url_file {
+            Some(UrlFile::Whole(path)) if login(&self.address).is_empty() => {
+                Self { url_file: Some(UrlFile::Login(path.clone())), ..self }
+            }
+            _ => self,
+        }
     }
 
     /// Sends list queries to the PostgreSQL streaming replicas at these addresses.
@@ -34,11 +59,19 @@ impl DatabaseUrl {
 
     #[doc(hidden)]
     pub fn password(&self) -> io::Result<Option<String>> {
-        let Some(path) = &self.password_file else { return Ok(None) };
-        let text = aeterna_files::text::read_secret(path).map_err(|error| {
-            io::Error::new(error.kind(), format!("cannot read {}: {error}", path.display()))
-        })?;
-        Ok(Some(text))
+        self.password_file.as_deref().map(read_secret).transpose()
+    }
+
+    /// Like [`Self::expose`], with the current content of the URL file.
+    #[doc(hidden)]
+    pub fn read(&self) -> io::Result<String> {
+        match &self.url_file {
+            None => Ok(self.address.clone()),
+            Some(UrlFile::Whole(path)) => read_url(path),
+            Some(UrlFile::Login(path)) => {
+                Ok(self.address.replacen("://", &format!("://{}", login(&read_url(path)?)), 1))
+            }
+        }
     }
 
     pub fn sqlite(path: &Path) -> Self {
@@ -48,7 +81,8 @@ impl DatabaseUrl {
     }
 
     pub fn sqlite_path(&self) -> Option<PathBuf> {
-        let path = self.address.strip_prefix("sqlite://")?.split('?').next()?;
+        let address = self.address.strip_prefix("sqlite://").filter(|_| self.url_file.is_none())?;
+        let path = address.split('?').next()?;
         let path = path.replace("%23", "#").replace("%3F", "?").replace("%25", "%");
         (!path.is_empty() && path != ":memory:").then(|| PathBuf::from(path))
     }
@@ -66,11 +100,37 @@ impl DatabaseUrl {
     /// `sqlite`, `postgres` or `unknown`.
     pub fn kind(&self) -> &'static str {
         match self.address.split(':').next() {
+            _ if self.url_file.is_some() => "postgres",
             Some("sqlite") => "sqlite",
             Some("postgres" | "postgresql") => "postgres",
             _ => "unknown",
         }
     }
+}
+
+fn read_secret(path: &Path) -> io::Result<String> {
+    aeterna_files::text::read_secret(path).map_err(|error| {
+        io::Error::new(error.kind(), format!("cannot read {}: {error}", path.display()))
+    })
+}
+
+fn read_url(path: &Path) -> io::Result<String> {
+    let url = read_secret(path)?;
+    if ["postgres://", "postgresql://"].iter().any(|scheme| url.starts_with(scheme)) {
+        return Ok(url);
+    }
+    let message = format!(
+        "{} must contain a URL like postgres://USER:PASSWORD@HOST/DATABASE",
+        path.display()
+    );
+    Err(io::Error::new(io::ErrorKind::InvalidData, message))
+}
+
+/// Returns the `USER:PASSWORD@` of a URL; empty if it has none.
+fn login(url: &str) -> &str {
+    let rest = url.split_once("://").map_or("", |(_, rest)| rest);
+    let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
+    &authority[..authority.rfind('@').map_or(0, |at| at + 1)]
 }
 
 impl std::fmt::Debug for DatabaseUrl {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io};
 
+use aeterna_files::text::variable;
 use object_store::aws::{AmazonS3Builder, S3ConditionalPut};
 use object_store::azure::MicrosoftAzureBuilder;
 use object_store::gcp::GoogleCloudStorageBuilder;
@@ -68,8 +69,7 @@ pub(crate) fn store(
                 builder = builder.with_region(region);
             }
             if access.is_none()
-                && let Some(keys) =
-                    key_files::aws(aeterna_files::text::variable).map_err(refused)?
+                && let Some(keys) = key_files::aws(variable).map_err(refused)?
             {
                 builder = builder.with_credentials(keys);
             }
@@ -77,7 +77,11 @@ pub(crate) fn store(
             Ok((store.map_err(refused)?, prefix.clone()))
         }
         ColdStorageConfig::Gcs { bucket, prefix, service_account } => {
-            let (builder, is_loopback) = match service_account {
+            let service_account = match service_account {
+                None => key_files::google_in_folder(variable).map_err(refused)?,
+                named => named.clone(),
+            };
+            let (builder, is_loopback) = match &service_account {
                 None => (GoogleCloudStorageBuilder::from_env(), false),
                 Some(path) => (
                     GoogleCloudStorageBuilder::new()
@@ -116,13 +120,16 @@ pub(crate) fn store(
                 // The client adds a slash before each key.
                 builder = builder.with_endpoint(endpoint.trim_end_matches('/').to_owned());
             }
+            if access_key.is_none()
+                && let Some(keys) = key_files::azure(variable).map_err(refused)?
+            {
+                builder = builder.with_credentials(keys);
+            }
             Ok((resumable(shown, builder.build().map_err(refused)?), prefix.clone()))
         }
     }
 }
 
-/// Creates a second client for multipart uploads, because only a default header gives their parts a content type. It
-/// uses the credentials of the first client, whose requests for credentials must not have that header.
 fn create(folder: &Path) -> Result<(), ColdError> {
     let created = fs::create_dir_all(folder);
     let created = created.and_then(|()| match rustix::fs::access(folder, Access::WRITE_OK) {
@@ -144,6 +151,8 @@ fn creation_error(folder: &Path, error: io::Error) -> ColdError {
     ColdError::Config { reason }
 }
 
+/// Creates a second client for multipart uploads, because only a default header gives their parts a content type. It
+/// uses the credentials of the first client, whose requests for credentials must not have that header.
 fn s3(
     shown: String,
     builder: AmazonS3Builder,

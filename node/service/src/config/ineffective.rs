@@ -1,10 +1,23 @@
-//! Warnings about settings for signing in that have no effect without another one.
+//! Warnings about settings that have no effect without another one.
 
-use super::{NODE_KEYS, NodeConfig};
+use super::{Loaded, NODE_KEYS, NodeConfig, Source};
 
 /// The `openid` settings that a proxy does not share.
 const OF_PROVIDER: [&str; 4] =
     ["openid.client_id", "openid.client_secret_file", "openid.audience", "openid.scopes"];
+
+/// The pods of a StatefulSet that sets only their names and addresses would each have their own repositories.
+pub fn pod_without_cluster(loaded: &Loaded<NodeConfig>) -> Option<String> {
+    let is_pod = matches!(loaded.source("node_name"), Source::Environment(_))
+        && loaded.config.pod_ip.0.is_some();
+    (is_pod && loaded.config.cluster_join.0.is_empty()).then(|| {
+        "SHARD_ID and POD_IP are set, but this server is in no cluster and shares no repositories with other pods. \
+         To form one, set AETERNA_CLUSTER_JOIN to a headless Service of the pods (NAME:8082), \
+         AETERNA_CLUSTER_KEY_FILE, DATABASE_URL, COLD_STORAGE_PROVIDER and COLD_STORAGE_BUCKET \
+         (`aeterna docs cluster`); for a single server, unset POD_IP"
+            .to_owned()
+    })
+}
 
 pub fn warnings(config: &NodeConfig) -> Vec<String> {
     let (defaults, has_provider) = (NodeConfig::default(), config.openid_issuer.0.is_some());

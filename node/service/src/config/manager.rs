@@ -60,7 +60,8 @@ impl Config {
                 None => url,
             }
         };
-        let replicas = self.database_replica_urls.addresses().iter().map(with_password).collect();
+        let replica = |url: &DatabaseUrl| with_password(url).with_login_of(&self.database_url);
+        let replicas = self.database_replica_urls.addresses().iter().map(replica).collect();
         with_password(&self.database_url).with_replicas(replicas)
     }
 

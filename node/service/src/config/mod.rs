@@ -23,6 +23,8 @@ use std::fmt;
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::path::{Path, PathBuf};
 
+use aeterna_repo::DatabaseUrl;
+
 pub use alerts::SmtpSecurity;
 #[allow(deprecated)]
 pub use compat::{defaults_with, load, show_json, show_text};
@@ -140,6 +142,7 @@ pub fn load_from(
     for flag in flags {
         loaded.apply_flag(flag)?;
     }
+    loaded.use_database_url_file();
     loaded.config.complete();
     loaded.listen_at_advertised_address();
     if loaded.sources.contains_key(SYNC_INTERVAL) && !loaded.sources.contains_key(QUIET_INTERVAL) {
@@ -165,6 +168,7 @@ pub fn load_from(
     loaded.default_groups_separator();
     loaded.check_proxy()?;
     loaded.warnings.extend(ineffective::warnings(&loaded.config));
+    loaded.warnings.extend(ineffective::pod_without_cluster(&loaded));
     if loaded.config.has_access_control() {
         let is_set = |key| !matches!(loaded.source(key), Source::Default);
         let [paths, folders, addresses] = [LOCAL_PATHS, FOLDERS, PRIVATE_ADDRESSES].map(is_set);
@@ -268,6 +272,16 @@ impl Loaded<NodeConfig> {
             .map_err(|expected| bad_value(place, key, expected))?;
         self.sources.insert(key.name, source);
         Ok(())
+    }
+
+    /// The file is read when the database is opened.
+    fn use_database_url_file(&mut self) {
+        let Some(path) = self.config.database_url_file.0.clone() else { return };
+        let shown = match self.source("database_url") {
+            Source::Default => DatabaseUrl::new("postgres://"),
+            _ => self.config.database_url.clone(),
+        };
+        self.config.database_url = shown.with_url_file(path.into());
     }
 
     /// Makes listeners without an explicit address use the advertised address. If that is an IPv6 address, a listener

@@ -9,11 +9,12 @@ use super::{Loaded, NODE_KEYS, NodeConfig, Source};
 /// Endings of the names of the settings whose values are paths of secrets or of configuration.
 const SETTINGS: [&str; 3] = ["_file", ".tls_key", ".policies"];
 /// Variables with paths of secrets, which the clients of object stores and PostgreSQL read.
-const VARIABLES: [&str; 10] = [
+const VARIABLES: [&str; 11] = [
     "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
     "AWS_SHARED_CREDENTIALS_FILE",
     "AWS_WEB_IDENTITY_TOKEN_FILE",
     "AZURE_FEDERATED_TOKEN_FILE",
+    "COLD_STORAGE_KEYS_FOLDER",
     "GOOGLE_APPLICATION_CREDENTIALS",
     "GOOGLE_SERVICE_ACCOUNT",
     "GOOGLE_SERVICE_ACCOUNT_PATH",

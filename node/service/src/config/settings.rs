@@ -123,7 +123,8 @@ settings! {
     cold_provider: ColdProvider = ColdProvider::Local, "cold_storage.provider", "COLD_STORAGE_PROVIDER", None;
     /// Folder of `local` cold storage, shared by all nodes. Default: `cold` in the data folder.
     cold_path: PathBuf = PathBuf::new(), "cold_storage.path", "COLD_STORAGE_PATH", None;
-    /// Name of the bucket, or of the container on Azure.
+    /// Name of the bucket, or of the container on Azure. Its keys can be [files in a folder](cluster.md#replacing-secrets),
+    /// which `COLD_STORAGE_KEYS_FOLDER` names.
     cold_bucket: OptionalText = OptionalText::default(), "cold_storage.bucket", "COLD_STORAGE_BUCKET", None;
     /// Key prefix in the bucket.
     cold_prefix: OptionalText = OptionalText::default(), "cold_storage.prefix", "COLD_STORAGE_PREFIX", None;
@@ -487,6 +488,10 @@ settings! {
     /// Counted requests an hour up to which a credential for GitHub or GitLab reads permissions again and checks single
     /// repositories; 0 is half of the forge's limit, if it has one. See [rate-limits.md](rate-limits.md#the-pace).
     forge_requests_per_hour: u64 = 0, "forges.requests_per_hour", "AETERNA_FORGES_REQUESTS_PER_HOUR", Some((0, 10_000_000));
+
+    /// File with the URL of a PostgreSQL database, instead of `database_url`. A replaced user or password is used at once,
+    /// also for replicas whose URL has no user.
+    database_url_file: OptionalText = OptionalText::default(), "database_url_file", "DATABASE_URL_FILE", None;
 }
 
 impl Setting for Option<ListenAddress> {

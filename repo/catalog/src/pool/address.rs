@@ -13,9 +13,10 @@ const MAX_HOSTS: usize = 16;
 const FORM: &str = "write it as postgres://USER:PASSWORD@HOST:PORT,HOST:PORT/DATABASE with one or more hosts, and \
      percent-encode `/`, `?` and `#` in the password";
 
-/// Returns the options for each host, at least one. The password may be in a file, which is read each time.
+/// Returns the options for each host, at least one. The URL and the password may be in files, which are read each time.
 pub(super) fn servers(address: &DatabaseUrl) -> Result<Vec<PgConnectOptions>, Error> {
-    let (base, query) = address.expose().split_once('?').unwrap_or((address.expose(), ""));
+    let url = address.read().map_err(Error::Io)?;
+    let (base, query) = url.split_once('?').unwrap_or((url.as_str(), ""));
     let parameters = Parameters::read(query)?;
     let password = address.password().map_err(Error::Io)?;
     let roots = parameters.trusts_system.then(aeterna_access::tls::system_pem);
@@ -137,8 +138,8 @@ pub(super) fn parameter(options: &PgConnectOptions, name: &str) -> Option<String
     url.query_pairs().find(|pair| pair.0 == name).map(|pair| pair.1.into_owned())
 }
 
-pub(super) fn password(options: &PgConnectOptions) -> Option<String> {
-    printable(options).to_url_lossy().password().map(str::to_owned)
+pub(super) fn user_and_password(options: &PgConnectOptions) -> (&str, Option<String>) {
+    (options.get_username(), printable(options).to_url_lossy().password().map(str::to_owned))
 }
 
 pub(super) fn host_and_port(options: &PgConnectOptions) -> String {
@@ -158,7 +159,7 @@ mod tests {
         let all = read("me:a,b@c@one:1,[::1]:2/code?sslrootcert=system").unwrap();
         assert_eq!(Vec::from_iter(all.iter().map(host_and_port)), ["one:1", "[::1]:2"]);
         for options in &all {
-            assert_eq!(password(options).as_deref(), Some("a%2Cb%40c"));
+            assert_eq!(user_and_password(options).1.as_deref(), Some("a%2Cb%40c"));
             assert_eq!(options.get_database(), Some("code"));
             assert!(matches!(options.get_ssl_mode(), PgSslMode::VerifyFull));
         }

@@ -20,6 +20,9 @@ use crate::failover::accepts_writes;
 /// How long a host may be silent before the next one is tried too.
 const HOST_PATIENCE: Duration = Duration::from_secs(2);
 
+const MOVED: &str = "the login is refused, and `database_url_file` now names another host or database; restart the \
+     node to use it";
+
 pub(crate) struct Login {
     address: DatabaseUrl,
     servers: Mutex<Vec<PgConnectOptions>>,
@@ -54,9 +57,14 @@ impl Login {
             Err(error) if is_wrong_password(&error) => {
                 // The file with the password may have changed since it was read.
                 let servers = address::servers(&self.address)?;
-                if servers.iter().map(address::password).eq(known.iter().map(address::password)) {
+                let logins = servers.iter().map(address::user_and_password);
+                if logins.eq(known.iter().map(address::user_and_password)) {
                     return Err(error);
                 }
+                if !servers.iter().map(place).eq(known.iter().map(place)) {
+                    return Err(Error::Io(io::Error::other(MOVED)));
+                }
+                tracing::info!("the database's password has changed in its file");
                 self.servers.lock().clone_from(&servers);
                 self.connect_to_any(&servers).await
             }
@@ -96,6 +104,10 @@ impl Login {
         let message = format!("no host accepts writes: {}", reasons.join("; "));
         Err(refusal.unwrap_or(Error::Io(io::Error::new(io::ErrorKind::ConnectionRefused, message))))
     }
+}
+
+fn place(options: &PgConnectOptions) -> (String, Option<&str>) {
+    (address::host_and_port(options), options.get_database())
 }
 
 /// Returns `None` if the server is read-only.
@@ -144,7 +156,8 @@ pub(super) fn is_transient(error: &Error) -> bool {
         || matches!(error, Error::Io(error) if error.kind() == io::ErrorKind::ConnectionRefused)
 }
 
-/// Matches PostgreSQL's `invalid_password` and `invalid_authorization_specification`.
-fn is_wrong_password(error: &Error) -> bool {
+/// Matches PostgreSQL's `invalid_password` and `invalid_authorization_specification`, and PgBouncer's refusal.
+pub(super) fn is_wrong_password(error: &Error) -> bool {
     has_code(error, &["28P01", "28000"])
+        || has_code(error, &["08P01"]) && error.to_string().contains("authentication failed")
 }
