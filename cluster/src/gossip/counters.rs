@@ -12,9 +12,9 @@ use super::seal::Rejection;
 /// Minimum interval between log messages of one kind.
 const LOG_EVERY: Duration = Duration::from_secs(60);
 
-/// How long the address of a node with a wrong clock is remembered.
-const CLOCK_MEMORY: Duration = Duration::from_secs(60);
-const CLOCKS_REMEMBERED: usize = 16;
+/// How long the address of a node with a wrong clock or key is remembered.
+const SENDER_MEMORY: Duration = Duration::from_secs(60);
+const MAX_SENDERS: usize = 16;
 
 /// Packet counts since the node started.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -39,7 +39,8 @@ pub struct Counters {
 #[derive(Debug, Default)]
 pub(super) struct AtomicCounters {
     refused: [(AtomicU64, LogThrottle); Rejection::ALL.len()],
-    clocks_off: Mutex<BTreeMap<SocketAddr, Instant>>,
+    clocks_off: RecentSenders,
+    other_keys: RecentSenders,
     hostile_values: (AtomicU64, LogThrottle),
     overrun: (AtomicU64, LogThrottle),
     send_failures: (AtomicU64, LogThrottle),
@@ -56,19 +57,15 @@ impl AtomicCounters {
         if throttle.allow() {
             tracing::warn!(%from, count, "gossip packets are refused: {reason}");
         }
-        if reason == Rejection::Clock {
-            let mut clocks_off = self.clocks_off();
-            if clocks_off.len() < CLOCKS_REMEMBERED || clocks_off.contains_key(&from) {
-                clocks_off.insert(from, Instant::now());
-            }
+        match reason {
+            Rejection::Clock => self.clocks_off.add(from),
+            Rejection::Key => self.other_keys.add(from),
+            _ => {}
         }
     }
 
-    /// Returns the senders whose clocks were wrong within [`CLOCK_MEMORY`], and forgets older ones.
-    fn clocks_off(&self) -> MutexGuard<'_, BTreeMap<SocketAddr, Instant>> {
-        let mut clocks_off = self.clocks_off.lock();
-        clocks_off.retain(|_, at| at.elapsed() < CLOCK_MEMORY);
-        clocks_off
+    pub fn other_keys(&self) -> Vec<SocketAddr> {
+        self.other_keys.addresses()
     }
 
     pub fn hostile_value(&self, node: &str, error: &dyn std::fmt::Display) {
@@ -108,7 +105,7 @@ impl AtomicCounters {
         let refused = Rejection::ALL.map(|reason| (reason, of(&self.refused[reason as usize].0)));
         Counters {
             refused: refused.into(),
-            clocks_off: self.clocks_off().keys().copied().collect(),
+            clocks_off: self.clocks_off.addresses(),
             hostile_values: of(&self.hostile_values.0),
             overrun: of(&self.overrun.0),
             send_failures: of(&self.send_failures.0),
@@ -117,6 +114,29 @@ impl AtomicCounters {
             packets_received: of(&self.packets_received),
             bytes_received: of(&self.bytes_received),
         }
+    }
+}
+
+/// The senders of refused packets within [`SENDER_MEMORY`].
+#[derive(Debug, Default)]
+struct RecentSenders(Mutex<BTreeMap<SocketAddr, Instant>>);
+
+impl RecentSenders {
+    fn add(&self, from: SocketAddr) {
+        let mut senders = self.current();
+        if senders.len() < MAX_SENDERS || senders.contains_key(&from) {
+            senders.insert(from, Instant::now());
+        }
+    }
+
+    fn addresses(&self) -> Vec<SocketAddr> {
+        self.current().keys().copied().collect()
+    }
+
+    fn current(&self) -> MutexGuard<'_, BTreeMap<SocketAddr, Instant>> {
+        let mut senders = self.0.lock();
+        senders.retain(|_, at| at.elapsed() < SENDER_MEMORY);
+        senders
     }
 }
 

@@ -249,6 +249,12 @@ impl Membership {
         self.counting.read()
     }
 
+    /// Returns the senders of the last minute's packets for this cluster with an unknown key. Anyone can forge these.
+    #[doc(hidden)]
+    pub fn other_keys(&self) -> Vec<SocketAddr> {
+        self.counting.other_keys()
+    }
+
     /// Becomes true when another node with the same name has started later and both are alive. This node must then
     /// stop. The value never becomes false again.
     pub fn superseded(&self) -> watch::Receiver<bool> {

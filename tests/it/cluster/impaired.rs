@@ -115,8 +115,34 @@ fn a_dead_node_is_a_note_and_one_that_is_cut_off_is_not_ready() {
     std::fs::write(key.path(), "0123456789abcdef".repeat(4)).unwrap();
     cluster.set_for_restarts(&format!("cluster.key_file={}", key.path().display()));
     cluster.start_again(2);
-    wait_until_unready(&cluster, 2, "cut off from the other nodes");
+    let is_stranger = |cluster: &Cluster| {
+        wait_until_unready(cluster, 2, "which have another cluster key");
+        let status = cluster.cli(2, &["cluster", "status"]).stdout;
+        assert!(status.contains("different cluster keys"), "{status}");
+        assert!(!status.contains("cluster recover"), "{status}");
+    };
+    is_stranger(&cluster);
+    for node in 0..2 {
+        cluster.wait_for(node, "aware of the other key", |status| {
+            status["notes"].to_string().contains("different cluster keys")
+        });
+        cluster.wait_until("ready", || cluster.get(node, "/readyz").status == 200);
+    }
+
+    // Now no leader tells which of the two nodes belongs to the cluster.
+    cluster.kill(1);
+    cluster.kill(2);
+    cluster.start_again(2);
+    is_stranger(&cluster);
+    cluster.wait_for(0, "without a leader", |status| {
+        status["reasons"].to_string().contains("different cluster keys")
+    });
     cluster.wait_until("ready", || cluster.get(0, "/readyz").status == 200);
+
+    cluster.kill(2);
+    std::fs::remove_dir_all(cluster.data(2)).unwrap();
+    cluster.start_again(2);
+    is_stranger(&cluster);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 //!
 //! Gossip looks the same to such a node as to the last survivor, which must stay ready. So a leader with a majority
 //! keeps marking the rows of dead and impaired nodes in the database. Only a change of the mark counts, since the
-//! clocks may differ.
+//! clocks may differ. A node that starts with another cluster key need not wait for that: it refuses the others' packets.
 
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -18,7 +18,37 @@ const MARK_HOLDS: Duration = Duration::from_secs(15);
 
 impl Cluster {
     pub(super) fn is_excluded(&self) -> bool {
-        self.is_marked.load(Ordering::Acquire) && self.lacks_contact() || self.reaches_nothing()
+        self.is_marked.load(Ordering::Acquire) && self.lacks_contact()
+            || self.reaches_nothing()
+            || self.has_started_with_other_key()
+    }
+
+    /// Both sides refuse each other's packets, and anyone can forge such packets. So a node that has heard another one
+    /// with its key, such as the last survivor of a cluster, does not give way.
+    fn has_started_with_other_key(&self) -> bool {
+        let is_new = || match self.has_map() {
+            true => self.is_cut_off() && !self.has_heard_others.load(Ordering::Acquire),
+            false => !self.reads_without_map(),
+        };
+        self.key_mismatch().is_some() && is_new()
+    }
+
+    /// Names the nodes that gossip with another cluster key, if there are any.
+    pub(super) fn other_keys(&self) -> Option<String> {
+        let from = Vec::from_iter(self.membership.other_keys().iter().map(ToString::to_string));
+        (!from.is_empty()).then(|| {
+            format!(
+                "{} and the nodes that gossip from {} have different cluster keys; give all nodes the same key in \
+                 `cluster.key_file`",
+                self.name,
+                from.join(", ")
+            )
+        })
+    }
+
+    /// Like [`Self::other_keys`], if that may be why this node hears no leader.
+    pub(super) fn key_mismatch(&self) -> Option<String> {
+        self.other_keys().filter(|_| !self.hears_leader())
     }
 
     fn lacks_contact(&self) -> bool {
@@ -55,6 +85,8 @@ impl Cluster {
         let mut marked_at: Option<Instant> = None;
         loop {
             tokio::time::sleep(self.check_interval).await;
+            let hears_others = self.peers().keys().any(|name| *name != self.name);
+            self.has_heard_others.fetch_or(hears_others, Ordering::AcqRel);
             if let Err(error) = without_waiting(self.mark_others()).await {
                 tracing::debug!(%error, "cannot mark the dead and impaired nodes");
             }

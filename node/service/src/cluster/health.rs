@@ -34,6 +34,10 @@ const DISK: Cause =
     ("disk", "its disk does not complete writes; check the volume and the kernel's log");
 const CUT_OFF: Cause =
     ("cut-off", "it is cut off from the other nodes; check its network and its clock");
+const OTHER_KEY: Cause = (
+    CUT_OFF.0,
+    "it is cut off from the other nodes, which have another cluster key; give it theirs in `cluster.key_file`",
+);
 const CAUSES: [Cause; 6] = [INCOMING_CALLS, OUTGOING_CALLS, DATABASE, COLD_STORAGE, DISK, CUT_OFF];
 
 struct NodeServices<'a> {
@@ -84,8 +88,9 @@ impl Cluster {
                 Some(Impairment::Database) => DATABASE,
                 Some(Impairment::ColdStorage) => COLD_STORAGE,
                 Some(Impairment::Disk) => DISK,
-                None if *name == self.name && self.is_excluded() => CUT_OFF,
-                None => return None,
+                None if *name != self.name || !self.is_excluded() => return None,
+                None if self.key_mismatch().is_some() => OTHER_KEY,
+                None => CUT_OFF,
             };
             Some(ImpairedNode::new(name.to_string(), cause.to_owned(), reason.to_owned()))
         });

@@ -173,6 +173,7 @@ impl Opening {
             had_complete_routing: false.into(),
             could_answer: false.into(),
             is_survivor: false.into(),
+            has_heard_others: false.into(),
             heartbeat_timeout,
             joined: Instant::now(),
             disk_high_percent: config.disk_high_percent,

@@ -201,6 +201,8 @@ pub struct Cluster {
     could_answer: AtomicBool,
     /// Whether the database shows that a node without a shard map is among the last of its cluster.
     is_survivor: AtomicBool,
+    /// Whether any other node has gossiped with this node's key since its start.
+    has_heard_others: AtomicBool,
     heartbeat_timeout: Duration,
     joined: Instant,
     disk_high_percent: u64,

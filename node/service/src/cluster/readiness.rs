@@ -95,6 +95,9 @@ impl Cluster {
     pub fn missing_map_reason(&self) -> Option<String> {
         let ClusterClaim { cluster, founder_name, made_at, .. } = &self.claim;
         (!self.has_map()).then(|| {
+            if let Some(mismatch) = self.key_mismatch() {
+                return format!("there is no shard map yet: {mismatch}");
+            }
             if self.joined.elapsed() < MAP_GRACE {
                 return "the node has no shard map yet, and has just started".to_owned();
             }

@@ -77,6 +77,7 @@ impl Cluster {
         let mut report = ClusterReport::new(status, view.node_holdings(), view.missing_copies());
         (report.notes, report.impaired) = (reasons::notes(&report.status.nodes), self.impaired());
         report.notes.extend(votes::note(&report.status));
+        report.notes.extend(self.other_keys().filter(|_| self.hears_leader()));
         report
     }
 

@@ -126,6 +126,11 @@ impl Cluster {
 
     fn raft_warnings(&self, view: &StatusInputs, nodes: &[Node], raft: &Raft) -> Vec<String> {
         let no_leader = || match raft.voters.is_empty() {
+            // The voters may be well, and a recovery would stop them.
+            _ if self.key_mismatch().is_some() || self.is_excluded() => {
+                let why = self.key_mismatch();
+                format!("{NO_LEADER}: {}", why.as_deref().unwrap_or("this node is cut off"))
+            }
             _ if !self.lacks_majority() => format!(
                 "{NO_LEADER}; an election needs a majority of the voters that reach each other"
             ),
