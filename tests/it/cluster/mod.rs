@@ -27,6 +27,7 @@ mod restarts;
 mod restored;
 mod restoring;
 mod returns;
+mod rotation;
 mod secured;
 mod starts;
 

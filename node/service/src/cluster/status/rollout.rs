@@ -1,12 +1,14 @@
 //! Whether a rolling update must wait before it replaces the next node.
 //!
 //! Kubernetes continues when the new pod is ready, so a node that has just started delays its readiness. That must not
-//! leave a cluster without ready pods, nor wait for pods that start only afterwards. So the node that has run longest
-//! never waits, and no node waits for more copies than the running nodes can hold.
+//! leave a cluster without ready pods, nor wait for pods that start only afterwards. So a node waits only while an older
+//! one serves, and never for more copies than the running nodes can hold. An older node that the database or the bucket
+//! refuses does not count, even before it steps aside: the new node must be ready by then.
 
 use std::time::Duration;
 
 use aeterna_cluster::gossip::Peer;
+use aeterna_cluster::name::NodeName;
 
 use crate::cluster::Cluster;
 
@@ -21,11 +23,21 @@ impl Cluster {
             return Some("no other node has been heard of".to_owned());
         }
         let mut view = self.view();
+        let impaired = self.supervisor.impaired();
+        let fails_alone = |name: &NodeName| {
+            let reports = view.holdings.get(name).zip(view.holdings.get(&self.name));
+            impaired.contains_key(name)
+                || reports.is_some_and(|(other, own)| {
+                    own.reaches_database && !other.reaches_database
+                        || own.has_passed_checks && !other.reaches_cold_storage
+                })
+        };
         // A generation is the time of a node's start.
         let serves_longer = |peer: &Peer| {
             (peer.generation, &peer.name) < (self.generation, &self.name)
                 && !peer.gone()
                 && !peer.facts.draining
+                && !fails_alone(&peer.name)
         };
         if !view.peers.values().any(serves_longer) {
             return None;
