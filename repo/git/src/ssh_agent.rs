@@ -1,26 +1,31 @@
 //! Provides a key to one `ssh` process through a dedicated `ssh-agent`. The key is passed through a pipe, and is never
 //! on disk, in an argument or in the environment.
+//!
+//! An agent that is given a command forks, and ends after that command. The command here, the *companion*, is an
+//! `ssh-add` that waits for input which never comes. Its input closes with the server, so no agent outlives a killed
+//! server by more than ten seconds, and no shell is needed.
 
 use std::fs::OpenOptions;
-use std::io::{self, BufRead, BufReader, Write};
+use std::io::{self, Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
 
 use aeterna_access::token::Secret;
-use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
 use super::GitError;
 
-/// Command that the agent runs. The agent ends soon after its command, which ends when its standard
-/// input closes. No agent can therefore outlive a killed server.
-const COMPANION: [&str; 3] = ["sh", "-c", "echo $SSH_AGENT_PID; exec cat"];
+const START_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
+const MAX_OUTPUT_BYTES: u64 = 4096;
+const SOCKET: &str = "agent";
 
 /// Running `ssh-agent` with its files for `ssh`. Both are removed on drop.
 pub(super) struct Agent {
     companion: Child,
-    process: Option<Pid>,
     folder: TempDir,
     has_known_hosts: bool,
 }
@@ -35,24 +40,22 @@ impl Agent {
         let folder = tempfile::Builder::new().prefix("aeterna-ssh-").tempdir();
         let folder =
             folder.map_err(GitError::io("cannot create a folder in", std::env::temp_dir()))?;
-        let socket = folder.path().join("agent");
-        let program = sibling_program(ssh, "ssh-agent");
+        let socket = folder.path().join(SOCKET);
+        let (program, adder) = (sibling_program(ssh, "ssh-agent"), sibling_program(ssh, "ssh-add"));
         let companion = isolated_command(&program)
             .arg("-a")
             .arg(&socket)
-            .args(COMPANION)
+            .arg(&adder)
+            .arg("-")
             .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(Stdio::piped())
             .spawn()
             .map_err(GitError::io("cannot start", &program))?;
         let has_known_hosts = known_hosts.is_some();
-        let mut agent = Self { companion, process: None, folder, has_known_hosts };
-        agent.started().map_err(GitError::io("cannot start", &program))?;
-        let program = sibling_program(ssh, "ssh-add");
-        agent
-            .add(&program, &socket, key)
-            .map_err(GitError::io("cannot give a key to", &program))?;
+        let mut agent = Self { companion, folder, has_known_hosts };
+        agent.wait_for(&socket).map_err(GitError::io("cannot start", &program))?;
+        agent.add(&adder, &socket, key).map_err(GitError::io("cannot give a key to", &adder))?;
         if let Some(known_hosts) = known_hosts {
             let path = agent.known_hosts();
             write(&path, &lines(known_hosts)).map_err(GitError::io("cannot write", path))?;
@@ -60,17 +63,26 @@ impl Agent {
         Ok(agent)
     }
 
-    /// Waits for the agent's process id. Its socket exists by then.
-    fn started(&mut self) -> io::Result<()> {
-        let mut line = String::new();
-        if let Some(output) = self.companion.stdout.take() {
-            BufReader::new(output).read_line(&mut line)?;
+    /// Waits until the agent listens.
+    fn wait_for(&mut self, socket: &Path) -> io::Result<()> {
+        let deadline = Instant::now() + START_TIMEOUT;
+        while let Err(error) = UnixStream::connect(socket) {
+            if let Some(status) = self.companion.try_wait()? {
+                let mut output = Vec::new();
+                if let Some(stderr) = self.companion.stderr.take() {
+                    stderr.take(MAX_OUTPUT_BYTES).read_to_end(&mut output)?;
+                }
+                let output = String::from_utf8_lossy(&output);
+                let output = Vec::from_iter(output.split_whitespace()).join(" ");
+                return Err(io::Error::other(format!("it ended with {status}: {output}")));
+            }
+            if Instant::now() >= deadline {
+                let reason = format!("it does not listen after {START_TIMEOUT:?}: {error}");
+                return Err(io::Error::other(reason));
+            }
+            std::thread::sleep(POLL_INTERVAL);
         }
-        self.process = line.trim().parse().ok().and_then(Pid::from_raw);
-        match self.process {
-            Some(_) => Ok(()),
-            None => Err(io::Error::other("it ended at once")),
-        }
+        Ok(())
     }
 
     /// Adds the key, and writes its public part to a file, so that `ssh` offers this key first.
@@ -112,7 +124,7 @@ impl Agent {
             format!("\"{}\"", path.display().to_string().replace('%', "%%"))
         };
         let mut options = vec![
-            format!("IdentityAgent={}", quoted(self.folder.path().join("agent"))),
+            format!("IdentityAgent={}", quoted(self.folder.path().join(SOCKET))),
             format!("IdentityFile={}", quoted(self.public_key())),
             "IdentitiesOnly=yes".to_owned(),
         ];
@@ -130,11 +142,10 @@ impl Agent {
 impl Drop for Agent {
     fn drop(&mut self) {
         // Errors mean that the processes have already ended.
-        if let Some(process) = self.process {
-            let _ = kill_process(process, Signal::TERM);
-        }
         let _ = self.companion.kill();
         let _ = self.companion.wait();
+        // A connection wakes the agent, which then notices at once that its companion has ended.
+        let _ = UnixStream::connect(self.folder.path().join(SOCKET));
     }
 }
 
@@ -190,14 +201,49 @@ mod tests {
         assert_eq!(sibling_program(Path::new("/opt/ssh"), "ssh-add"), Path::new("/opt/ssh-add"));
     }
 
+    fn new_key(path: &Path) -> Secret {
+        let options = ["-q", "-t", "ed25519", "-N", "", "-f"];
+        let made = Command::new("ssh-keygen").args(options).arg(path).status().unwrap();
+        assert!(made.success());
+        Secret::new(fs::read_to_string(path).unwrap())
+    }
+
+    /// Returns a connection that the agent has accepted, and on which a read waits for the agent's end.
+    fn watch(agent: &Agent) -> UnixStream {
+        let mut stream = UnixStream::connect(agent.folder.path().join(SOCKET)).unwrap();
+        stream.set_read_timeout(Some(START_TIMEOUT)).unwrap();
+        // Asks for the list of keys.
+        stream.write_all(&[0, 0, 0, 1, 11]).unwrap();
+        stream.read_exact(&mut [0; 4]).unwrap();
+        stream
+    }
+
+    #[test]
+    fn an_agent_ends_when_its_input_closes_as_after_a_kill_of_the_server() {
+        let keys = TempDir::new().unwrap();
+        let key = new_key(&keys.path().join("key"));
+        let mut agent = Agent::start(Path::new("ssh"), &key, None).unwrap();
+        let mut watched = watch(&agent);
+        drop(agent.companion.stdin.take());
+        watched.read_to_end(&mut Vec::new()).unwrap();
+    }
+
+    #[test]
+    fn a_failed_start_has_the_output_of_the_agent() {
+        let folder = TempDir::new().unwrap();
+        // `sh` takes the path of the socket for a script, and complains that it is missing.
+        std::os::unix::fs::symlink("/bin/sh", folder.path().join("ssh-agent")).unwrap();
+        let error = Agent::start(&folder.path().join("ssh"), &Secret::new("key"), None);
+        let error = error.err().unwrap().to_string();
+        assert!(error.contains("it ended with exit status"), "{error}");
+        assert!(error.contains("aeterna-ssh-"), "{error}");
+    }
+
     #[test]
     fn an_agent_has_its_key_and_leaves_nothing() {
         let keys = TempDir::new().unwrap();
         let path = keys.path().join("key");
-        let options = ["-q", "-t", "ed25519", "-N", "", "-f"];
-        let made = Command::new("ssh-keygen").args(options).arg(&path).status().unwrap();
-        assert!(made.success());
-        let key = Secret::new(fs::read_to_string(&path).unwrap());
+        let key = new_key(&path);
         let agent = Agent::start(Path::new("ssh"), &key, Some("ssh-ed25519 AAAA")).unwrap();
         let public = fs::read_to_string(path.with_extension("pub")).unwrap();
         let offered = fs::read_to_string(agent.public_key()).unwrap();
@@ -205,7 +251,9 @@ mod tests {
         assert_eq!(key_of(&offered), key_of(&public));
         assert_eq!(agent.options().len(), 6);
         let folder = agent.folder.path().to_owned();
+        let mut watched = watch(&agent);
         drop(agent);
+        watched.read_to_end(&mut Vec::new()).unwrap();
         assert!(!folder.exists());
         let error = Agent::start(Path::new("ssh"), &Secret::new("hunter2\n"), None).err().unwrap();
         assert!(!error.to_string().contains("hunter2"), "{error}");
