@@ -12,7 +12,6 @@ use std::time::Duration;
 use aeterna_node_service::config::Config;
 use aeterna_node_service::starting::Starting;
 use aeterna_node_service::stop::Stop;
-use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::{Catalog, CatalogError, SoleServer};
 use tokio::task::JoinHandle;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
@@ -52,10 +51,7 @@ impl DatabaseLock {
         if url.kind() != "postgres" || !config.cluster_join.0.is_empty() {
             return Ok(None);
         }
-        let failed = |error: CatalogError| {
-            let source = Box::new(ManagerError::from(error));
-            ServeError::Open { data: config.data.clone(), source }
-        };
+        let failed = |error: CatalogError| ServeError::Failed(error.to_string());
         let catalog = Catalog::open(&url, 1, 0).await.map_err(failed)?;
         let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
         let data = config.data.canonicalize().unwrap_or_else(|_| config.data.clone());

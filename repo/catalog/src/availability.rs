@@ -13,6 +13,7 @@ use sqlx::Error;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
+use super::error::reason;
 use super::postgres::{Connections, timeout_error};
 use super::{Catalog, Pool};
 
@@ -83,7 +84,10 @@ impl Availability {
             Err(_) if has_answered() => {}
             Err(error) => {
                 if !self.is_down.send_replace(true) {
-                    tracing::warn!(%error, "the database is unavailable; reads are answered from memory");
+                    tracing::warn!(
+                        error = reason(&error),
+                        "the database is unavailable; reads are answered from memory"
+                    );
                 }
             }
         }

@@ -10,13 +10,13 @@ use super::RequestState;
 pub enum CatalogError {
     #[error("the database URL must start with sqlite: or postgres:, it starts with {scheme:?}")]
     UnknownDatabase { scheme: String },
-    #[error("the catalog failed {action}: {source}")]
+    #[error("{}", describe(.action, .source))]
     Database {
         /// Completes "the catalog failed …", for example with `adding a repository`.
         action: &'static str,
         source: sqlx::Error,
     },
-    #[error("the catalog's tables cannot be brought up to date: {0}")]
+    #[error("the catalog's tables cannot be brought up to date: {}", reason(.0))]
     Migration(#[from] sqlx::migrate::MigrateError),
     #[error(
         "the catalog holds {what} {value:?}, which this version does not know; run the newer version"
@@ -64,6 +64,30 @@ pub enum CatalogError {
         "{principal} has {limit} pending requests, which is the limit; cancel one, or wait for a decision"
     )]
     TooManyRequests { principal: String, limit: u32 },
+}
+
+fn describe(action: &str, error: &sqlx::Error) -> String {
+    let code = error.as_database_error().and_then(|error| error.code());
+    let advice = match code.as_deref() {
+        Some("3D000") => "create it with `CREATE DATABASE`, or correct the name in `database_url`",
+        Some("28P01") => {
+            "correct the user and password in `database_url`, or the password in `database_password_file`"
+        }
+        Some("28000") => {
+            "check the user in `database_url`, and the database server's `pg_hba.conf`"
+        }
+        _ => return format!("the catalog failed {action}: {}", reason(error)),
+    };
+    format!("PostgreSQL refuses the connection: {}; {advice}", reason(error))
+}
+
+/// Returns the text of an error of sqlx, without its preamble and the line of PostgreSQL's source code that it appends.
+pub(crate) fn reason(error: &dyn std::fmt::Display) -> String {
+    let text = error.to_string().replace("error returned from database: ", "");
+    match text.rsplit_once(" at line ") {
+        Some((message, line)) if line.parse::<u32>().is_ok() => message.to_owned(),
+        _ => text,
+    }
 }
 
 impl CatalogError {

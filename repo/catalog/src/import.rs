@@ -36,7 +36,7 @@ const REQUEST_SYNCS: &str = "INSERT INTO codesearch_jobs \
 pub enum ImportError {
     #[error(transparent)]
     Catalog(#[from] CatalogError),
-    #[error("cannot copy the table {table}: {source}")]
+    #[error("cannot copy the table {table}: {}", crate::error::reason(.source))]
     Table { table: &'static str, source: sqlx::Error },
     #[error(
         "the server's catalog has {0}, which this version does not know; use the server's version or a newer one"

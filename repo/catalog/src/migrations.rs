@@ -153,6 +153,7 @@ pub(super) fn explain(error: MigrateError) -> MigrateError {
     if !has_code(&error, "42501") {
         return error;
     }
+    let error = crate::error::reason(&error);
     let message = format!(
         "{error}; as the owner of the tables, run `sqlx migrate run --source migrations/postgres` with the files of \
          this version, and grant this role access to all tables (`aeterna docs cluster`)"

@@ -3,6 +3,7 @@
 
 use sqlx::Error;
 
+use super::error::reason;
 use super::postgres::Connections;
 
 /// Creates the index for substring searches of repository names. A migration tries this once, but on services such as
@@ -26,7 +27,7 @@ const COLLATION: &str = "SELECT FORMAT('%I', datname), datcollversion, \
 pub(super) async fn run(database: &Connections) {
     if let Err(error) = index_names(database).await {
         tracing::warn!(
-            %error,
+            error = reason(&error),
             "substring searches of repository names have no index, and are slow with many repositories: run \
              `CREATE EXTENSION pg_trgm` in the database as an administrator (on Azure, first add PG_TRGM to the server \
              parameter `azure.extensions`), and restart a node"
@@ -42,7 +43,10 @@ pub(super) async fn run(database: &Connections) {
              (`aeterna docs recovery`)"
         ),
         Err(error) => {
-            tracing::debug!(%error, "the database does not tell the version of its collation")
+            tracing::debug!(
+                error = reason(&error),
+                "the database does not tell the version of its collation"
+            )
         }
     }
 }

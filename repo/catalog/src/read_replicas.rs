@@ -13,6 +13,7 @@ use sqlx::Error;
 use tokio::time::{sleep, timeout};
 
 use super::CatalogError;
+use super::error::reason;
 use super::pool::Role;
 use super::postgres::{Connections, timeout_error};
 
@@ -167,7 +168,10 @@ impl ReadReplicas {
                     return committed;
                 }
                 Err(error) => {
-                    tracing::warn!(%error, "the database does not answer: reading from its replicas");
+                    tracing::warn!(
+                        error = reason(&error),
+                        "the database does not answer: reading from its replicas"
+                    );
                     self.database_pause.begin();
                 }
             }
@@ -194,7 +198,11 @@ impl ReadReplica {
         if !matches!(error, Error::Database(_)) {
             self.pause.begin();
         }
-        tracing::warn!(%error, replica = self.address, "a replica of the database failed to answer a read");
+        tracing::warn!(
+            error = reason(error),
+            replica = self.address,
+            "a replica of the database failed to answer a read"
+        );
     }
 
     /// Returns whether the replica has replayed everything up to `committed`, after a short wait if

@@ -96,7 +96,10 @@ impl Rewinds {
             Err(Error::Database(error))
                 if error.code().is_some_and(|code| REFUSALS.contains(&&*code)) =>
             {
-                tracing::warn!(%error, "a failover of the database may go unnoticed; restart this node after one");
+                tracing::warn!(
+                    error = error.message(),
+                    "a failover of the database may go unnoticed; restart this node after one"
+                );
                 self.note_refusal();
                 failover::accepts_writes(connection).await
             }

@@ -127,8 +127,14 @@ fn a_permanent_startup_error_ends_a_node() {
     let cluster = Cluster::start(1, &[]);
     let [user, password, address, name] = server(POSTGRES);
     for (database, why) in [
-        (format!("postgres://{user}:{password}@{address}/no-such-database"), "no-such-database"),
-        (format!("postgres://{user}:wrong{password}@{address}/{name}"), "password authentication"),
+        (
+            format!("postgres://{user}:{password}@{address}/no-such-database"),
+            "\"no-such-database\" does not exist; create it",
+        ),
+        (
+            format!("postgres://{user}:wrong{password}@{address}/{name}"),
+            "correct the user and password",
+        ),
     ] {
         let folder = tempfile::tempdir().unwrap();
         let mut command = cluster.command_of(0, &["serve"]);
@@ -136,7 +142,7 @@ fn a_permanent_startup_error_ends_a_node() {
         command.arg("--set").arg(format!("data={}", folder.path().display()));
         let ran = run(command.arg("--set").arg(format!("database_url={database}")));
         assert_eq!(ran.code, 2, "{ran:?}");
-        assert!(ran.stderr.contains(why), "{ran:?}");
+        assert!(ran.stderr.contains(why) && !ran.stderr.contains(" at line "), "{ran:?}");
     }
 }
 
@@ -147,5 +153,5 @@ fn a_server_without_a_cluster_does_not_wait_for_its_database() {
     let mut command = aeterna(&["serve", "--listen", "127.0.0.1:0", "--set", &database]);
     let ran = run(command.arg("--data").arg(folder.path()));
     assert_eq!(ran.code, 2, "{ran:?}");
-    assert!(ran.stderr.contains("cannot open the data folder"), "{ran:?}");
+    assert!(ran.stderr.contains("aeterna: the catalog failed opening the database"), "{ran:?}");
 }

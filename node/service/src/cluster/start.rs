@@ -75,7 +75,7 @@ pub enum StartError {
     #[error("cold storage of this kind needs `{0}`")]
     Setting(&'static str),
     /// The database is needed to decide whether an empty cold storage must be restored first.
-    #[error("the database: {0}")]
+    #[error(transparent)]
     Catalog(#[from] CatalogError),
     #[error("the shard map's log: {0}")]
     Consensus(#[from] ConsensusError),

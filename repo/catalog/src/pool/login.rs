@@ -15,6 +15,7 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use super::address;
+use crate::error::reason;
 use crate::failover::accepts_writes;
 
 /// How long a host may be silent before the next one is tried too.
@@ -98,7 +99,7 @@ impl Login {
                 Ok(None) => reasons.push(format!("{host} is read-only")),
                 Err(error @ Error::Database(_)) if !is_transient(&error) => refusal = Some(error),
                 Err(Error::Io(error)) => reasons.push(format!("{host}: {error}")),
-                Err(error) => reasons.push(format!("{host}: {error}")),
+                Err(error) => reasons.push(format!("{host}: {}", reason(&error))),
             }
         }
         let message = format!("no host accepts writes: {}", reasons.join("; "));

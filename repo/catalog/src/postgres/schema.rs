@@ -13,6 +13,7 @@ use sqlx::{AssertSqlSafe, Connection, Error, Executor, Row, Transaction};
 use tokio::time::{sleep, timeout};
 
 use super::{ANSWER_TIMEOUT, Connections, Lease, Session, timeout_error, with_timeout};
+use crate::error::reason;
 use crate::{CatalogError, migrations};
 
 const MIGRATION_TIMEOUT: Duration = Duration::from_secs(600);
@@ -22,6 +23,8 @@ const LOCK_TABLES: &str = "SELECT pg_advisory_xact_lock(hashtext('codesearch_mig
 const FORGET_STATEMENTS: &str = "DEALLOCATE ALL";
 /// Longer than the second after which PostgreSQL cancels an autovacuum that holds the lock.
 const LIMIT_LOCK_WAITS: &str = "SET LOCAL lock_timeout = '3s'";
+/// sqlx logs each notice, and causes one for each migration by creating its own table if it does not exist.
+const HIDE_NOTICES: &str = "SET LOCAL client_min_messages = warning";
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_NAMED_SESSIONS: usize = 5;
@@ -81,6 +84,7 @@ impl Connections {
         let migrated = async move {
             work.execute(LOCK_TABLES).await.map_err(failed())?;
             work.execute(LIMIT_LOCK_WAITS).await.map_err(failed())?;
+            work.execute(HIDE_NOTICES).await.map_err(failed())?;
             migrations::apply(migrator, &mut *work).await.map_err(migrations::explain)?;
             work.commit().await.map_err(failed())
         };
@@ -136,7 +140,10 @@ impl LockWait {
         loop {
             sleep(WATCH_INTERVAL).await;
             let Err(error) = self.poll(database, process).await;
-            tracing::warn!(%error, "a migration takes long, and its locks cannot be read");
+            tracing::warn!(
+                error = reason(&error),
+                "a migration takes long, and its locks cannot be read"
+            );
             sleep(RETRY_PAUSE).await;
         }
     }
