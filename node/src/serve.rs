@@ -3,11 +3,14 @@
 mod database;
 pub mod folders;
 pub mod local;
+mod memory;
+pub mod orphans;
+pub mod output;
 mod ports;
 mod server_file;
 mod systemd;
 
-use std::io::{self, Write};
+use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -123,6 +126,7 @@ pub fn run<F: Future<Output = ()> + Send + 'static>(
     index: impl FnOnce(Arc<RepoManager>, Vec<String>, String) -> F,
 ) -> Result<(), ServeError> {
     let loaded = config::load_node(options.config.as_deref(), &options.flags)?;
+    output::choose(loaded.config.log_format);
     let address = loaded.config.listen.0;
     if !address.ip().is_loopback() && !loaded.config.has_access_control() {
         return Err(ServeError::NotLoopback(address));
@@ -136,6 +140,7 @@ pub fn run<F: Future<Output = ()> + Send + 'static>(
     }
     alerts::check_settings(&loaded.config).map_err(ServeError::Failed)?;
     let _traces = telemetry::start(&loaded.config);
+    memory::check(&loaded.config);
     run_with(loaded, tls, options, index)
 }
 
@@ -443,7 +448,6 @@ async fn end(
 
 /// Prints the URL, from which scripts that use port 0 learn the port.
 fn announce(url: &str) {
-    // The parent process may have closed the output.
-    let _ = writeln!(io::stdout(), "listening on {url}");
+    output::print(&format!("listening on {url}"));
     tracing::debug!(url, "listening");
 }

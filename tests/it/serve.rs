@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 
 use crate::harness::{
-    Git, Request, Server, ServerOptions, aeterna, binary, connection, request_without_end, run,
+    Database, Git, Request, Server, ServerOptions, SshHost, aeterna, back_off, binary, connection,
+    request_without_end, run, send_signal,
 };
 
 const SOON: Duration = Duration::from_secs(60);
@@ -34,6 +35,109 @@ fn the_last_line_is_a_command_that_finds_something() {
     assert_eq!(output.status.code(), Some(0), "{output:?}");
     assert!(String::from_utf8_lossy(&output.stdout).contains("src/main.rs:1:fn main() {}"));
     assert!(server.log().contains("owner/shop: ready, 1 documents"), "{}", server.log());
+}
+
+#[test]
+fn with_the_json_format_every_line_of_a_first_start_is_json() {
+    let (git, database) = (Git::with_files("shop", &[("a.txt", b"a\n")]), Database::new());
+    let folder = tempfile::tempdir().unwrap();
+    let serve = |url: &str| {
+        let mut command = aeterna(&["serve", "--listen", "127.0.0.1:0", "--log-format", "json"]);
+        command.args(["--stop-with-stdin", "--index"]).arg(git.path());
+        command.arg("--data").arg(folder.path().join("data")).env("DATABASE_URL", url);
+        command
+    };
+    let refused = run(&mut serve(&format!("{}_missing", database.url())));
+    assert_eq!(refused.code, 2, "{refused:?}");
+    assert!(messages(&refused.stderr).last().unwrap().contains("CREATE DATABASE"), "{refused:?}");
+
+    let log = folder.path().join("log");
+    let file = std::fs::File::create(&log).unwrap();
+    let mut command = serve(database.url());
+    command.stdin(std::process::Stdio::piped()).stdout(file.try_clone().unwrap()).stderr(file);
+    let mut server = command.spawn().unwrap();
+    let read = || std::fs::read_to_string(&log).unwrap();
+    wait_until(|| read().contains(" search --server "), read);
+    // This closes the server's input.
+    assert!(server.wait().unwrap().success());
+    let all = messages(&read()).join("\n");
+    assert!(all.contains("listening on http://") && all.contains("shop: ready"), "{all}");
+    assert!(!all.contains("skipping"), "{all}");
+}
+
+/// Returns the messages of a log whose lines must all be JSON.
+fn messages(log: &str) -> Vec<String> {
+    let parse = |line| serde_json::from_str::<Value>(line).unwrap_or_else(|_| panic!("{line}"));
+    log.lines().filter_map(|line| parse(line)["message"].as_str().map(str::to_owned)).collect()
+}
+
+fn wait_until(condition: impl Fn() -> bool, log: impl Fn() -> String) {
+    let began = Instant::now();
+    while !condition() {
+        assert!(began.elapsed() < 2 * SOON, "{}", log());
+        back_off(began);
+    }
+}
+
+/// Includes the children that have ended and were not waited for.
+fn children_of(parent: u32) -> Vec<u32> {
+    let is_child = |pid: &u32| {
+        let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
+        status.contains(&format!("\nPPid:\t{parent}\n"))
+    };
+    let entries = std::fs::read_dir("/proc").unwrap().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).filter(is_child).collect()
+}
+
+struct KilledOnDrop(std::process::Child);
+
+impl Drop for KilledOnDrop {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs a namespace of processes")]
+fn as_process_1_the_server_fetches_with_a_key_and_no_shell_and_leaves_no_zombie() {
+    use std::os::unix::fs::{MetadataExt, symlink};
+
+    let mut unshare = aeterna_testkit::services::system_tool("unshare");
+    let (git, host) = (Git::with_files("app", &[("a.txt", b"a\n")]), SshHost::start());
+    let folder = tempfile::tempdir().unwrap();
+    let path = std::env::var_os("PATH").unwrap();
+    for name in ["git", "ssh", "ssh-add", "ssh-agent"] {
+        let found = std::env::split_paths(&path).map(|one| one.join(name)).find(|one| one.exists());
+        symlink(found.unwrap(), folder.path().join(name)).unwrap();
+    }
+    let log = folder.path().join("log");
+    let file = std::fs::File::create(&log).unwrap();
+    if file.metadata().unwrap().uid() != 0 {
+        unshare.arg("--map-current-user");
+    }
+    unshare.args(["--pid", "--fork", "--kill-child", "env", "-i"]);
+    unshare.args(["PATH", "HOME"].map(|name| format!("{name}={}", folder.path().display())));
+    unshare.arg(binary()).args(["serve", "--listen", "127.0.0.1:0", "--data"]);
+    unshare.arg(folder.path().join("data")).stdout(file.try_clone().unwrap()).stderr(file);
+    let mut outer = KilledOnDrop(unshare.spawn().unwrap());
+    let read = || std::fs::read_to_string(&log).unwrap();
+    wait_until(|| read().contains(" repo list "), read);
+    let text = read();
+    let url = text.split_once("listening on ").unwrap().1.split_once('"').unwrap().0;
+
+    let mut add = aeterna(&["credential", "add", &host.name(), "--server", url]);
+    let added = run(add.arg("--file").arg(host.key()).arg("--known-hosts").arg(host.host_key()));
+    assert_eq!(added.code, 0, "{added:?}");
+    let remote = host.url(&git.path());
+    let fetched = run(&mut aeterna(&["repo", "add", &remote, "--wait", "--server", url]));
+    assert_eq!(fetched.code, 0, "{fetched:?}");
+
+    let server = children_of(outer.0.id())[0];
+    wait_until(|| children_of(server).is_empty(), read);
+    send_signal(server, "-TERM");
+    assert_eq!(outer.0.wait().unwrap().code(), Some(0), "{}", read());
+    assert!(messages(&read()).contains(&"stopped".to_owned()), "{}", read());
 }
 
 #[test]

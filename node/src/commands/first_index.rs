@@ -1,6 +1,6 @@
 //! `serve --index`: adds or syncs repositories at the start, shows their progress, and prints a command to try.
 
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, IsTerminal};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,6 +17,9 @@ use aeterna_query::Qualifier;
 use aeterna_repo::git::GitError;
 use aeterna_repo::{ManagerError, NewUrl, RepoManager, mask_password};
 use tokio::sync::watch::Receiver;
+use tracing::Level;
+
+use crate::serve::output;
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -58,9 +61,8 @@ pub async fn run(manager: Arc<RepoManager>, urls: Vec<String>, server: String) {
         }
         None => command("repo list", &server),
     };
-    // The parent process may have closed the output.
-    let _ = writeln!(io::stdout(), "{next}");
-    if io::stderr().is_terminal() {
+    output::print(&next);
+    if io::stderr().is_terminal() && !output::is_json() {
         follow_background(&manager).await;
     }
 }
@@ -91,7 +93,7 @@ async fn follow_background(manager: &Arc<RepoManager>) {
 /// Indexes one repository, and returns its name once it is searchable.
 async fn index_one(manager: Arc<RepoManager>, url: String) -> Option<String> {
     let started = start(&manager, &url).await;
-    let mut follower = ProgressDisplay::new();
+    let mut follower = (!output::is_json()).then(ProgressDisplay::new);
     let (mut changes, before) = match started {
         Ok(started) => started,
         Err(error) => {
@@ -102,28 +104,44 @@ async fn index_one(manager: Arc<RepoManager>, url: String) -> Option<String> {
                 error => (mask_password(&url), error.to_string()),
             };
             let (url, reason) = (printable(url.as_bytes()), printable(reason.as_bytes()));
-            follower.finish(&format!("cannot index {url}: {reason}"));
+            finish(follower, Level::ERROR, &format!("cannot index {url}: {reason}"));
             return None;
         }
     };
     loop {
         let now: Repository = changes.borrow_and_update().clone().into();
         match outcome(&now, before.as_deref()) {
-            Outcome::Working => follower.update(&now),
+            Outcome::Working => {
+                if let Some(follower) = &mut follower {
+                    follower.update(&now);
+                }
+            }
             Outcome::Ready => {
-                follower.finish(&ready_line(&now));
+                finish(follower, Level::INFO, &ready_line(&now));
                 return Some(now.name);
             }
             Outcome::Failed(reason) => {
                 let name = printable(now.name.as_bytes());
-                follower.finish(&format!("{name}: failed: {}", printable(reason.as_bytes())));
+                finish(
+                    follower,
+                    Level::ERROR,
+                    &format!("{name}: failed: {}", printable(reason.as_bytes())),
+                );
                 return None;
             }
         }
         if changes.changed().await.is_err() {
-            follower.finish("interrupted by the shutdown; indexing continues at the next start");
+            let line = "interrupted by the shutdown; indexing continues at the next start";
+            finish(follower, Level::INFO, line);
             return None;
         }
+    }
+}
+
+fn finish(follower: Option<ProgressDisplay>, level: Level, line: &str) {
+    match follower {
+        Some(follower) => follower.finish(line),
+        None => output::report(level, line),
     }
 }
 
@@ -138,7 +156,7 @@ async fn start(
     let new = NewUrl { url: url.to_owned(), name: None, branches: Vec::new() };
     let added = repositories.add(new).await?;
     if let Some(note) = clones::enclosing(url, &added.repository.url) {
-        eprintln!("note: {}", printable(note.as_bytes()));
+        output::report(Level::INFO, &format!("note: {}", printable(note.as_bytes())));
     }
     let id = added.repository.id;
     let before = (!added.created).then(|| time_of(added.repository.updated_at));

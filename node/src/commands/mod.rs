@@ -26,7 +26,7 @@ use clap::{CommandFactory, Parser};
 
 use self::args::{Cli, Command, ConfigCommand, ConfigCommandArgs};
 use self::cluster_args::ClusterCommand;
-use crate::serve::{self, ServeOptions};
+use crate::serve::{self, ServeError, ServeOptions, orphans, output};
 
 pub fn main() -> ExitCode {
     if completion::answer() {
@@ -63,10 +63,17 @@ fn run(cli: Cli) -> Result<Exit, CommandError> {
             let served = if args.local {
                 serve::local::run(&options)
             } else {
-                serve::run(options, first_index::run)
+                orphans::reap_during(|| serve::run(options, first_index::run))
+                    .unwrap_or_else(|error| Err(ServeError::System(error)))
             };
-            served.map_err(CommandError::other)?;
-            Ok(Exit::Success)
+            match served {
+                Ok(()) => Ok(Exit::Success),
+                Err(error) if output::is_json() => {
+                    output::report(tracing::Level::ERROR, &error.to_string());
+                    Ok(Exit::Error)
+                }
+                Err(error) => Err(CommandError::other(error)),
+            }
         }
         Command::Healthcheck(args) => block_on(data_folder::healthcheck(&args)),
         Command::Stop(args) if args.local => {
