@@ -359,11 +359,12 @@ fn choices<'a>(
     view: &'a PeersView,
     holdings: &'a HoldingsView,
 ) -> impl Iterator<Item = (Choice, &'a NodeName)> {
-    let named =
-        named_holders(shard).map(move |name| match is_preferred(name, (id, shard), holdings) {
+    let named = named_holders(shard).map(move |name| {
+        match is_preferred(name, (id, shard), view, holdings) {
             true => (Choice::Preferred, name),
             false => (Choice::Other, name),
-        });
+        }
+    });
     let stand_ins = holdings.iter().filter(move |(name, held)| {
         held.stand_ins.contains(&id) && named_holders(shard).all(|named| named != *name)
     });
@@ -396,11 +397,21 @@ pub(crate) fn is_searched_by(
 }
 
 /// Returns whether a holder is the first choice for reads: the owner, or a node with a complete copy while the owner
-/// would have to fetch pages from cold storage.
-fn is_preferred(node: &NodeName, (id, shard): (ShardId, &Shard), holdings: &HoldingsView) -> bool {
-    let of_owner = shard.owner.as_ref().and_then(|owner| holdings.get(owner));
-    match of_owner.is_some_and(|held| held.searched_while_restoring.contains(&id)) {
-        true => holdings.get(node).is_some_and(|held| held.has_copy(id)),
-        false => shard.owner.as_ref() == Some(node),
+/// would have to fetch pages from cold storage, or has only a copy that it cannot compare with the database.
+fn is_preferred(
+    node: &NodeName,
+    (id, shard): (ShardId, &Shard),
+    view: &PeersView,
+    holdings: &HoldingsView,
+) -> bool {
+    let Some(owner) = &shard.owner else { return false };
+    let serves = || view.get(owner).is_some_and(|peer| peer.shard_bytes.contains_key(&id));
+    let copy = || holdings.get(node).filter(|held| held.has_copy(id));
+    match holdings.get(owner) {
+        Some(held) if held.searched_while_restoring.contains(&id) => copy().is_some(),
+        Some(held) if !held.reaches_database && !serves() => {
+            copy().is_some_and(|held| held.reaches_database)
+        }
+        _ => owner == node,
     }
 }

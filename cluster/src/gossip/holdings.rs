@@ -39,6 +39,9 @@ pub struct Holdings {
     pub reaches_database: bool,
     /// Whether the database has recently refused a further connection.
     pub lacks_connections: bool,
+    /// Whether the database refuses the node's password, which a replaced file may mend.
+    #[doc(hidden)]
+    pub awaits_password: bool,
     /// The replicas that can be searched, but are not among `copies`.
     #[doc(hidden)]
     pub incomplete_copies: BTreeSet<ShardId>,
@@ -79,6 +82,7 @@ impl Default for Holdings {
             can_write: true,
             reaches_database: true,
             lacks_connections: false,
+            awaits_password: false,
             incomplete_copies: BTreeSet::new(),
             reaches_cold_storage: true,
             has_passed_checks: false,
@@ -149,6 +153,7 @@ impl Holdings {
             (keys::HUNG_DISK, self.has_hung_disk),
             (keys::DATABASE, self.reaches_database),
             (keys::LACKS_CONNECTIONS, self.lacks_connections),
+            (keys::AWAITS_PASSWORD, self.awaits_password),
             (keys::MAY_STAND_IN, self.may_stand_in),
         ] {
             entries.insert(key.to_owned(), u8::from(is).to_string());
@@ -173,6 +178,8 @@ impl Holdings {
             self.reaches_database = flag(value)?;
         } else if key == keys::LACKS_CONNECTIONS {
             self.lacks_connections = flag(value)?;
+        } else if key == keys::AWAITS_PASSWORD {
+            self.awaits_password = flag(value)?;
         } else if key == keys::MAY_STAND_IN {
             self.may_stand_in = flag(value)?;
         } else if key == keys::MACHINE {
@@ -250,6 +257,7 @@ mod tests {
             copies: [0, 3, 4, 255, 256, 4_095, 65_535].map(ShardId).into(),
             searched_while_restoring: [1, 300].map(ShardId).into(),
             lacks_connections: true,
+            awaits_password: true,
             disk_bytes: [(ShardId(3), 1 << 30), (ShardId(900), 0)].into(),
             can_write: false,
             reaches_database: false,

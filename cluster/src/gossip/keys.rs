@@ -49,6 +49,8 @@ pub const CAN_WRITE: &str = "holdings.writes";
 pub const DATABASE: &str = "holdings.database";
 /// `1` if the database has recently refused a further connection of the node.
 pub const LACKS_CONNECTIONS: &str = "holdings.lacks-connections";
+/// `1` if the database refuses the node's password, which comes from a file.
+pub(super) const AWAITS_PASSWORD: &str = "holdings.awaits-password";
 /// Like [`COPIES`], for the replicas that can be searched, but lack a mirror or are behind.
 pub(super) const INCOMPLETE: &str = "holdings.incomplete.";
 /// `0` if the node's last check of cold storage has failed.

@@ -13,6 +13,9 @@ use crate::supervisor::view::PeersView;
 const COMMON_RECOVERY: Duration = Duration::from_secs(15);
 /// Longest time for which a node stays impaired without a failure.
 const MAX_RECOVERY: Duration = Duration::from_secs(10);
+/// How much later than other nodes a node may get the file with a new password. Each kubelet updates its pods' Secrets
+/// about once a minute, and moving the shards away and back would cost more than the wait.
+const PASSWORD_DELAY: Duration = Duration::from_secs(120);
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Verdicts {
@@ -63,7 +66,11 @@ impl Verdicts {
                 Impairment::IncomingCalls | Impairment::OutgoingCalls | Impairment::Disk => true,
                 Impairment::Database | Impairment::ColdStorage => has_witnesses,
             };
-            let has_lasted = now.saturating_sub(suspect.first_blamed).min(watched) >= timeout;
+            let awaits_password = cause == Impairment::Database
+                && holdings.get(&name).is_some_and(|report| report.awaits_password);
+            let patience = if awaits_password { timeout.max(PASSWORD_DELAY) } else { timeout };
+            let lasted = now.saturating_sub(suspect.first_blamed);
+            let has_lasted = lasted >= patience && watched >= timeout;
             if !suspect.is_impaired && is_proven && has_lasted && now >= self.lenient_until {
                 tracing::warn!(node = %name, ?cause, "a node fails where others succeed, and steps aside");
                 suspect.is_impaired = true;

@@ -138,6 +138,15 @@ impl Catalog {
         }
     }
 
+    /// Returns whether PostgreSQL is unavailable because it refuses a password that comes from a file.
+    #[doc(hidden)]
+    pub fn awaits_password(&self) -> bool {
+        match &self.pool {
+            Pool::Sqlite(_) => false,
+            Pool::Postgres(connections) => connections.awaits_password() && !self.is_available(),
+        }
+    }
+
     /// Probes PostgreSQL, and keeps its repositories in memory for [`without_waiting`], until the catalog is closed.
     /// `shard_of` returns a repository's shard. Returns at once for SQLite.
     pub fn monitor(

@@ -138,6 +138,10 @@ impl Connections {
         self.pool.lacks_slots()
     }
 
+    pub(super) fn awaits_password(&self) -> bool {
+        self.pool.login.awaits_password()
+    }
+
     pub(super) fn is_closed(&self) -> bool {
         self.pool.is_closed()
     }

@@ -62,6 +62,12 @@ impl DatabaseUrl {
         self.password_file.as_deref().map(read_secret).transpose()
     }
 
+    /// Returns whether the password comes from a file.
+    #[doc(hidden)]
+    pub fn has_file(&self) -> bool {
+        self.url_file.is_some() || self.password_file.is_some()
+    }
+
     /// Like [`Self::expose`], with the current content of the URL file.
     #[doc(hidden)]
     pub fn read(&self) -> io::Result<String> {

@@ -49,6 +49,7 @@ pub(super) fn holdings(manager: &RepoManager) -> Holdings {
     let catalog = manager.catalog();
     let mut holdings = aeterna_host::holdings(&manager.disk_report(), catalog.is_available());
     holdings.lacks_connections = catalog.lacks_connections();
+    holdings.awaits_password = catalog.awaits_password();
     holdings.searched_while_restoring.extend(manager.searched_restores().into_iter().map(ShardId));
     holdings
 }

@@ -1,7 +1,7 @@
 //! Opens connections to PostgreSQL. Of several hosts, it chooses the one that accepts writes.
 
 use std::io;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use aeterna_repo_model::DatabaseUrl;
@@ -29,6 +29,8 @@ pub(crate) struct Login {
     servers: Mutex<Vec<PgConnectOptions>>,
     /// Position of the server that last accepted writes, which is tried first.
     primary: AtomicUsize,
+    /// Whether the last login began with a wrong password.
+    was_refused: AtomicBool,
 }
 
 impl std::fmt::Debug for Login {
@@ -40,7 +42,12 @@ impl std::fmt::Debug for Login {
 impl Login {
     pub(super) fn new(address: &DatabaseUrl) -> Result<Self, Error> {
         let servers = Mutex::new(address::servers(address)?);
-        Ok(Self { address: address.clone(), servers, primary: AtomicUsize::new(0) })
+        let (primary, was_refused) = Default::default();
+        Ok(Self { address: address.clone(), servers, primary, was_refused })
+    }
+
+    pub(crate) fn awaits_password(&self) -> bool {
+        self.address.has_file() && self.was_refused.load(Ordering::Relaxed)
     }
 
     pub(crate) fn hosts(&self) -> String {
@@ -54,7 +61,9 @@ impl Login {
     /// The caller limits the wait.
     pub(crate) async fn connect(&self) -> Result<PgConnection, Error> {
         let known = self.servers.lock().clone();
-        match self.connect_to_any(&known).await {
+        let connected = self.connect_to_any(&known).await;
+        self.was_refused.store(connected.as_ref().is_err_and(is_wrong_password), Ordering::Relaxed);
+        match connected {
             Err(error) if is_wrong_password(&error) => {
                 // The file with the password may have changed since it was read.
                 let servers = address::servers(&self.address)?;

@@ -72,6 +72,16 @@ fn a_node_that_fails_alone_loses_its_shards_and_the_leadership() {
 }
 
 #[test]
+fn a_node_keeps_its_shards_while_its_new_password_may_arrive() {
+    let mut disks = Disks::checked(3, 2);
+    let report = disks.report(0);
+    (report.reaches_database, report.awaits_password) = (false, true);
+    assert_eq!((disks.run(secs(110)), disks.impaired()), (0, Vec::new()));
+    disks.run(secs(15));
+    assert_eq!(disks.impaired(), [(name(0), Impairment::Database)]);
+}
+
+#[test]
 fn nothing_moves_when_all_nodes_fail_alike_and_one_recovers_late() {
     for (fault, cause) in FAULTS {
         let mut disks = Disks::checked(3, 2);
