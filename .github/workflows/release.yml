@@ -1,4 +1,4 @@
-# Builds, signs and publishes the packages of a tagged version.
+# Builds, signs and publishes the packages of a tagged version, and publishes its image and chart.
 name: release
 
 on:
@@ -50,8 +50,60 @@ jobs:
           mv target/packages/SHA256SUMS "target/packages/SHA256SUMS-$platform"
           gh release upload --clobber "$GITHUB_REF_NAME" target/packages/*
 
+  images:
+    needs: draft
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 90
+    # The image takes git, ssh and their libraries from this system, on which CI tests it too.
+    container: rust:bookworm
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup toolchain install
+      - run: apt-get update && apt-get upgrade --yes
+      - run: cargo xtask image --out "target/images/aeterna-image-$(uname -m).tar"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: image-${{ matrix.runner }}
+          path: target/images
+
+  # A tag in a registry is visible at once, so this waits until everything has been built.
+  registry:
+    needs: [packages, images]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: write
+      packages: write
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: image-*
+          merge-multiple: true
+          path: target/images
+      - name: Push the image and the chart to the forge's registry
+        env:
+          REGISTRY: ${{ vars.REGISTRY }}
+          REGISTRY_USER: ${{ vars.REGISTRY_USER || github.actor }}
+          REGISTRY_TOKEN: ${{ secrets.REGISTRY_TOKEN || github.token }}
+        run: |
+          forge=${GITHUB_SERVER_URL#*://}
+          case $GITHUB_API_URL in
+            */api/v1) own=$forge ;; # Gitea and Forgejo
+            https://api.github.com) own=containers.pkg.$forge ;;
+            *) own=containers.$forge ;; # GitHub Enterprise
+          esac
+          cargo xtask publish --repository "${REGISTRY:-$own}/$GITHUB_REPOSITORY" target/images/*.tar
+      - name: Attach the bills of materials to the release
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: gh release upload --clobber "$GITHUB_REF_NAME" target/images/*.cdx.json
+
   publish:
-    needs: packages
+    needs: registry
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:

@@ -51,6 +51,7 @@ mod history;
 mod history_clients;
 mod http;
 mod idle_connections;
+mod image;
 mod ledger;
 mod line_ends;
 mod listeners;

@@ -105,6 +105,9 @@ enum Task {
     /// Make packages of the program: an archive, a Debian, an RPM and a Python package
     #[command(disable_help_flag = true)]
     Package(packaging::Options),
+    /// Push images as one multi-architecture image, and the Helm chart, to a registry
+    #[command(disable_help_flag = true)]
+    Publish(packaging::Options),
     /// Install the Helm chart on a Kubernetes, and replace its pods under load
     Kubernetes(kubernetes::Options),
 }
@@ -135,6 +138,7 @@ fn run_task(task: Task) -> Result<()> {
         Task::Ageing(options) => ageing::run(&options),
         Task::Image(options) => packaging::run("image", &options),
         Task::Package(options) => packaging::run("package", &options),
+        Task::Publish(options) => packaging::run("publish", &options),
         Task::Kubernetes(options) => kubernetes::run(&options),
     }
 }

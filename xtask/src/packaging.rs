@@ -1,15 +1,20 @@
-//! `cargo xtask package` and `cargo xtask image`: builds and runs the program in `deploy/packaging/`.
+//! `cargo xtask package`, `image` and `publish`: builds and runs the program in `deploy/packaging/`.
 
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result};
 
+use crate::tools::{self, DebianProgram};
 use crate::{build, children, paths};
 
 const PROGRAM: &str = "aeterna-packaging";
+const CURL: DebianProgram =
+    DebianProgram { program: "/usr/bin/curl", package: "curl", needed_for: "the image" };
+const IP: DebianProgram =
+    DebianProgram { program: "ip", package: "iproute2", needed_for: "the test of the image" };
 
 #[derive(clap::Args)]
 pub(crate) struct Options {
@@ -30,6 +35,14 @@ pub(crate) fn prepare_trial() -> Result<()> {
 
 pub(crate) fn try_debug_build(aeterna: &Path) -> Result<()> {
     children::run(command()?.arg("try-debug-build").arg(aeterna))
+}
+
+/// Returns the program from the tests' build, and installs the system's programs that the test of the image needs.
+pub(crate) fn image_maker() -> Result<PathBuf> {
+    tools::debian_program(&CURL)?;
+    tools::debian_program(&IP)?;
+    let mut cargo = build::as_tested(&paths::workspace()?, "build");
+    build::run(cargo.args(["--quiet", "--bin", PROGRAM, "--test", "it"]))?.program(PROGRAM)
 }
 
 fn command() -> Result<Command> {

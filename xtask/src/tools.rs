@@ -137,6 +137,16 @@ pub fn ripgrep() -> Result<PathBuf> {
     conda_tool(&CondaTool { program: "rg", package: "ripgrep", version: "15.2.0" })
 }
 
+/// Returns the path of the Helm that renders the chart in tests, and publishes it.
+pub fn helm() -> Result<PathBuf> {
+    conda_tool(&CondaTool { program: "helm", package: "kubernetes-helm", version: "4.2.0" })
+}
+
+/// Returns the path of the skopeo that publishes the image.
+pub fn skopeo() -> Result<PathBuf> {
+    conda_tool(&CondaTool { program: "skopeo", package: "skopeo", version: "1.22.0" })
+}
+
 /// Returns the path of the ast-grep that the benchmark and the tests of structural patterns compare with.
 pub fn ast_grep() -> Result<PathBuf> {
     let (program, by_hand) = ("ast-grep", "cargo install ast-grep --locked");

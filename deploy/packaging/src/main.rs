@@ -1,4 +1,4 @@
-//! The program behind `cargo xtask package` and `cargo xtask image`. It is separate from xtask, so that other tasks do
+//! The program behind `cargo xtask package`, `image` and `publish`. It is separate from xtask, so that other tasks do
 //! not wait for the libraries of the archive formats to compile.
 
 mod image;
@@ -16,6 +16,8 @@ enum Task {
     Image(image::Options),
     /// Make packages of the program: an archive, a Debian, an RPM and a Python package
     Package(package::Options),
+    /// Push images as one multi-architecture image, and the Helm chart, to a registry
+    Publish(image::publish::Options),
     /// Install the programs and the minimal Debian for trying packages
     PrepareTrial,
     /// Make uncompressed packages of an unoptimised program, and try each
@@ -27,6 +29,7 @@ fn main() -> ExitCode {
     aeterna_xtask::exit_code_of(|| match task {
         Task::Image(options) => image::run(&options),
         Task::Package(options) => package::run(&options),
+        Task::Publish(options) => image::publish::run(&options),
         Task::PrepareTrial => package::prepare_trial(),
         Task::TryDebugBuild { program } => package::try_debug_build(&program),
     })

@@ -70,6 +70,10 @@ pub const OAUTH2_PROXY: &str = "AETERNA_TEST_OAUTH2_PROXY";
 pub const RIPGREP: &str = "AETERNA_TEST_RIPGREP";
 /// Path of `ast-grep`.
 pub const AST_GREP: &str = "AETERNA_TEST_AST_GREP";
+/// Path of `helm`.
+pub const HELM: &str = "AETERNA_TEST_HELM";
+/// Path of the program behind `cargo xtask image`.
+pub const IMAGE_MAKER: &str = "AETERNA_TEST_IMAGE_MAKER";
 /// With a space and a name after it, this requests the `aeterna` server of that name. The response is its address, a
 /// space, and a folder that lasts as long as the server.
 pub const SHARED_SERVER: &str = "AETERNA_TEST_SHARED_SERVER";

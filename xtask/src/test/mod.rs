@@ -27,6 +27,8 @@ use crate::{chaos, children, paths, simulate};
 const XTASK: &str = "aeterna-xtask";
 /// The test program that simulates known mistakes. It is slow, and only runs when it is named.
 pub(crate) const MISTAKES: &str = "mistakes";
+/// Selects the test that runs the container image, which needs the privileges of the chaos run.
+const IMAGE_TEST: &str = "(binary(=it) & test(/^image::/))";
 const TESTS: &str = "tests";
 const QUICK_TESTS: &str = "quick tests";
 const DOC_TESTS: &str = "examples in the documentation";
@@ -96,10 +98,11 @@ fn run_quick(root: &Path, started: Instant) -> Result<()> {
 }
 
 fn run_all(root: &Path, options: &Options, summary: &mut Summary) -> Result<()> {
+    let no_privileges = chaos::check_privileges().err().map(|error| format!("{error:#}"));
     let no_chaos = if options.no_chaos {
         Some("--no-chaos was given".to_owned())
     } else {
-        chaos::check_privileges().err().map(|error| format!("{error:#}"))
+        no_privileges.clone()
     };
     let built = summary.timed("building, and installing programs", || {
         build_and_install(root, no_chaos.is_none())
@@ -114,6 +117,9 @@ fn run_all(root: &Path, options: &Options, summary: &mut Summary) -> Result<()> 
         let start = |(title, command)| scope.spawn(move || capture(title, command));
         let background = Vec::from_iter(commands.into_iter().map(start));
         let mut excluded = format!("binary(={MISTAKES})");
+        if no_privileges.is_some() {
+            excluded = format!("{excluded} | {IMAGE_TEST}");
+        }
         if options.quick {
             let report =
                 summary.timed(QUICK_TESTS, || quick::run_before_nextest(root, &built, &costs))?;
@@ -141,6 +147,11 @@ fn run_all(root: &Path, options: &Options, summary: &mut Summary) -> Result<()> 
         }
         anyhow::Ok(())
     })?;
+    if no_privileges.is_some() {
+        println!(
+            "\n== the test of the image was left out: it needs root on Linux, to create namespaces"
+        );
+    }
     if let Some(reason) = no_chaos {
         println!("\n== the chaos run was left out: {reason}");
     }

@@ -5,7 +5,6 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 use std::process::Command;
 
-use aeterna_xtask::children;
 use anyhow::{Context, Result, bail};
 
 pub(super) enum Entry {
@@ -85,20 +84,8 @@ fn libraries(file: &Path) -> Result<Vec<PathBuf>> {
     Ok(words.map(PathBuf::from).collect())
 }
 
-/// Returns the Debian package of a file, with its version.
-pub(super) fn package_of(file: &Path) -> Option<(String, String)> {
-    let owner = children::output(Command::new("dpkg").arg("--search").arg(file)).ok()?;
-    let package = owner.split(": ").next()?.split(',').next()?.trim().to_owned();
-    let format = "${Package} ${Version}";
-    let about =
-        children::output(Command::new("dpkg-query").args(["--show", "-f", format, &package]))
-            .ok()?;
-    let (name, version) = about.split_once(' ')?;
-    Some((name.to_owned(), version.to_owned()))
-}
-
 /// Prefixes paths in `/lib`, `/bin` and the like with `/usr`. On Debian and in the image, these folders link there.
-fn in_usr(path: &Path) -> PathBuf {
+pub(super) fn in_usr(path: &Path) -> PathBuf {
     let is_linked =
         ["/bin", "/sbin", "/lib", "/lib64"].iter().any(|folder| path.starts_with(folder));
     match path.strip_prefix("/") {

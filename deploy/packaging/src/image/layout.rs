@@ -1,11 +1,12 @@
-//! Writes the archive of an image: one layer, its configuration, and the index.
+//! Writes the archive of an image: one layer, its configuration, and the index. Joins the archives of several
+//! architectures.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail, ensure};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use tar::{Builder, EntryType, Header};
@@ -15,6 +16,8 @@ use super::files::{Entry, Files};
 const TYPE: &str = "application/vnd.oci.image";
 
 pub(super) struct Config<'a> {
+    /// Go's name of the processor, such as `amd64`.
+    pub(super) architecture: &'a str,
     pub(super) entrypoint: &'a [&'a str],
     pub(super) arguments: &'a [&'a str],
     pub(super) environment: &'a [&'a str],
@@ -28,13 +31,8 @@ pub(super) fn image(files: &Files, config: &Config<'_>, tag: &str) -> Result<Vec
     let mut blobs = Blobs::default();
     // Clients compress the layer when they upload it to a registry.
     let layer = blobs.add("layer.v1.tar", layer);
-    let architecture = match std::env::consts::ARCH {
-        "x86_64" => "amd64",
-        "aarch64" => "arm64",
-        other => other,
-    };
     let about = json!({
-        "architecture": architecture,
+        "architecture": config.architecture,
         "os": "linux",
         "config": {
             "Entrypoint": config.entrypoint,
@@ -68,6 +66,64 @@ pub(super) fn image(files: &Files, config: &Config<'_>, tag: &str) -> Result<Vec
         archive.file(&Path::new("blobs/sha256").join(digest), 0o644, 0, bytes)?;
     }
     Ok(archive.0.into_inner()?)
+}
+
+/// Unpacks the archives of [`image`] into one layout in `folder`, whose only image lists them by architecture. Returns
+/// the architectures.
+pub(super) fn join(archives: &[PathBuf], folder: &Path) -> Result<Vec<String>> {
+    let mut images = BTreeMap::new();
+    for archive in archives {
+        let (architecture, entry) = unpack(archive, folder).with_context(|| {
+            format!("cannot read {} as an image of `cargo xtask image`", archive.display())
+        })?;
+        ensure!(
+            !images.contains_key(&architecture),
+            "{} is a second image for {architecture}; give one for each architecture",
+            archive.display()
+        );
+        images.insert(architecture, entry);
+    }
+    let list = json!({
+        "schemaVersion": 2,
+        "mediaType": format!("{TYPE}.index.v1+json"),
+        "manifests": Vec::from_iter(images.values()),
+    });
+    let mut blobs = Blobs::default();
+    let entry = blobs.add("index.v1+json", list.to_string().into_bytes());
+    for (digest, bytes) in &blobs.0 {
+        fs::write(folder.join("blobs/sha256").join(digest), bytes)?;
+    }
+    let index = json!({"schemaVersion": 2, "manifests": [entry]});
+    fs::write(folder.join("index.json"), index.to_string())?;
+    Ok(images.into_keys().collect())
+}
+
+/// Returns the image's architecture, and its entry for an index.
+fn unpack(archive: &Path, folder: &Path) -> Result<(String, Value)> {
+    tar::Archive::new(fs::File::open(archive)?).unpack(folder)?;
+    let index: Value = serde_json::from_slice(&fs::read(folder.join("index.json"))?)?;
+    // The next archive must not pass with this index.
+    fs::remove_file(folder.join("index.json"))?;
+    let described = &index["manifests"][0];
+    let manifest: Value = serde_json::from_slice(&blob(folder, described)?)?;
+    let about: Value = serde_json::from_slice(&blob(folder, &manifest["config"])?)?;
+    let Some(architecture) = about["architecture"].as_str() else {
+        bail!("it names no architecture")
+    };
+    let entry = json!({
+        "mediaType": described["mediaType"],
+        "digest": described["digest"],
+        "size": described["size"],
+        "platform": {"architecture": architecture, "os": about["os"]},
+    });
+    Ok((architecture.to_owned(), entry))
+}
+
+/// Reads the blob of an OCI descriptor from the layout in `folder`.
+pub(super) fn blob(folder: &Path, described: &Value) -> Result<Vec<u8>> {
+    let digest = described["digest"].as_str().context("a digest is missing")?;
+    let file = folder.join("blobs").join(digest.replace(':', "/"));
+    fs::read(file).with_context(|| format!("cannot read the blob {digest}"))
 }
 
 #[derive(Default)]
@@ -180,6 +236,7 @@ mod tests {
         files.text("/etc/group", "aeterna:x:1:\n");
         files.folder("/data", 0o755, 1);
         let config = Config {
+            architecture: "amd64",
             entrypoint: &["/aeterna"],
             arguments: &[],
             environment: &[],

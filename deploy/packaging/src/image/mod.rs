@@ -6,6 +6,7 @@
 mod files;
 mod layout;
 mod materials;
+pub(crate) mod publish;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -53,6 +54,11 @@ pub(crate) fn run(options: &Options) -> Result<()> {
 
     let materials = materials::bill(&root, &files)?;
     let config = Config {
+        architecture: match std::env::consts::ARCH {
+            "x86_64" => "amd64",
+            "aarch64" => "arm64",
+            other => other,
+        },
         entrypoint: &["/usr/local/bin/aeterna"],
         arguments: &["serve"],
         environment: &[

@@ -17,7 +17,7 @@ use crate::postgres::{self, Postgres};
 use crate::s3::S3;
 use crate::secrets::{SecretsManager, Vault};
 use crate::tools::{self, CondaTool, DebianProgram, debian};
-use crate::{npm, paths, prometheus};
+use crate::{npm, packaging, paths, prometheus};
 
 const REDIS: DebianProgram = DebianProgram {
     program: "redis-server",
@@ -66,6 +66,8 @@ pub(super) struct Provider {
     new_git: OnDemand<PathBuf>,
     ripgrep: OnDemand<PathBuf>,
     ast_grep: OnDemand<PathBuf>,
+    helm: OnDemand<PathBuf>,
+    image_maker: OnDemand<PathBuf>,
 }
 
 impl Provider {
@@ -103,6 +105,8 @@ impl Provider {
             services::NEW_GIT => text(&self.new_git.get(|| tools::conda_tool(&NEW_GIT))?)?,
             services::RIPGREP => text(&self.ripgrep.get(tools::ripgrep)?)?,
             services::AST_GREP => text(&self.ast_grep.get(tools::ast_grep)?)?,
+            services::HELM => text(&self.helm.get(tools::helm)?)?,
+            services::IMAGE_MAKER => text(&self.image_maker.get(packaging::image_maker)?)?,
             _ => bail!("there is no service `{service}`"),
         })
     }
@@ -136,6 +140,8 @@ pub(super) fn install() -> Result<()> {
     tools::conda_tool(&NEW_GIT)?;
     tools::ripgrep()?;
     tools::ast_grep()?;
+    tools::helm()?;
+    tools::skopeo()?;
     for program in [&REDIS, &SSHD, &RCLONE, &RESTIC] {
         debian::program(program)?;
     }
