@@ -89,8 +89,31 @@ fn a_pod_without_a_cluster_is_told_what_to_set() {
     }
 }
 
-#[test]
-fn every_setting_is_read_from_a_file_and_from_its_variable() {
+/// A setting with a value other than its default.
+pub struct Sample<'a> {
+    pub key: &'a str,
+    variable: &'a str,
+    /// The value in TOML.
+    pub value: String,
+}
+
+impl Sample<'_> {
+    /// Checks the setting in the output of `config show --json`.
+    #[track_caller]
+    pub fn assert_shown(&self, shown: &Value, origin: &str) {
+        let key = self.key;
+        let (value, source) = (&shown[key]["value"], &shown[key]["source"]);
+        let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        let is_secret = matches!(key, "smtp.password" | "vault.token");
+        let expected = if is_secret { "***" } else { self.value.trim_matches('"') };
+        // Lists of tables are shown with spaces between their tokens.
+        assert_eq!(text.replace(' ', ""), expected, "{key}");
+        assert_eq!(source.as_str(), Some(origin), "{key}");
+    }
+}
+
+/// Calls `check` with groups of settings that can be set at once. Each setting is in at least one group.
+pub fn for_every_setting(check: impl Fn(&[Sample<'_>])) {
     let reference = run(&mut aeterna(&["config", "reference"])).stdout;
     // Some ways to sign in exclude each other. Each list has the beginnings of the keys that one of them cannot have.
     let signed_token = ["github.", "proxy.user_header", "proxy.groups_"];
@@ -105,52 +128,49 @@ fn every_setting_is_read_from_a_file_and_from_its_variable() {
     ];
     let mut checked = BTreeSet::new();
     for left_out in [&signed_token[..], &github, &plain_headers] {
-        checked.extend(check_settings(&reference, left_out));
+        let mut samples = Vec::new();
+        for row in reference.lines().filter(|line| line.starts_with("| `")) {
+            let cells: Vec<&str> =
+                row.split('|').map(|cell| cell.trim().trim_matches('`')).collect();
+            let (key, variable) = (cells[1], cells[2]);
+            if !left_out.iter().any(|start| key.starts_with(start)) {
+                samples.push(Sample { key, variable, value: other_value(key, cells[3], cells[4]) });
+                checked.insert(key);
+            }
+        }
+        check(&samples);
     }
     let shown = run(&mut aeterna(&["config", "show", "--json"]));
     let shown: Value = serde_json::from_str(&shown.stdout).unwrap();
     assert_eq!(checked, shown.as_object().unwrap().keys().map(String::as_str).collect());
 }
 
-/// Sets all other settings at once, in a file and in variables. Returns their keys.
-fn check_settings<'a>(reference: &'a str, left_out: &[&str]) -> Vec<&'a str> {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("all.toml");
-    let mut with_variables = aeterna(&["config", "show", "--json"]);
-    let (mut settings, mut lines) = (Vec::new(), Vec::new());
-    for row in reference.lines().filter(|line| line.starts_with("| `")) {
-        let cells: Vec<&str> = row.split('|').map(|cell| cell.trim().trim_matches('`')).collect();
-        let (key, variable) = (cells[1], cells[2]);
-        if left_out.iter().any(|start| key.starts_with(start)) {
-            continue;
+#[test]
+fn every_setting_is_read_from_a_file_and_from_its_variable() {
+    for_every_setting(|samples| {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("all.toml");
+        let (mut with_variables, mut lines) = (aeterna(&["config", "show", "--json"]), Vec::new());
+        for Sample { key, variable, value } in samples {
+            lines.push(format!("{key} = {value}\n"));
+            with_variables.env(variable, value.trim_matches('"'));
         }
-        let value = other_value(key, cells[3], cells[4]);
-        lines.push(format!("{key} = {value}\n"));
-        let text = value.trim_matches('"').to_owned();
-        with_variables.env(variable, &text);
-        let is_secret = matches!(key, "smtp.password" | "vault.token");
-        settings.push((key, variable, if is_secret { "***".to_owned() } else { text }));
-    }
-    std::fs::write(&file, lines.concat()).unwrap();
-    let from_file = run(aeterna(&["config", "show", "--json", "--config"]).arg(&file));
+        std::fs::write(&file, lines.concat()).unwrap();
+        let from_file = run(aeterna(&["config", "show", "--json", "--config"]).arg(&file));
 
-    for (ran, is_file) in [(from_file, true), (run(&mut with_variables), false)] {
-        assert_eq!(ran.code, 0, "{ran:?}");
-        let shown: Value = serde_json::from_str(&ran.stdout).unwrap();
-        for (key, variable, expected) in &settings {
-            let (value, source) = (&shown[*key]["value"], &shown[*key]["source"]);
-            let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-            // Lists of tables are shown with spaces between their tokens.
-            assert_eq!(text.replace(' ', ""), *expected, "{key}");
-            let origin = if is_file {
-                format!("file {}", file.display())
-            } else {
-                format!("env {variable}")
-            };
-            assert_eq!(source.as_str(), Some(origin.as_str()), "{key}");
+        for (ran, is_file) in [(from_file, true), (run(&mut with_variables), false)] {
+            assert_eq!(ran.code, 0, "{ran:?}");
+            let shown: Value = serde_json::from_str(&ran.stdout).unwrap();
+            for sample in samples {
+                let origin = if is_file {
+                    format!("file {}", file.display())
+                } else {
+                    format!("env {}", sample.variable)
+                };
+                sample.assert_shown(&shown, &origin);
+            }
         }
-    }
-    settings.into_iter().map(|(key, ..)| key).collect()
+    });
 }
 
 #[test]

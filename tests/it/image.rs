@@ -1,7 +1,7 @@
 //! The container image, started as the Helm chart starts it. This test needs root.
 #![cfg(target_os = "linux")]
 
-mod pod;
+pub mod pod;
 
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};

@@ -17,6 +17,7 @@ mod backups;
 mod bad_input;
 mod best_lines;
 mod changes;
+mod chart;
 mod cli;
 mod clients;
 mod cluster;

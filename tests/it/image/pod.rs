@@ -46,11 +46,11 @@ fn output(command: &mut Command) -> String {
     ran.stdout
 }
 
-fn text(value: &Value) -> &str {
+pub fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_else(|| panic!("{value} is no string"))
 }
 
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
+pub fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
@@ -99,7 +99,7 @@ pub fn render(folder: &Path, values: &Value) -> Vec<Value> {
 }
 
 /// Returns the entries of a Secret or ConfigMap. A reference to it has the keys `name` or `secretName`, and `optional`.
-fn entries(objects: &[Value], kind: &str, reference: &Value) -> BTreeMap<String, String> {
+pub fn entries(objects: &[Value], kind: &str, reference: &Value) -> BTreeMap<String, String> {
     let name = reference.get("secretName").unwrap_or(&reference["name"]);
     let found = objects.iter().find(|one| one["kind"] == kind && one["metadata"]["name"] == *name);
     let Some(object) = found else {
@@ -120,7 +120,7 @@ fn entries(objects: &[Value], kind: &str, reference: &Value) -> BTreeMap<String,
 }
 
 /// Returns the value of a container's variable.
-fn variable(objects: &[Value], variable: &Value) -> String {
+pub fn variable(objects: &[Value], variable: &Value) -> String {
     let Some(source) = variable.get("valueFrom") else { return text(&variable["value"]).into() };
     if let Some(reference) = source.get("secretKeyRef") {
         return entries(objects, "Secret", reference)[text(&reference["key"])].clone();

@@ -1,8 +1,10 @@
 //! Lints and renders the Helm chart with each example of values in `docs/kubernetes.md`, and validates the output
-//! against the schemas of the Kubernetes API. [`cases`] checks the output for specific values.
+//! and the plain manifest against the schemas of the Kubernetes API. [`cases`] checks the output for specific values,
+//! and [`upgrades`] for objects that already exist.
 
 mod cases;
 mod installed;
+mod upgrades;
 
 use std::ffi::OsStr;
 use std::fs;
@@ -15,20 +17,26 @@ use crate::servers::Folder;
 use crate::{children, paths, tools};
 
 const CHART: &str = "deploy/helm/aeterna";
+const MANIFEST: &str = "deploy/kubernetes/statefulset.yaml";
 const PAGE: &str = "docs/kubernetes.md";
 /// The oldest and the newest supported Kubernetes.
 const VERSIONS: [&str; 2] = ["1.30", "1.37"];
-const HELM: tools::CondaTool =
-    tools::CondaTool { program: "helm", package: "kubernetes-helm", version: "4.2.0" };
 const VALIDATOR: &str = "kubernetes-validate==1.37.0";
 /// Objects of the Prometheus Operator and the Gateway API, for which Kubernetes has no schema.
-const WITHOUT_SCHEMA: [&str; 2] = ["kind ServiceMonitor ", "kind HTTPRoute "];
+const WITHOUT_SCHEMA: [&str; 3] =
+    ["kind ServiceMonitor ", "kind PrometheusRule ", "kind HTTPRoute "];
+/// Replaces the manual's first values, which are those of a cluster.
+const STANDALONE: &str =
+    "standalone=true,database.existingSecret=,coldStorage.bucket=,coldStorage.existingSecret=";
+const IMPORT: &str = "importStandalone=true";
 /// Wrong values, and the text that the error must contain.
-const MISTAKES: [(&str, &str); 4] = [
+const MISTAKES: [(&str, &str); 6] = [
     ("replica=3", "replica"),
     ("service.port=http", "/service/port"),
     ("image.tagg=1", "tagg"),
     ("httpRoute.enabled=true", "is required"),
+    ("standalone=true", "is for a cluster"),
+    ("secretSettings.redis_url.name=a,secretSettings.redis_url.key=b", "redis.existingSecret"),
 ];
 
 /// Fails if the chart does not work with documented values, or accepts wrong ones.
@@ -44,9 +52,11 @@ pub(super) fn check(root: &Path) -> Result<()> {
     let [base, additions @ ..] = files.as_slice() else { bail!("{PAGE} has no values") };
     let chart = Chart { helm: helm()?, folder: root.join(CHART), base: base.clone() };
     let mut rendered = Vec::new();
-    for (number, values) in std::iter::once(base).chain(additions).enumerate() {
+    let documented = std::iter::once(base).chain(additions);
+    let documented = documented.map(|file| [OsStr::new("--values"), file.as_os_str()]);
+    let modes = [STANDALONE, IMPORT].map(|mode| ["--set", mode].map(OsStr::new));
+    for (number, values) in documented.chain(modes).enumerate() {
         let file = folder.join(format!("rendered-{number}.yaml"));
-        let values = [OsStr::new("--values"), values.as_os_str()];
         children::output(&mut chart.run(&["lint", "--strict"], &values))?;
         fs::write(&file, children::output(&mut chart.run(&["template", "search"], &values))?)?;
         rendered.push(file);
@@ -60,8 +70,32 @@ pub(super) fn check(root: &Path) -> Result<()> {
         }
     }
     cases::check(&chart, &folder)?;
-    validate(&rendered)?;
+    upgrades::check(&chart)?;
+    check_package(&chart, root, &folder)?;
     println!("{} sets of values", rendered.len());
+    rendered.push(root.join(MANIFEST));
+    validate(&rendered)
+}
+
+/// Checks that the packaged chart installs the files in `deploy/alerts` and `deploy/dashboards` unchanged.
+fn check_package(chart: &Chart, root: &Path, folder: &Path) -> Result<()> {
+    let mut package = Command::new(&chart.helm);
+    children::output(package.arg("package").arg(&chart.folder).arg("--destination").arg(folder))?;
+    let archive = folder.join(concat!("aeterna-", env!("CARGO_PKG_VERSION"), ".tgz"));
+    let packaged = Chart { helm: chart.helm.clone(), folder: archive, base: chart.base.clone() };
+    let values = ["--set", "prometheusRule.enabled=true,dashboards.enabled=true"].map(OsStr::new);
+    let rendered = children::output(&mut packaged.run(&["template", "search"], &values))?;
+    let unindented = |text: &str| text.lines().map(str::trim_start).collect::<Vec<_>>().join("\n");
+    let rendered = unindented(&rendered);
+    let mut files = vec![root.join("deploy/alerts/aeterna.yaml")];
+    for dashboard in fs::read_dir(root.join("deploy/dashboards"))? {
+        files.push(dashboard?.path());
+    }
+    for file in files {
+        if !rendered.contains(&unindented(&fs::read_to_string(&file)?)) {
+            bail!("the packaged chart does not install {}", file.display());
+        }
+    }
     Ok(())
 }
 
@@ -107,7 +141,7 @@ fn validate(files: &[PathBuf]) -> Result<()> {
 
 /// Prefers the Helm in `PATH`.
 fn helm() -> Result<PathBuf> {
-    paths::program(HELM.program).map_or_else(|| tools::conda_tool(&HELM), Ok)
+    paths::program("helm").map_or_else(tools::helm, Ok)
 }
 
 #[cfg(test)]

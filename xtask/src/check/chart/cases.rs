@@ -1,14 +1,12 @@
-//! Checks the chart's output for certain values, and for objects that already exist in Kubernetes.
+//! Checks the chart's output for certain values.
 
 use std::ffi::OsStr;
 use std::fs;
 use std::path::Path;
 
 use anyhow::{Result, bail};
-use serde_json::{Value, json};
 
-use super::Chart;
-use super::installed::Installed;
+use super::{Chart, IMPORT, STANDALONE};
 use crate::children;
 
 /// Values to add to the required ones, and the expected output.
@@ -20,6 +18,54 @@ struct Case {
 }
 
 const CASES: &[Case] = &[
+    // Images up to 0.5.0 know only the variables. The kubelet does not update a subPath.
+    Case {
+        values: "{}",
+        arguments: &[],
+        has: &[
+            "name: DATABASE_URL\n",
+            "name: DATABASE_URL_FILE\n",
+            "name: COLD_STORAGE_KEYS_FOLDER\n",
+            "secretName: search-bucket\n",
+            "terminationMessagePolicy: FallbackToLogsOnError",
+            "unhealthyPodEvictionPolicy: AlwaysAllow",
+        ],
+        lacks: &["subPath", "PrometheusRule", "kind: ConfigMap", "kind: Job"],
+    },
+    // The files would take precedence over these values.
+    Case {
+        values: "{settings: {database_url: 'postgres://a/b'}, extraEnv: [{name: AWS_ACCESS_KEY_ID, value: a}]}",
+        arguments: &[],
+        has: &["database_url=postgres://a/b"],
+        lacks: &["DATABASE_URL_FILE", "COLD_STORAGE_KEYS_FOLDER"],
+    },
+    Case {
+        values: "extraEnv: [{name: DATABASE_URL, value: a}]",
+        arguments: &[],
+        has: &["COLD_STORAGE_KEYS_FOLDER"],
+        lacks: &["DATABASE_URL_FILE"],
+    },
+    Case {
+        values: "persistentVolumeClaimRetentionPolicy: {whenScaled: Delete}",
+        arguments: &["--set", STANDALONE],
+        has: &[
+            "name: search-aeterna-standalone\n",
+            "\n  replicas: 1\n",
+            "AETERNA_ADMIN_TOKEN_FILE",
+        ],
+        lacks: &["POD_IP", "AETERNA_CLUSTER_", "DATABASE_URL", "COLD_STORAGE_", "whenScaled"],
+    },
+    Case {
+        values: "{persistentVolumeClaimRetentionPolicy: {whenScaled: Delete}, autoscaling: {enabled: true}, \
+                 affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: rack}]}}}",
+        arguments: &["--set", IMPORT],
+        has: &[
+            "\n  replicas: 0\n",
+            "claimName: data-search-aeterna-standalone-0\n",
+            "- topologyKey: rack\n          - labelSelector:",
+        ],
+        lacks: &["whenScaled", "HorizontalPodAutoscaler"],
+    },
     Case {
         values: "settings: {openid.roles: [a, b]}",
         arguments: &[],
@@ -166,69 +212,5 @@ pub(super) fn check(chart: &Chart, folder: &Path) -> Result<()> {
             bail!("the chart renders {extra:?} for these values:\n{values}\n\n{rendered}");
         }
     }
-    check_upgrades(chart)
-}
-
-/// Checks that an upgrade keeps the number of nodes that an autoscaler has chosen, and never changes volume claims.
-fn check_upgrades(chart: &Chart) -> Result<()> {
-    let claim = json!({"spec": {"resources": {"requests": {"storage": "1Ti"}}}});
-    // Helm only upgrades objects with this metadata.
-    let metadata = json!({
-        "labels": {"app.kubernetes.io/managed-by": "Helm"},
-        "annotations": {
-            "meta.helm.sh/release-name": "search",
-            "meta.helm.sh/release-namespace": "default",
-        },
-    });
-    let nodes = json!({
-        "kind": "StatefulSet",
-        "metadata": metadata,
-        "spec": {"replicas": 7, "volumeClaimTemplates": [claim]},
-    });
-    let autoscaler = json!({
-        "kind": "HorizontalPodAutoscaler",
-        "metadata": metadata,
-        "spec": {"minReplicas": 3},
-        "status": {"currentReplicas": 5},
-    });
-    let installed = [
-        ("statefulsets", &nodes, "autoscaling.enabled=true,persistence.size=1024Gi", 7),
-        ("horizontalpodautoscalers", &autoscaler, "autoscaling.enabled=true", 5),
-    ];
-    for (kind, object, values, nodes) in installed {
-        let output = upgrade(chart, kind, object, values)?;
-        let [rendered, stderr] =
-            [&output.stdout, &output.stderr].map(|text| String::from_utf8_lossy(text));
-        if !rendered.contains(&format!("\n  replicas: {nodes}\n")) {
-            bail!("an upgrade does not keep {nodes} nodes of an autoscaler:\n{stderr}{rendered}");
-        }
-    }
-    for value in ["persistence.size=2Ti", "persistence.size=1Ti,persistence.storageClass=fast"] {
-        let refused = upgrade(chart, "statefulsets", &nodes, value)?;
-        let stderr = String::from_utf8_lossy(&refused.stderr);
-        if refused.status.success() || !stderr.contains("\"Larger disks\" in docs/kubernetes.md") {
-            bail!("the error for the value {value} does not link to the manual: {stderr}");
-        }
-    }
     Ok(())
-}
-
-fn upgrade(
-    chart: &Chart,
-    kind: &str,
-    object: &Value,
-    values: &str,
-) -> Result<std::process::Output> {
-    let installed = Installed::new(kind, object)?;
-    let options = [
-        "--dry-run=server",
-        "--disable-openapi-validation",
-        "--kube-apiserver",
-        installed.url(),
-        "--set",
-        values,
-    ];
-    let options = options.map(OsStr::new);
-    let mut command = chart.run(&["template", "search"], &options);
-    children::any_output(command.env("KUBECONFIG", "/dev/null"))
 }

@@ -1,4 +1,4 @@
-//! A fake Kubernetes API with the parts that Helm needs to look up one object.
+//! A fake Kubernetes API with the parts that Helm needs to look up objects.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
@@ -8,31 +8,32 @@ use anyhow::Result;
 use serde_json::{Value, json};
 
 /// Kinds of objects in the chart, by the API path of their group.
-const GROUPS: [(&str, &[(&str, &str)]); 5] = [
+const GROUPS: [(&str, &[(&str, &str)]); 6] = [
     (
         "/api/v1",
         &[("Secret", "secrets"), ("Service", "services"), ("ServiceAccount", "serviceaccounts")],
     ),
     ("/apis/apps/v1", &[("StatefulSet", "statefulsets")]),
     ("/apis/autoscaling/v2", &[("HorizontalPodAutoscaler", "horizontalpodautoscalers")]),
+    ("/apis/batch/v1", &[("Job", "jobs")]),
     ("/apis/networking.k8s.io/v1", &[("NetworkPolicy", "networkpolicies")]),
     ("/apis/policy/v1", &[("PodDisruptionBudget", "poddisruptionbudgets")]),
 ];
 const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// URL of a fake Kubernetes with one object. It runs until this program ends.
+/// URL of a fake Kubernetes with some objects. It runs until this program ends.
 pub(super) struct Installed(String);
 
 impl Installed {
-    /// Starts the server with an object of this kind, such as `statefulsets`, under the name that Helm looks up.
-    pub(super) fn new(kind: &str, object: &Value) -> Result<Self> {
+    /// Starts the server. Each object follows the end of its path, such as `statefulsets/search-aeterna`.
+    pub(super) fn new(objects: &[(&'static str, &Value)]) -> Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
         let url = format!("http://{}", listener.local_addr()?);
-        let (kind, object) = (kind.to_owned(), object.clone());
+        let objects: Vec<_> = objects.iter().map(|&(end, object)| (end, object.clone())).collect();
         std::thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 // If the response fails, Helm reports the error.
-                let _ = answer(stream, &kind, &object);
+                let _ = answer(stream, &objects);
             }
         });
         Ok(Self(url))
@@ -43,7 +44,7 @@ impl Installed {
     }
 }
 
-fn answer(mut stream: TcpStream, kind: &str, object: &Value) -> Result<()> {
+fn answer(mut stream: TcpStream, objects: &[(&str, Value)]) -> Result<()> {
     stream.set_read_timeout(Some(WAIT_TIMEOUT))?;
     let mut lines = BufReader::new(&stream).lines();
     let request = lines.next().transpose()?.unwrap_or_default();
@@ -54,7 +55,9 @@ fn answer(mut stream: TcpStream, kind: &str, object: &Value) -> Result<()> {
         "/version" => Some(json!({"major": "1", "minor": "30", "gitVersion": "v1.30.0"})),
         "/api" => Some(json!({"kind": "APIVersions", "versions": ["v1"]})),
         "/apis" => Some(json!({"kind": "APIGroupList", "groups": groups()})),
-        path if path.ends_with(&format!("/{kind}/search-aeterna")) => Some(object.clone()),
+        path if path.contains("/namespaces/") => {
+            objects.iter().find(|(end, _)| path.ends_with(end)).map(|(_, object)| object.clone())
+        }
         path => GROUPS
             .iter()
             .find(|(group, _)| *group == path)
