@@ -18,16 +18,16 @@ const FOLDER: &str = "/repositories";
 /// has symbolic links to a folder with a timestamp in its name.
 const PART: &str = "all";
 
-/// Word that every repository contains.
-pub(super) const WORD: &str = "haystack";
+pub(super) const CONFIG_MAP: &str = "xtask-repositories";
+/// Word that every generated repository contains, and most real ones.
+pub(super) const WORD: &str = "copyright";
 
 pub(super) struct Repositories {
-    name: String,
     files: Vec<(String, Vec<u8>)>,
 }
 
 impl Repositories {
-    pub(super) fn new(name: &str, folder: &Path) -> Result<Self> {
+    pub(super) fn new(folder: &Path) -> Result<Self> {
         let mut files = Vec::new();
         for number in 0..COUNT {
             let tree = folder.join(format!("number{number}"));
@@ -39,15 +39,12 @@ impl Repositories {
                 read(&git_dir.join(part), &format!("acme/number{number}/{part}"), &mut files)?;
             }
         }
-        Ok(Self { name: name.to_owned(), files })
+        Ok(Self { files })
     }
 
-    pub(super) fn names() -> impl Iterator<Item = String> {
-        (0..COUNT).map(|number| format!("acme/number{number}"))
-    }
-
-    pub(super) fn paths() -> impl Iterator<Item = String> {
-        Self::names().map(|name| format!("{FOLDER}/{name}"))
+    pub(super) fn paths_and_names() -> impl Iterator<Item = (String, String)> {
+        let names = (0..COUNT).map(|number| format!("acme/number{number}"));
+        names.map(|name| (format!("{FOLDER}/{name}"), name))
     }
 
     pub(super) fn config_map(&self) -> Value {
@@ -55,20 +52,28 @@ impl Repositories {
             .zip(&self.files)
             .map(|(number, (_, bytes))| (key(number), BASE64_STANDARD.encode(bytes).into()))
             .collect();
-        json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": self.name}, "binaryData": data})
+        json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": CONFIG_MAP}, "binaryData": data})
     }
 
-    /// Returns the chart's values that mount the repositories.
-    pub(super) fn values(&self) -> Value {
+    pub(super) fn volume(&self) -> Value {
         let items: Vec<Value> = (0..)
             .zip(&self.files)
             .map(
                 |(number, (path, _))| json!({"key": key(number), "path": format!("{PART}/{path}")}),
             )
             .collect();
+        json!({"name": "repositories", "configMap": {"name": CONFIG_MAP, "items": items}})
+    }
+
+    pub(super) fn mount() -> Value {
+        json!({"name": "repositories", "mountPath": FOLDER, "subPath": PART})
+    }
+
+    /// Returns the chart's values that mount the repositories.
+    pub(super) fn values(&self) -> Value {
         json!({
-            "extraVolumes": [{"name": "repositories", "configMap": {"name": self.name, "items": items}}],
-            "extraVolumeMounts": [{"name": "repositories", "mountPath": FOLDER, "subPath": PART}],
+            "extraVolumes": [self.volume()],
+            "extraVolumeMounts": [Self::mount()],
             "settings": {"git.allow_local_paths": true},
         })
     }
