@@ -17,6 +17,7 @@ use aeterna_repo::manager::{CommitFiles, Comparison, Diff, ExcludedFile};
 use aeterna_repo::{
     Event, ExclusionError, FileContent, ManagerError, NotIndexed, Operations, Repository, TreeEntry,
 };
+use axum::http::StatusCode;
 use uuid::Uuid;
 
 use crate::Server;
@@ -46,12 +47,13 @@ impl Authorized {
             Err(error) if state.manager().catalog().is_available() => return Err(error.into()),
             // The owner's refusal must be final, as a replica may not have heard of a removal.
             Err(_) if self.is_forwarded_read && state.manager().catalog().is_memory_complete() => {
-                return Err(not_found(what).into());
+                let detail = "the repository was removed or renamed, or the node with its shard cannot look it \
+                              up without the database; try again later";
+                return Err(Problem::new(StatusCode::NOT_FOUND, not_found(what).code(), detail));
             }
             // One answer for hidden, removed and unknown repositories, of which the last may exist.
             Err(_) => {
-                let detail = "the database is unavailable, and this node knows no such repository; \
-                              use its current name, or try again later";
+                let detail = "cannot look up the repository, because the database is unavailable; try again later";
                 return Err(Problem::unavailable("catalog-unavailable", detail));
             }
         };

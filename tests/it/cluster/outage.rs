@@ -85,6 +85,7 @@ fn a_single_server_shows_no_more_without_its_database() {
     let [hidden, removed, unknown] = [1, 2, 3]
         .map(|number| file(number).assert_problem(503, "catalog-unavailable")["detail"].clone());
     assert_eq!([&hidden, &removed], [&unknown; 2]);
+    assert!(unknown.to_string().contains("cannot look up the repository"), "{unknown}");
     let list = get("/api/v1/repos").json();
     let names: Vec<&Value> =
         list["repositories"].as_array().unwrap().iter().map(|one| &one["name"]).collect();

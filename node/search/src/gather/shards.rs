@@ -37,7 +37,7 @@ pub struct LocalShards {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct UnservedShard {
     pub shard: u32,
-    /// Whether another node owns the shard now; otherwise this node is about to open it.
+    /// Whether the shard is left to another node, as its owner or for a newer copy; otherwise this node is about to open it.
     pub elsewhere: bool,
 }
 
@@ -45,7 +45,7 @@ pub struct UnservedShard {
 pub fn unserved_warnings(away: &[UnservedShard]) -> Vec<Gap> {
     let kinds = [
         (GapReason::ShardRestoring, "is being restored", false),
-        (GapReason::ShardUnavailable, "has just moved to another node", true),
+        (GapReason::ShardUnavailable, "is not served by any node that was asked", true),
     ];
     let warnings = kinds.into_iter().filter_map(|(reason, message, elsewhere)| {
         let of_kind = away.iter().filter(|away| away.elsewhere == elsewhere);
@@ -301,6 +301,8 @@ mod tests {
         let table = [owned(EPOCH), copy(Some(EPOCH))];
         let declined = without_catalog(&table, true);
         assert_eq!(declined.away, [UnservedShard { shard: 1, elsewhere: true }]);
+        let warning = &unserved_warnings(&declined.away)[0].message;
+        assert_eq!(warning, "a part of the index is not served by any node that was asked");
         assert_eq!((declined.serving, declined.stale.len()), (vec![0], 0));
         let searched = without_catalog(&table, false);
         assert_eq!((searched.serving, searched.stale.len()), (vec![0, 1], 1));

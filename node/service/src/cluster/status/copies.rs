@@ -114,6 +114,17 @@ impl StatusInputs {
         self.all_copies().flat_map(of_shard).collect()
     }
 
+    /// Returns advice if too few nodes run. Nodes that cannot take copies, such as full ones, have reasons of their own.
+    fn node_shortage(&self) -> Option<String> {
+        let is_leaving =
+            |peer: &Peer| self.map.members().get(&peer.name).is_some_and(|member| member.leaving);
+        let stays = |peer: &&Peer| !peer.gone() && !peer.facts.draining && !is_leaving(peer);
+        let (running, wanted) = (self.peers.values().filter(stays).count(), self.copies);
+        (running < wanted).then(|| {
+            format!("; `cluster.replicas` needs {wanted} running nodes that are not drained, and the cluster has {running}")
+        })
+    }
+
     /// Returns one reason for each node and cause for which copies are missing, and for each node to which shards return.
     pub(super) fn copy_warnings(&self) -> Vec<String> {
         let mut missing: BTreeMap<(String, Cause), Vec<u32>> = BTreeMap::new();
@@ -129,11 +140,9 @@ impl StatusInputs {
                 returning.entry(node).or_default().push(shard);
             }
         }
+        let shortage = self.node_shortage();
         let missing = missing.iter().map(|((place, cause), shards)| {
-            let advice = match cause {
-                Cause::Unassigned => "; `cluster.replicas` needs as many nodes with free space",
-                _ => "",
-            };
+            let advice = shortage.as_deref().filter(|_| *cause == Cause::Unassigned).unwrap_or("");
             format!("a copy of {} is missing{place}: {}{advice}", listed(shards), reason_of(*cause))
         });
         let returning = returning
@@ -153,14 +162,9 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn a_shard_that_moves_away_from_a_killed_node_is_searchable_before_its_mirrors_arrive() {
-        let [killed, next] = ["killed", "next"].map(|name| name.parse::<NodeName>().unwrap());
-        let (shard, seen) = (ShardId(0), Epoch(1));
-        let mut held = Holdings::default();
-        held.incomplete_copies.insert(shard);
-        let peer = Peer {
-            name: next.clone(),
+    fn running(name: &NodeName) -> Peer {
+        Peer {
+            name: name.clone(),
             generation: 1,
             gossip: ([127, 0, 0, 1], 1).into(),
             facts: Arc::default(),
@@ -168,10 +172,36 @@ mod tests {
             liveness: Liveness::Alive,
             suspected: false,
             phi: None,
-        };
+        }
+    }
+
+    #[test]
+    fn more_nodes_are_advised_only_if_too_few_run() {
+        let names = ["first", "second"].map(|name| name.parse::<NodeName>().unwrap());
+        let advice = "; `cluster.replicas` needs 3 running nodes that are not drained, and the cluster has 2";
+        for (copies, advice) in [(2, ""), (3, advice)] {
+            let view = StatusInputs {
+                map: Arc::new(ShardMap::new(uuid::Uuid::nil(), 1)),
+                peers: Arc::new(names.iter().map(|name| (name.clone(), running(name))).collect()),
+                holdings: Arc::default(),
+                voters: [].into(),
+                me: names[0].clone(),
+                copies,
+            };
+            let expected = format!("a copy of shard 0 is missing: no node is assigned{advice}");
+            assert_eq!(view.copy_warnings(), [expected]);
+        }
+    }
+
+    #[test]
+    fn a_shard_that_moves_away_from_a_killed_node_is_searchable_before_its_mirrors_arrive() {
+        let [killed, next] = ["killed", "next"].map(|name| name.parse::<NodeName>().unwrap());
+        let (shard, seen) = (ShardId(0), Epoch(1));
+        let mut held = Holdings::default();
+        held.incomplete_copies.insert(shard);
         let mut view = StatusInputs {
             map: Arc::new(ShardMap::new(uuid::Uuid::nil(), 1)),
-            peers: Arc::new([(next.clone(), peer)].into()),
+            peers: Arc::new([(next.clone(), running(&next))].into()),
             holdings: Arc::new([(next.clone(), Arc::new(held))].into()),
             voters: [].into(),
             me: next.clone(),

@@ -68,16 +68,20 @@ fn find_critical(nodes: &[RunningNode], voters: usize, copies: usize) -> Vec<Cri
         let local = Vec::from_iter(local.map(|node| node.name));
         let (count, names) = (local.len(), local.join(", "));
         if count > 1 && is_majority(voting.len()) && !is_majority(voting.len() - count) {
+            let advice = match is_majority(voters.saturating_sub(count)) {
+                true => "start the voters that are down",
+                false => "spread the nodes evenly over three or more machines",
+            };
             let what = format!(
-                "runs {count} of {voters} voters ({names}), so its loss would stop changes; spread the nodes over \
-                 three or more machines"
+                "runs {count} of {voters} voters ({names}), so its loss would stop changes; {advice}"
             );
             add("majority", what);
         }
         if let Some(shards) = confined.get(machine) {
+            let noun = if *shards == 1 { "shard" } else { "shards" };
             let what = format!(
-                "has all copies of {shards} shards, so after its loss they would have to be restored; rebalancing \
-                 separates them if another machine has room"
+                "has all copies of {shards} {noun}, which would have to be restored after its loss; rebalancing \
+                 separates the copies if another machine has room"
             );
             add("copies", what);
         }
@@ -164,6 +168,14 @@ mod tests {
     fn warnings_name_the_machine() {
         let found = critical("aab", 3, 2, 2);
         assert!(found[0].warning.starts_with("machine a runs 2 of 3 voters (node-0, node-1)"));
-        assert!(found[1].warning.starts_with("machine a has all copies of 1 shards"));
+        assert!(found[1].warning.starts_with("machine a has all copies of 1 shard,"));
+    }
+
+    #[test]
+    fn the_advice_for_voters_names_the_cause() {
+        assert!(
+            critical("aaabc", 5, 1, 1)[0].warning.ends_with("evenly over three or more machines")
+        );
+        assert!(critical("abac", 5, 1, 1)[0].warning.ends_with("start the voters that are down"));
     }
 }
