@@ -2,12 +2,14 @@
 
 import json
 import math
+import random
 import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing
 from dataclasses import dataclass, field
 from functools import partial
+from pathlib import Path
 from statistics import fmean, median
 from typing import Any
 from urllib.parse import urlencode
@@ -43,6 +45,7 @@ MAX_COMPARED_MATCHES = 20_000
 WORST_SHOWN = 5
 CALLS = 100
 FIRST_PLACES = 10
+SAMPLED_PAIRS = 100
 FOLDED = {"Prefer": "copies=fold"}
 ZOEKT_PAGE = {"MaxDocDisplayCount": 50, "ChunkMatches": True, "NumContextLines": 1, "MaxWallTime": 3 * 10**9}
 
@@ -133,6 +136,24 @@ def freed_places(server: Deployment, queries: Sequence[str]) -> str:
             places += len(first)
             freed += len(first) - len({originals.get(file, file) for file in first})
     return f"{freed} of {places}"
+
+
+def similar_pairs(server: Deployment, queries: Sequence[str], tree: Path) -> str:
+    """Counts the sampled pairs of a result and a copy that share more than half of the longer file's distinct lines."""
+    results = (result for query in queries for result in json.loads(fetch_folded(server, query))["results"])
+    pairs = {
+        tuple(tree / one["repository"] / one["path"] for one in (result, copy))
+        for result in results
+        for copy in result.get("copies", {}).get("files", [])
+    }
+    sample = random.Random(0).sample(sorted(pairs), min(len(pairs), SAMPLED_PAIRS))
+    lines = ([{line.strip() for line in file.read_bytes().splitlines()} for file in pair] for pair in sample)
+    return f"{sum(2 * len(one & other) > max(len(one), len(other)) for one, other in lines)} of {len(sample)}"
+
+
+def fetch_folded(server: Deployment, query: str) -> bytes:
+    with closing(server.connect(0)) as connection:
+        return request(connection, api_path(query), FOLDED, None)
 
 
 @dataclass
@@ -243,6 +264,8 @@ class Measurement:
     def folding(self) -> Lines:
         servers, names = self.serve(self.variant), self.samples.names
         shared = [name for name in names if json.loads(servers[0].fetch(api_path(f"{name} is:vendored")))["results"]]
+        tree = self.organisation.tree
+        yield "folded pairs that share more than half of their lines", [similar_pairs(server, names, tree) for server in servers]
         for kind, queries in (("names", names), ("names that vendored code has too", shared)):
             if queries:
                 yield f"{len(queries)} {kind}: first ten places that are freed", [freed_places(server, queries) for server in servers]

@@ -81,14 +81,54 @@ fn copies_fold_and_unfold_for_people_and_agents_but_not_for_programs() {
 fn more_copies_than_a_page_has_leave_their_places_to_other_results() {
     let (server, git) = (Server::start(), service("east", 230, 3));
     server.add_whole(&git.url());
-    // On a busy machine, a lookup can run out of time.
-    wait_until("folded", || {
-        let answer = folded(server.address, "&pageSize=4");
-        let results = answer["results"].as_array().unwrap();
-        let has_all =
-            |one: &Value| one["copies"]["count"] == json!({"value": 229, "relation": "eq"});
-        results.len() == 4 && results.iter().any(has_all)
-    });
+    let answer = folded(server.address, "&pageSize=4");
+    let results = answer["results"].as_array().unwrap();
+    let has_all = |one: &Value| one["copies"]["count"] == json!({"value": 229, "relation": "eq"});
+    assert!(results.len() == 4 && results.iter().any(has_all), "{answer}");
+}
+
+#[test]
+fn different_programs_with_the_same_line_are_no_copies() {
+    let (server, git) = (Server::start(), Git::new("east"));
+    for name in ["billing", "mailer", "vendor/x.test/one", "vendor/x.test/two"] {
+        git.write(
+            &format!("{name}/main.go"),
+            format!("// {name}\n\nvar a = NewTally()\n").as_bytes(),
+        );
+    }
+    git.write("old/start.go", b"// billing\n\nvar a = NewTally()\n");
+    git.commit("first");
+    server.add_whole(&git.url());
+    let answer = folded(server.address, "");
+    let results = answer["results"].as_array().unwrap();
+    let with_copies = Vec::from_iter(results.iter().filter(|one| one.get("copies").is_some()));
+    assert_eq!((results.len(), with_copies.len()), (4, 1), "{answer}");
+    let pair = with_copies[0].to_string();
+    assert!(pair.contains("billing/main.go") && pair.contains("old/start.go"), "{pair}");
+}
+
+#[test]
+fn pasted_messages_and_code_are_shown_once_for_their_place() {
+    let code = "package meter\n\nfunc Admit(r *Request, c *Config) error {\n\
+        \tguest, ticket, known := r.Credentials()\n\tif known {\n\t\tstored, invited := c.Guests[guest]\n\t}\n\
+        \treturn fmt.Errorf(\"cannot admit guest %s without a ticket\", guest)\n}\n";
+    let server = Server::start();
+    for name in ["east", "west"] {
+        server.add_whole(&Git::with_files(name, &[("gate.go", code.as_bytes())]).url());
+    }
+    let message = "10:22:31 ERROR cannot admit guest ann without a ticket";
+    let lines =
+        "guest, ticket, known := r.Credentials()\nif known {\nstored, invited := c.Guests[guest]";
+    for (text, heading) in [(message, "Lines that print this"), (lines, "Places that have these")] {
+        let page = server.get(&format!("/search?q={}", escape(text))).text();
+        assert_eq!(page.matches("<article").count(), 1, "{page}");
+        assert!(page.contains(heading) && page.contains("and 1 copy: "), "{page}");
+        let answer = server.search(text, "").json();
+        assert_eq!(answer["related"].as_array().unwrap().len(), 2, "{answer}");
+    }
+    let answer = server.search(lines, "&context=1").json();
+    let chunks = answer["related"][0]["chunks"].as_array().unwrap();
+    assert!(chunks.len() == 1 && code.contains(chunks[0]["content"].as_str().unwrap()), "{answer}");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The copies that are folded into a result: files with the same name and the same matching lines.
+//! The copies that are folded into a result.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -13,7 +13,7 @@ pub const LISTED_COPIES: usize = 10;
 /// Number of copies that a line of text names.
 const NAMED_COPIES: usize = 2;
 
-/// Files with the same name and matching lines as a result. No page has them as results.
+/// Files with the content of a result, and its versions in vendored code and forks. No page has them as results.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Copies {
     /// If this is a lower bound, later pages may have further copies.

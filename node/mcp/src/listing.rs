@@ -485,6 +485,7 @@ fn remark(section: Section) -> &'static str {
         Section::Pasted(PastedKind::Frames) => " (related: stack trace)",
         Section::Pasted(PastedKind::Similar) => " (related: weak fit for this message)",
         Section::Pasted(PastedKind::Report) => " (related: fits this report)",
+        Section::Pasted(PastedKind::Code) => " (related: has these lines)",
         Section::Pasted(_) => " (related: prints this message)",
         Section::Definition => " (related: definition)",
         Section::Main => "",

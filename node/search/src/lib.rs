@@ -47,6 +47,7 @@ mod advice;
 pub mod answer;
 pub mod body;
 mod compat;
+mod copies;
 mod counts;
 pub mod entry;
 pub mod execute;

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_access::Actor;
+use aeterna_index::RepositoryId;
 use aeterna_index::search::{Gap, GapCause, PreparedQuery};
 use aeterna_node_api::search::{Count, LISTED_ITEMS, MissingRepositories, Relation, Skipped};
 use aeterna_node_request::problem::Problem;
@@ -22,6 +23,7 @@ use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::time::timeout;
+use uuid::Uuid;
 
 use crate::gather::scope::{referenced_ids, searched_tenant};
 use crate::run::Search;
@@ -108,6 +110,14 @@ impl RepositoryLists {
         self.has_none(manager, &tenant, shards, &is_wanted)
             && (tenant == caller.tenant
                 || self.has_none(manager, &caller.tenant, shards, &is_wanted))
+    }
+
+    /// Returns whether the catalog confirms in time that a repository is a fork. Blocks.
+    pub(crate) fn is_fork(&self, manager: &RepoManager, id: &str) -> bool {
+        let Ok(id) = Uuid::parse_str(id) else { return false };
+        let record = without_waiting(manager.catalog().record(RepositoryId(id)));
+        let record = self.runtime.block_on(async { timeout(WAIT, record).await });
+        matches!(record, Ok(Ok(Some(record))) if record.repository.fork)
     }
 
     /// Returns whether the shards certainly have no wanted repository of a tenant now. Blocks.

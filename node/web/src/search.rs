@@ -255,7 +255,7 @@ async fn found(
         ..SearchParameters::default()
     };
     let request = request(visitor, Purpose::Page, query, parameters)?.at_most(MAX_RESULTS);
-    within_limits(visitor, request, |search| {
+    within_limits(visitor, request.with(Flag::FoldsCopies, true), |search| {
         if let Some(report) = search.pasted() {
             return Ok((report, Vec::new(), Reading::AsTyped));
         }
@@ -272,7 +272,6 @@ async fn found(
         }
         let request =
             request.with_query(phrase.as_ref().map_or(query, |phrase| phrase.together.clone()));
-        let request = request.with(Flag::FoldsCopies, true);
         let mut report = search.with(&request).answer(&mut results)?;
         // Corrected results have no field for copies.
         if let Some(corrected) = report

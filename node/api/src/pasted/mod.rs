@@ -35,6 +35,8 @@ pub const RELATED_FRAMES: &str = "related-frames";
 const RELATED_SIMILAR: &str = "related-similar";
 /// Alert code: `related` has the files that a pasted bug report is about.
 const RELATED_REPORT: &str = "related-report";
+/// Alert code: `related` has the places of pasted code.
+const RELATED_CODE: &str = "related-code";
 /// Alert code: pasted text is no valid query, and was searched as one text or shortened.
 pub const PASTED_TEXT: &str = "pasted-text";
 
@@ -57,6 +59,8 @@ pub enum PastedKind {
     Similar,
     /// The functions and files for a bug report.
     Report,
+    /// The places that have the pasted lines themselves.
+    Code,
 }
 
 impl PastedKind {
@@ -66,7 +70,7 @@ impl PastedKind {
     }
 
     pub fn of_notice(notice: &SearchNotice) -> Option<Self> {
-        [Self::Message, Self::Frames, Self::Similar, Self::Report]
+        [Self::Message, Self::Frames, Self::Similar, Self::Report, Self::Code]
             .into_iter()
             .find(|kind| kind.code() == notice.code)
     }
@@ -77,6 +81,7 @@ impl PastedKind {
             Self::Frames => "Frames of this stack trace",
             Self::Similar => "No line clearly prints this message; these are the closest",
             Self::Report => "Functions and files that fit this report",
+            Self::Code => "Places that have these lines",
         }
     }
 
@@ -89,6 +94,7 @@ impl PastedKind {
                 "no line clearly prints this message; the related results are the closest"
             }
             Self::Report => "the related results are the functions and files that fit this report",
+            Self::Code => "the related results are the places that have these lines",
         };
         let (code, message) = (self.code().to_owned(), message.to_owned());
         SearchNotice { code, message, rewrite: None, position: None }
@@ -100,6 +106,7 @@ impl PastedKind {
             Self::Frames => RELATED_FRAMES,
             Self::Similar => RELATED_SIMILAR,
             Self::Report => RELATED_REPORT,
+            Self::Code => RELATED_CODE,
         }
     }
 }

@@ -150,7 +150,7 @@ impl Listing {
         }
         if self.copies > 0 {
             eprintln!(
-                "copies have the same file name and matching lines; add count:all to show each"
+                "copies are identical files, or versions in vendored code and forks; add count:all to show each"
             );
         }
         Ok(())

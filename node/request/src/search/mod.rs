@@ -94,7 +94,7 @@ pub enum Flag {
     WithoutDefinitions = 16,
     /// The visible repositories are those with the files of pull requests.
     SeesPullRequests = 32,
-    /// Results with the same file name and matching lines become one.
+    /// The copies of a file become one result.
     FoldsCopies = 128,
 }
 

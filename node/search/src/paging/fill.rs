@@ -15,7 +15,7 @@ use crate::sink::{Inspected, Sink};
 const MAX_SKIPPED: usize = 10_000;
 
 /// A place in the order of one state of the index and one placement of its shards.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Shortcut {
     /// A cursor of the engine or the cluster; `None` for the beginning.
     cursor: Option<String>,
@@ -33,8 +33,9 @@ impl Shortcut {
     }
 
     /// Leaves these results out of later pages.
-    pub fn skip(&mut self, returned: Vec<Fingerprint>) {
+    pub fn without(mut self, returned: &[Fingerprint]) -> Self {
         self.repeats.extend(returned);
+        Self { ahead: self.repeats.len(), ..self }
     }
 
     pub fn into_cursor(self) -> Option<String> {

@@ -1,226 +1,148 @@
-//! Groups the results of a page that have the same file name and matching lines, and chooses the original of each group.
+//! Groups the results of a page with their copies.
+//!
+//! A result is read only if the content or the path in its key relates it to another, which is rare.
 
-use std::collections::{BTreeSet, HashSet};
+use std::cell::OnceCell;
 use std::ops::ControlFlow;
 
-use aeterna_index::languages::is_vendored;
 use aeterna_index::search::Ranked;
-use aeterna_node_api::copies::{CopiedFile, Copies, LISTED_COPIES, file_name};
+use aeterna_node_api::copies::{CopiedFile, Copies, LISTED_COPIES};
 use aeterna_node_api::json;
 use aeterna_node_api::origin::{FoundResult, Origin};
-use aeterna_node_api::search::{Count, Relation, ResultType, SearchResult};
+use aeterna_node_api::search::{Count, Relation, ResultType};
 use aeterna_node_request::search::position::{Fingerprint, fingerprint};
-use xxhash_rust::xxh3::Xxh3;
+use xxhash_rust::xxh3::xxh3_64;
 
+use crate::copies::{Comparison, Place, copied_file};
 use crate::sink::Sink;
 
-/// A caller who asks for more lines of context reads them, so they are compared too.
-const IGNORED_CONTEXT: usize = 1;
-
-/// A result that can have copies.
 struct Candidate {
-    /// Hash of the file name and the lines.
-    key: u128,
-    found: FoundResult,
+    ranked: Ranked,
+    /// Hashes of the file's content and of its name.
+    content: u64,
+    name: u64,
+    found: OnceCell<Option<FoundResult>>,
 }
 
 impl Candidate {
-    fn read(ranked: &Ranked, context: usize) -> Option<Self> {
-        let [written] = ranked.results.as_slice() else { return None };
-        // A result that cannot be read is passed on, and its reader reports it.
-        let found = FoundResult::from_json(written).ok()?;
-        let is_plain = found.kind == ResultType::Content
-            && found.origin == Origin::default()
-            && found.path_base64.is_none()
-            && !found.chunks.is_empty();
-        is_plain.then(|| Self { key: key_of(&found, context), found })
+    fn new(ranked: Ranked) -> Self {
+        let (_, path, content) = ranked.key.file().unwrap_or_default();
+        let name = &path[path.iter().rposition(|byte| *byte == b'/').map_or(0, |at| at + 1)..];
+        let (content, name) = (xxh3_64(content), xxh3_64(name));
+        Self { ranked, content, name, found: OnceCell::new() }
     }
 
-    fn file(&self) -> CopiedFile {
-        let found = &self.found;
-        let first = found.chunks.iter().flat_map(|chunk| &chunk.ranges).next();
-        CopiedFile {
-            repository: found.repository.clone(),
-            repository_id: found.repository_id.clone(),
-            path: found.path.clone(),
-            revision: found.revision().to_owned(),
-            line: first.map_or(1, |range| range.start.line),
-        }
+    fn place(&self) -> Option<Place<'_>> {
+        let (repository, path, _) = self.ranked.key.file()?;
+        Some(Place { repository, path: str::from_utf8(path).ok()? })
     }
 
-    fn is_vendored(&self) -> bool {
-        is_vendored(self.found.path.as_bytes())
+    fn is_related_to(&self, other: &Self) -> bool {
+        self.content == other.content
+            || self.name == other.name
+                && self.place().zip(other.place()).is_some_and(|(a, b)| a.may_be_version_of(b))
     }
-}
 
-fn key_of(result: &SearchResult, context: usize) -> u128 {
-    let mut hash = Xxh3::new();
-    let mut add = |text: &str| {
-        hash.update(&text.len().to_le_bytes());
-        hash.update(text.as_bytes());
-    };
-    add(file_name(&result.path));
-    // Lines that the result lacks, or has not exactly, are known to be equal only in equal files.
-    if result.ranges_cut
-        || result.chunks.iter().any(|chunk| chunk.cut || chunk.content_base64.is_some())
-    {
-        add(result.object.as_deref().unwrap_or(&result.repository_id));
+    /// Returns the result if it can have copies. One that cannot be read is passed on, and its reader reports it.
+    fn found(&self) -> Option<&FoundResult> {
+        let read = || {
+            let [written] = self.ranked.results.as_slice() else { return None };
+            FoundResult::from_json(written).ok().filter(|found| {
+                found.kind == ResultType::Content
+                    && found.origin == Origin::default()
+                    && found.path_base64.is_none()
+                    && !found.chunks.is_empty()
+            })
+        };
+        self.found.get_or_init(read).as_ref()
     }
-    for chunk in &result.chunks {
-        let mut ranges = chunk.ranges.iter().peekable();
-        for (text, line) in chunk.content.lines().zip(chunk.start.line..) {
-            while ranges.next_if(|range| range.end.line < line).is_some() {}
-            if context > IGNORED_CONTEXT
-                || ranges.peek().is_some_and(|range| range.start.line <= line)
-            {
-                add(text);
-            }
-        }
-    }
-    hash.digest128()
 }
 
 struct Group {
-    /// Position of the result on the page.
-    place: usize,
-    original: Candidate,
-    /// Index of the original in `files`.
-    original_at: usize,
-    files: Vec<(Fingerprint, CopiedFile)>,
-    may_have_forks: bool,
-    /// Set once the copies outside the page were looked up: whether that has found all.
-    relation: Option<Relation>,
+    /// The best-ranked file, whose place the group has.
+    first: Candidate,
+    /// Set if that is not the original.
+    original: Option<FoundResult>,
+    copies: Vec<CopiedFile>,
 }
 
 impl Group {
-    /// Versions of one file on several branches are no copies.
-    fn admits(&self, other: &Candidate) -> bool {
-        let is_version = |file: &CopiedFile| {
-            file.path == other.found.path && file.repository_id == other.found.repository_id
-        };
-        self.original.key == other.key && !self.files.iter().any(|(_, file)| is_version(file))
+    fn shown(&self) -> Option<&FoundResult> {
+        self.original.as_ref().or_else(|| self.first.found())
     }
 
-    fn add(&mut self, id: Fingerprint, copy: Candidate) {
-        let (first, other) = (&self.original.found, &copy.found);
-        let are_alike = first.object == other.object
-            || file_name(&first.repository) == file_name(&other.repository);
-        self.may_have_forks |= first.path == other.path && are_alike && !copy.is_vendored();
-        self.files.push((id, copy.file()));
-        if self.original.is_vendored() && !copy.is_vendored() {
-            self.show(self.files.len() - 1, copy);
+    /// Returns whether the file is a copy, and was added.
+    fn add(&mut self, other: &Candidate, comparison: &Comparison<'_>) -> bool {
+        let Some((shown, found)) = self.shown().zip(other.found()) else { return false };
+        let is_version =
+            |one: &CopiedFile| one.path == found.path && one.repository_id == found.repository_id;
+        if !comparison.are_copies(shown, found) || self.copies.iter().any(is_version) {
+            return false;
         }
-    }
-
-    fn show(&mut self, at: usize, mut original: Candidate) {
-        if at != self.original_at {
-            // The filter of a lookup changes both fields.
-            original.found.score = self.original.found.score;
-            original.found.path_ranges.clear();
-            (self.original, self.original_at) = (original, at);
+        if comparison.is_original(found, shown) {
+            let (copy, mut original) = (copied_file(shown), found.clone());
+            original.score = shown.score;
+            self.copies.insert(0, copy);
+            self.original = Some(original);
+        } else {
+            self.copies.push(copied_file(found));
         }
-    }
-
-    fn name(&self) -> String {
-        file_name(&self.original.found.path).to_owned()
+        true
     }
 }
 
 /// The results of one page. As a sink, it gives each result a place or adds it to a group.
-pub(super) struct Groups {
-    context: usize,
-    places: Vec<Ranked>,
+pub(super) struct Groups<'a> {
+    comparison: Comparison<'a>,
+    size: usize,
     groups: Vec<Group>,
     /// All results and copies.
-    pub ids: HashSet<Fingerprint>,
+    pub ids: Vec<Fingerprint>,
+    /// Whether a result has found no place.
+    pub has_overflowed: bool,
 }
 
-impl Groups {
-    pub fn new(context: usize) -> Self {
-        Self { context, places: Vec::new(), groups: Vec::new(), ids: HashSet::new() }
+impl<'a> Groups<'a> {
+    pub fn new(comparison: Comparison<'a>, size: usize) -> Self {
+        Self { comparison, size, groups: Vec::new(), ids: Vec::new(), has_overflowed: false }
     }
 
     pub fn places(&self) -> usize {
-        self.places.len()
+        self.groups.len()
     }
 
-    /// Returns the file names of the groups whose copies were not looked up yet.
-    pub fn open_names(&self) -> BTreeSet<String> {
-        self.groups.iter().filter(|group| group.relation.is_none()).map(Group::name).collect()
-    }
-
-    /// Records that the copies of all groups were looked up.
-    pub fn close(&mut self, relation: Relation) {
-        self.groups.iter_mut().for_each(|group| _ = group.relation.get_or_insert(relation));
-    }
-
-    /// Adds a result of a lookup to its group. Returns whether it is a new copy.
-    pub fn add_copy(&mut self, ranked: &Ranked) -> bool {
-        let id = fingerprint(ranked);
-        if !self.ids.contains(&id)
-            && let Some(copy) = Candidate::read(ranked, self.context)
-            && let Some(group) = self.groups.iter_mut().find(|group| group.admits(&copy))
-        {
-            group.add(id, copy);
-            return self.ids.insert(id);
-        }
-        false
-    }
-
-    pub fn names_with_forks(&self) -> BTreeSet<String> {
-        self.groups.iter().filter(|group| group.may_have_forks).map(Group::name).collect()
-    }
-
-    /// Takes results from repositories that are no forks, best first. The first of each group becomes its original.
-    pub fn prefer(&mut self, ranked: &Ranked) {
-        let id = fingerprint(ranked);
-        for group in self.groups.iter_mut().filter(|group| group.may_have_forks) {
-            if let Some(at) = group.files.iter().position(|(other, _)| *other == id)
-                && let Some(original) = Candidate::read(ranked, self.context)
-                && !original.is_vendored()
+    /// Returns the page. `relation` says whether all matches were compared.
+    pub fn finish(self, relation: Relation) -> Vec<Ranked> {
+        let with_copies = |mut group: Group| {
+            if !group.copies.is_empty()
+                && let Some(mut found) = group.shown().cloned()
             {
-                group.may_have_forks = false;
-                group.show(at, original);
+                let count = Count { value: group.copies.len() as u64, relation };
+                group.copies.truncate(LISTED_COPIES);
+                found.origin.copies = Some(Copies { count, files: group.copies });
+                group.first.ranked.results = vec![json(&found)];
             }
-        }
-    }
-
-    /// Returns the page. `has_all` says that no match is left outside of it.
-    pub fn finish(mut self, has_all: bool) -> Vec<Ranked> {
-        for mut group in self.groups.into_iter().filter(|group| group.files.len() > 1) {
-            group.files.remove(group.original_at);
-            let relation = if has_all { Some(Relation::Eq) } else { group.relation };
-            let relation = relation.unwrap_or(Relation::Gte);
-            let count = Count { value: group.files.len() as u64, relation };
-            let files = group.files.into_iter().take(LISTED_COPIES).map(|(_, file)| file).collect();
-            let mut found = group.original.found;
-            found.origin.copies = Some(Copies { count, files });
-            self.places[group.place].results = vec![json(&found)];
-        }
-        self.places
+            group.first.ranked
+        };
+        self.groups.into_iter().map(with_copies).collect()
     }
 }
 
-impl Sink for Groups {
+impl Sink for Groups<'_> {
     fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
         for one in ranked {
-            let id = fingerprint(&one);
-            self.ids.insert(id);
-            if let Some(candidate) = Candidate::read(&one, self.context) {
-                if let Some(group) = self.groups.iter_mut().find(|group| group.admits(&candidate)) {
-                    group.add(id, candidate);
+            let (id, first) = (fingerprint(&one), Candidate::new(one));
+            let is_added = |group: &mut Group| {
+                group.first.is_related_to(&first) && group.add(&first, &self.comparison)
+            };
+            if !self.groups.iter_mut().any(is_added) {
+                if self.groups.len() == self.size {
+                    self.has_overflowed = true;
                     continue;
                 }
-                self.groups.push(Group {
-                    place: self.places.len(),
-                    files: vec![(id, candidate.file())],
-                    original: candidate,
-                    original_at: 0,
-                    may_have_forks: false,
-                    relation: None,
-                });
+                self.groups.push(Group { first, original: None, copies: Vec::new() });
             }
-            self.places.push(one);
+            self.ids.push(id);
         }
         ControlFlow::Continue(())
     }

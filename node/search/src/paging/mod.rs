@@ -128,7 +128,7 @@ impl<'a> Beginning<'a> {
 
     /// Records the position after a page, and returns its cursor.
     fn advance(self, page: &Page<'_>, next: &Shortcut, lacks_shards: bool) -> PageCursor {
-        let (sent, is_folded) = (&page.sent, folding::applies(page.request));
+        let sent = &page.sent;
         let Self { state, owner, cursor: PageCursor { request, id: before, listed }, .. } = self;
         let size = self.entry.size.saturating_add(sent.len() as i64 + 1);
         let parent = listed.is_none().then_some(before);
@@ -150,8 +150,8 @@ impl<'a> Beginning<'a> {
         if size <= MAX_RESTART_SIZE {
             page.results = to_text(&results);
         }
-        // On a single server, the second page finds its position in memory, but not the results that a lookup of copies needs.
-        state.positions.store(&owner, page, state.cluster.is_some() || !self.is_first || is_folded);
+        // On a single server, the second page finds its position in memory.
+        state.positions.store(&owner, page, state.cluster.is_some() || !self.is_first);
         PageCursor { request, id, listed: None }
     }
 }

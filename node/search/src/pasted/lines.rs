@@ -17,7 +17,7 @@ use super::message::{Message, Run};
 use super::side::{Content, Side};
 
 /// Maximum numbers of messages that are looked for, and of those that get the costly searches for short runs.
-const MAX_MESSAGES: usize = 12;
+pub(super) const MAX_MESSAGES: usize = 12;
 const MAX_THOROUGH: usize = 2;
 /// Maximum numbers of runs in one search, and for one message in it.
 const MAX_RUNS: usize = 48;

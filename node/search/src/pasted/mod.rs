@@ -5,10 +5,11 @@
 //! 1. [`crate::frames`] finds the lines of the frames.
 //! 2. [`lines`] searches for runs of the words of each [`message`]. [`template`] reads the string literals around their
 //!    matches, [`fit`] aligns them with the message, and [`evidence`] gives each of these [`candidates`] one score.
-//! 3. [`places`] joins both. For the prose of a person, [`report`] adds the answers to it as a question.
+//! 3. [`places`] joins both, and folds copies. Pasted [`code`] is shown once for each place. For the prose of a person, [`report`] adds the answers to it as a question.
 //! 4. [`functions`] ranks the [`passages`] of a report's best files by its [`terms`].
 
 mod candidates;
+mod code;
 mod evidence;
 mod excerpt;
 mod fit;

@@ -1,20 +1,26 @@
 //! Decides what a pasted text leads to, and joins the lines of its messages with those of its frames.
 
+use aeterna_node_api::copies::{CopiedFile, Copies};
 use aeterna_node_api::frames::{FRAME_MOVED, FRAMES_LEFT_OUT};
 use aeterna_node_api::pasted::{Author, Certainty, Outline, PastedKind, is_exception};
-use aeterna_node_api::search::{SearchNotice, SearchResult};
+use aeterna_node_api::search::{Count, Relation, SearchNotice, SearchResult};
+use aeterna_node_request::search::Flag;
 use aeterna_query::Qualifier;
 
 use super::candidates::Line;
+use super::code::marked_line;
 use super::evidence::{
     Context, WEIGHTS, first_line, is_comment, is_quoting, is_same_file, is_translation, stem,
 };
 use super::side::{Content, Side};
-use super::{Found, lines, report};
+use super::{Found, code, lines, report};
+use crate::copies::{Comparison, copied_file};
 use crate::frames::source::Evidence;
 use crate::frames::{self, Trace};
 use crate::related::{MAX_RELATED, alert};
 
+/// Alert code: copies of the related results are not among them.
+const RELATED_COPIES: &str = "related-copies";
 /// Lines that are at most this far apart count as one statement.
 const STATEMENT_LINES: u32 = 2;
 /// A message may be built this many lines away from the statement that raises it.
@@ -37,7 +43,9 @@ pub(super) fn find(side: &Side<'_>) -> Found {
         context.frames.reverse();
     }
     let mut lines = lines::find(side, &context);
-    let (kind, mut found) = if is_report(outline, &lines, &trace.found) {
+    let (kind, mut found) = if let Some(related) = code::places(side.pasted, &lines) {
+        (PastedKind::Code, Found { related, alerts: Vec::new() }.folded(side, MAX_RELATED))
+    } else if is_report(outline, &lines, &trace.found) {
         lines.retain(|line| shares_repository(&trace, line) || may_lead(&trace, line, outline));
         let related = report::find(side, &context, &lines);
         (PastedKind::Report, Found { related, alerts: Vec::new() })
@@ -99,8 +107,46 @@ fn of_messages(side: &Side<'_>, lines: Vec<Line>) -> (PastedKind, Found) {
         false => (PastedKind::Similar, MAX_SIMILAR),
     };
     let alerts = moved(side.pasted.outline(), best).filter(|_| kind == PastedKind::Message);
-    let related = lines.into_iter().take(count).map(|line| line.result).collect();
-    (kind, Found { related, alerts: Vec::from_iter(alerts) })
+    let related = lines.into_iter().map(|line| line.result).collect();
+    (kind, Found { related, alerts: Vec::from_iter(alerts) }.folded(side, count))
+}
+
+impl Found {
+    /// Keeps the first results. If the client wants that, their copies take no places, and an alert names them.
+    fn folded(mut self, side: &Side<'_>, count: usize) -> Self {
+        let folds = side.search.request.has(Flag::FoldsCopies);
+        let (comparison, mut copies) = (Comparison::new(side.search), Vec::new());
+        for mut result in std::mem::take(&mut self.related) {
+            let is_copy = |shown: &SearchResult| folds && comparison.are_copies(shown, &result);
+            match self.related.iter().position(is_copy) {
+                Some(at) => {
+                    if comparison.is_original(&result, &self.related[at]) {
+                        std::mem::swap(&mut self.related[at], &mut result);
+                    }
+                    copies.push(result);
+                }
+                None if self.related.len() < count => self.related.push(result),
+                None => {}
+            }
+        }
+        self.alerts.extend(of_copies(side, &copies));
+        self
+    }
+}
+
+/// Returns an alert that names copies, and offers the search for the first line of the first.
+fn of_copies(side: &Side<'_>, copies: &[SearchResult]) -> Option<SearchNotice> {
+    let line = marked_line(copies.first()?)?;
+    let mut files = Vec::from_iter(copies.iter().map(copied_file));
+    files.sort_by(|a, b| (&a.repository, &a.path).cmp(&(&b.repository, &b.path)));
+    files.dedup_by(|a, b| a.repository_id == b.repository_id && a.path == b.path);
+    let count = Count { value: files.len() as u64, relation: Relation::Eq };
+    let name = |file: &CopiedFile| format!("{}:{}", file.repository, file.path.escape_debug());
+    let message =
+        format!("the lines are in these results {}", Copies { count, files }.described(&name));
+    let all = side.pasted.narrowed(&Qualifier::Content.quoting(line));
+    let rewrite = Some(all.with_option(Qualifier::Count, "all").to_string());
+    Some(SearchNotice { rewrite, ..alert(RELATED_COPIES, message) })
 }
 
 /// The text may as well have been typed: as a question, or as a phrase whose matches are wanted.

@@ -1,5 +1,7 @@
 //! The list of copies that unfolds below a result.
 
+use std::collections::BTreeSet;
+
 use aeterna_node_api::copies::{CopiedFile, file_name};
 use aeterna_node_api::origin::FoundResult;
 use aeterna_node_api::search::Relation;
@@ -16,7 +18,7 @@ pub struct CopyList {
     pub label: String,
     /// Each file with its link.
     pub files: Vec<(CopiedFile, String)>,
-    /// Link to the matches in all files of this name, if some copies are not listed.
+    /// Link to the matches in all files of these names, if some copies are not listed.
     pub all: Option<String>,
     /// Estimated size of the HTML.
     pub bytes: usize,
@@ -40,7 +42,9 @@ impl CopyList {
         let has_more =
             copies.count.relation == Relation::Gte || copies.count.value > files.len() as u64;
         let all = has_more.then(|| {
-            let name = format!("(^|/){}$", escaped(file_name(&result.path)));
+            let paths = copies.files.iter().map(|file| &file.path).chain([&result.path]);
+            let names = BTreeSet::from_iter(paths.map(|path| escaped(file_name(path))));
+            let name = format!("(^|/)({})$", Vec::from_iter(names).join("|"));
             let named = query.restricted_to(&Qualifier::Path.matching(&name));
             links::search(named.with_option(Qualifier::Count, "all").text())
         });
