@@ -33,7 +33,7 @@ pub(crate) enum Stage {
     Dependencies,
     /// JavaScript, Python and shell scripts pass their linters and type checkers
     Scripts,
-    /// The Helm chart renders objects that Kubernetes takes, with all values in docs/kubernetes.md
+    /// Kubernetes takes the plain manifest, and the Helm chart with all values in docs/kubernetes.md
     Chart,
     /// The Compose file is valid, and names the image of this version
     Compose,
