@@ -17,7 +17,7 @@ use aeterna_node_service::cache::Lookup;
 use uuid::Uuid;
 
 use super::FirstPages;
-use super::key::{key_of, with_facts};
+use super::key::{States, key_of, with_facts};
 use super::page::{Page, StoredResult};
 use super::recorder::Recorder;
 
@@ -37,7 +37,7 @@ pub struct LocalRun<'a> {
     request: Cow<'a, Request>,
     facts: CatalogFacts,
     reader: Reader,
-    /// `None` while the events come from a cached page.
+    /// `None` if all events come from a cached page. After a page that has paused, it is idle until the search resumes.
     search: Option<SearchRun<'a>>,
     /// `None` if the page is not to be cached.
     recorder: Option<Recorder<'a>>,
@@ -93,10 +93,11 @@ impl<'a> LocalRun<'a> {
             let is_wanted = || !request.cancel.is_cancelled();
             let found = cache.look_up::<Page>(key, started + request.limits.deadline, &is_wanted);
             match found {
-                Lookup::Found(page) => match this.replay(page, started) {
-                    Some(()) => return this,
-                    None => tracing::error!("a cached page cannot be read"),
-                },
+                Lookup::Found(page) => {
+                    if this.replay(page, &states, started) {
+                        return this;
+                    }
+                }
                 Lookup::Missing(computation) => {
                     this.recorder = Some(Recorder::new(computation, states));
                 }
@@ -106,14 +107,29 @@ impl<'a> LocalRun<'a> {
         this
     }
 
-    /// Queues the events of a cached page. Returns `None` and changes nothing if it is invalid.
-    fn replay(&mut self, page: Page, started: Instant) -> Option<()> {
+    /// Queues the events of a cached page. Returns false and changes nothing if it is invalid, or could not be resumed.
+    fn replay(&mut self, page: Page, states: &States, started: Instant) -> bool {
         let Page { begin, in_parts, ranked, found, ending, has_paused } = page;
-        let ending: SourceEnd = serde_json::from_slice(&ending).ok()?;
-        let in_parts: Vec<_> =
-            in_parts.into_iter().map(StoredResult::read).collect::<Option<_>>()?;
-        let ranked: Vec<_> = ranked.into_iter().map(StoredResult::read).collect::<Option<_>>()?;
+        let read = |stored: Vec<StoredResult>| -> Option<Vec<Ranked>> {
+            stored.into_iter().map(StoredResult::read).collect()
+        };
+        let (Ok(ending), Some(in_parts), Some(ranked)) =
+            (serde_json::from_slice::<SourceEnd>(&ending), read(in_parts), read(ranked))
+        else {
+            tracing::error!("a cached page cannot be read");
+            return false;
+        };
         let response = ending.into_response(started.elapsed());
+        if has_paused {
+            // A search holds its shards, so it can resume after the node has released one of them.
+            let again = Request::clone(&self.request).after(Some(response.pinned.clone()));
+            let rest = self.search_index(&again.pausing_at(Some(2 * ranked.len().max(1))));
+            // A shard may have been released during the lookup.
+            if states.iter().any(|(shard, _)| self.pages.manager.index().shard(*shard).is_none()) {
+                return false;
+            }
+            (self.search, self.is_repeated) = (Some(rest), true);
+        }
         self.to_skip = ranked.len();
         self.ready.push_back(SearchEvent::Pinned { cursor: begin, closed: Vec::new() });
         self.ready.extend((!in_parts.is_empty()).then_some(SearchEvent::InParts(in_parts)));
@@ -123,7 +139,7 @@ impl<'a> LocalRun<'a> {
             .map(|(tenant, id)| (RepositoryId(Uuid::from_u128(id)), tenant))
             .collect();
         self.end = Some(End { response, can_resume: has_paused });
-        Some(())
+        true
     }
 
     fn search_index(&self, request: &SearchRequest) -> SearchRun<'a> {
@@ -155,14 +171,15 @@ impl<'a> LocalRun<'a> {
     /// Resumes a paused search. If the first page came from the cache, searches the index and skips the results of that
     /// page.
     pub fn resume(&mut self) {
-        let Some(End { response, .. }) = self.end.take_if(|end| end.can_resume) else { return };
-        if let Some(search) = &mut self.search {
-            return search.resume();
+        if self.end.take_if(|end| end.can_resume).is_none() {
+            return;
         }
-        tracing::debug!(had = self.to_skip, "the request needs more results than are cached");
-        self.is_repeated = true;
-        let again = Request::clone(&self.request).after(Some(response.pinned));
-        self.search = Some(self.search_index(&again.pausing_at(Some(2 * self.to_skip.max(1)))));
+        if self.to_skip > 0 {
+            tracing::debug!(had = self.to_skip, "the request needs more results than are cached");
+        }
+        if let Some(search) = &mut self.search {
+            search.resume();
+        }
     }
 
     /// Handles the next event of the index search, or records that the search has ended.
