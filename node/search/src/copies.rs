@@ -144,7 +144,7 @@ pub(crate) fn copied_file(result: &SearchResult) -> CopiedFile {
         repository: result.repository.clone(),
         repository_id: result.repository_id.clone(),
         path: result.path.clone(),
-        revision: result.revision().to_owned(),
+        revision: result.branches.first().cloned().unwrap_or_default(),
         line: first.map_or(1, |range| range.start.line),
     }
 }
