@@ -27,6 +27,8 @@ pub use compat::*;
 pub use compile::mode::results_per_page;
 pub use compile::prepared::PreparedQuery;
 pub use compile::query::{Linguist, new_query};
+#[doc(hidden)]
+pub use compile::wording::is_definition_keyword;
 pub use counting::CountMethod;
 #[doc(hidden)]
 pub use dependencies::affects_dependencies;

@@ -46,6 +46,7 @@ mod repositories;
 mod repository_lists;
 mod restoring;
 mod rounds;
+mod several_words;
 mod shards;
 mod sieves;
 mod small_repositories;

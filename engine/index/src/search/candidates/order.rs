@@ -35,6 +35,8 @@ const DEFINING_PREFIX: usize = 6;
 const PATH: usize = 5;
 /// Gain for a text that contains all words of the query next to each other.
 const JOINED: usize = 12;
+/// With several words, [`JOINED`] is multiplied by this, and the gains for defining one of them are divided by it.
+const SEVERAL_WORDS: usize = 2;
 
 /// Number of segments read first. Each later step doubles the total.
 const FIRST_SEGMENTS: usize = 4;
@@ -326,23 +328,23 @@ async fn gains(
     query: &Compiled,
     candidates: &SegmentCandidates<'_>,
 ) -> Result<Vec<(Bits, usize)>, IndexError> {
-    let (mut terms, mut texts) = (Vec::new(), Vec::new());
+    let mut terms = Vec::new();
     for (number, atom) in query.atoms.iter().enumerate() {
         if atom.positive && !query.wording.is_keyword(number) {
             terms.push(gains_of_term(query, candidates, number));
         }
     }
-    for plan in &query.wording.texts {
-        texts.push(candidates.holding(plan));
-    }
-    let others = rounds::both(rounds::all(terms), rounds::all(texts));
-    let (joined, (terms, texts)) = rounds::both(gains_of_joined(query, candidates), others).await;
+    let holding = async {
+        match &query.wording.phrase {
+            Some(phrase) => candidates.holding(phrase).await.map(Some),
+            None => Ok(None),
+        }
+    };
+    let others = rounds::both(rounds::all(terms), holding);
+    let (joined, (terms, holding)) = rounds::both(gains_of_joined(query, candidates), others).await;
     let mut gains = joined?;
-    let mut holding = Bits::none(candidates.view.documents.len());
-    for documents in texts {
-        holding.or(&documents?);
-    }
-    gains.push((holding, JOINED));
+    let factor = if query.wording.words.is_empty() { 1 } else { SEVERAL_WORDS };
+    gains.extend(holding?.map(|documents| (documents, JOINED * factor)));
     for of_term in terms {
         gains.extend(of_term?);
     }
@@ -367,7 +369,6 @@ async fn gains_of_joined(
         documents.or(&separated?);
         documents.and_not(&joining);
         joining.or(&documents);
-        // A joined name counts as much as separate definitions of all its words.
         gains.push((documents, DEFINING * joined.atoms.len()));
     }
     Ok(gains)
@@ -388,7 +389,8 @@ async fn gains_of_term(
         let (exact, longer) =
             (view.documents_of_blobs(&blobs.name), view.documents_of_blobs(&blobs.longer));
         let (exact, longer) = rounds::both(exact, longer).await;
-        gains.extend([(exact, DEFINING), (longer, DEFINING_PREFIX)]);
+        let divisor = if query.wording.words.contains(&number) { SEVERAL_WORDS } else { 1 };
+        gains.extend([(exact, DEFINING / divisor), (longer, DEFINING_PREFIX / divisor)]);
     }
     Ok(gains)
 }

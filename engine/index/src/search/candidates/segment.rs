@@ -14,7 +14,7 @@ use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::{OmitReason, RepositoryId};
 use crate::languages::Language;
-use crate::plan::{Plan, RunSet};
+use crate::plan::{Plan, RowExpr, RunSet};
 use crate::rounds;
 use crate::search::compile::query::Compiled;
 use crate::search::dependencies::Manifests;
@@ -87,7 +87,7 @@ impl SegmentCandidates<'_> {
     }
 
     /// Returns the documents whose text may match `plan`, which need not belong to an atom of the query.
-    pub(crate) async fn holding(&self, plan: &Plan) -> Result<Bits, IndexError> {
+    pub(crate) async fn holding(&self, plan: &(Plan, RowExpr)) -> Result<Bits, IndexError> {
         let units = units_of_text(self.loaded, &self.view, plan, self.seen.as_ref()).await?;
         self.view.fetch_unit_documents(&units).await;
         Ok(self.view.documents_of_units(&units))

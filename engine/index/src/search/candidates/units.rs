@@ -71,13 +71,13 @@ pub(crate) fn rarest_first(
         .flat_map(|snapshot| snapshot.segments.iter().map(move |loaded| (&**snapshot, loaded)));
     let Some((snapshot, largest)) = largest_segment(all) else { return Ok(()) };
     let of_atoms = query.atoms.iter().flat_map(|atom| Lookup::from(atom).gram_expressions());
-    let of_texts = query.wording.texts.iter().map(|plan| &plan.expr);
-    let sort = gram_sorter(snapshot, largest, visible, grams_of(of_atoms.chain(of_texts)))?;
+    let of_phrase = query.wording.phrase.iter().map(|(plan, _)| &plan.expr);
+    let sort = gram_sorter(snapshot, largest, visible, grams_of(of_atoms.chain(of_phrase)))?;
     for atom in &mut query.atoms {
         sort(&mut atom.plan.expr)?;
         atom.runs.iter_mut().try_for_each(|runs| runs.rarest_first(&sort))?;
     }
-    query.wording.texts.iter_mut().try_for_each(|plan| sort(&mut plan.expr).map(drop))
+    query.wording.phrase.iter_mut().try_for_each(|(plan, _)| sort(&mut plan.expr).map(drop))
 }
 
 pub(crate) fn largest_segment<'a>(
@@ -139,15 +139,14 @@ pub(crate) fn gram_sorter<'a>(
     Ok(move |expr: &mut GramExpr| expr.rarest_first(&count))
 }
 
-/// Returns the visible units that may have a match of a plain text.
+/// Returns the visible units that may have a match of a pattern that is no atom.
 pub(crate) async fn units_of_text(
     loaded: &Loaded,
     view: &View<'_>,
-    plan: &Plan,
+    (plan, rows): &(Plan, RowExpr),
     seen: Option<&Bits>,
 ) -> Result<Bits, IndexError> {
-    let rows = RowExpr::all_of(plan.rows.clone());
-    let lookup = Lookup { plan, rows: &rows, runs: None, fragments: None };
+    let lookup = Lookup { plan, rows, runs: None, fragments: None };
     Ok(units_of(loaded, view, lookup, seen).await?.0.units)
 }
 

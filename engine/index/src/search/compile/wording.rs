@@ -1,11 +1,12 @@
 //! Finds relations between the words of a query: `fn connect` asks for a kind of definition, and `read full` may be the
 //! name `ReadFull`.
 
+use aeterna_query::regex::{escaped, syntax};
 use aeterna_query::tree::{Case, Matcher, Pattern, Scope};
-use aeterna_query::{Query, typed_phrase};
+use aeterna_query::{About, Query, typed_phrase};
 
 use super::query::{Atom, Expr};
-use crate::plan::{Plan, plan_pattern};
+use crate::plan::{Plan, RowExpr, plan_with_rows};
 use crate::sort::SharedSort;
 use crate::symbols::SymbolKind;
 
@@ -15,6 +16,8 @@ const MAX_WORDS: usize = 32;
 const MAX_NAME_WORDS: usize = 6;
 /// Maximum number of words in a joined name.
 const MAX_JOINED: usize = 4;
+/// The usual texts between two words of a name, a call, an assignment or a sentence. The sieve cannot tell many more apart.
+const SEPARATORS: &str = r#"(?:[ _.(=]|: | = |::|\(")?"#;
 /// Words that precede definitions of any kind.
 const MODIFIERS: [&str; 18] = [
     "abstract",
@@ -58,14 +61,16 @@ const ORDINARY: [&str; 14] = [
 
 #[derive(Default)]
 pub(crate) struct Wording {
+    /// Atoms of the words that each result of a search of code has, without keywords. Empty unless there are several.
+    pub(crate) words: Vec<usize>,
     /// Atoms that are keywords or modifiers of a definition.
     keywords: Vec<usize>,
     /// Kinds of definitions that the keywords ask for.
     kinds: Vec<SymbolKind>,
     /// Names that adjacent words may form, the longest last.
     pub(crate) joined: Vec<Joined>,
-    /// Plans for finding texts that contain all words next to each other.
-    pub(crate) texts: Vec<Plan>,
+    /// The conditions on a unit that has all words next to each other.
+    pub(crate) phrase: Option<(Plan, RowExpr)>,
 }
 
 pub(crate) struct Joined {
@@ -105,6 +110,11 @@ fn kinds(keyword: &str) -> &'static [SymbolKind] {
         "let" | "var" => &[Kind::Variable, Kind::Constant],
         _ => &[],
     }
+}
+
+/// Returns whether a word in lower case may be a keyword or a modifier of a definition.
+pub fn is_definition_keyword(word: &str) -> bool {
+    !kinds(word).is_empty() || MODIFIERS.contains(&word)
 }
 
 impl Wording {
@@ -147,13 +157,19 @@ impl Wording {
         } else {
             words.clone()
         };
-        // The atoms do not give the phrase, since simplification drops a word that is a substring of another.
-        let mut texts = Vec::from_iter(typed_phrase(query.text()));
         if names.len() <= MAX_NAME_WORDS {
             wording.joined = joined(&names, text);
-            texts.extend(wording.joined.last().into_iter().flat_map(|joined| joined.names.clone()));
         }
-        wording.texts = texts.iter().filter_map(|text| plan_pattern(&pattern(text)).ok()).collect();
+        // The atoms do not give the phrase, since simplification drops a repeated word.
+        wording.phrase = match typed_phrase(query.text()) {
+            Some(typed) => phrase(&Vec::from_iter(typed.split(' '))),
+            None if wording.joined.is_empty() => None,
+            None => phrase(&Vec::from_iter(names.iter().map(text))),
+        };
+        let is_of_code = query.about() == About::Code && query.history_kind().is_none();
+        if is_of_code && names.len() > 1 && names.iter().all(|number| atoms[*number].in_content) {
+            wording.words = names;
+        }
         wording
     }
 
@@ -168,8 +184,11 @@ impl Wording {
     }
 }
 
-fn pattern(text: &str) -> Pattern {
-    Pattern::new(Matcher::Literal(text.to_owned()), Case::Insensitive, Scope::Content, 0..0)
+fn phrase(words: &[&str]) -> Option<(Plan, RowExpr)> {
+    let separator = if words.len() <= MAX_NAME_WORDS { SEPARATORS } else { " " };
+    let source = Vec::from_iter(words.iter().copied().map(escaped)).join(separator);
+    let pattern = Pattern::new(Matcher::Regex(source), Case::Insensitive, Scope::Content, 0..0);
+    Some(plan_with_rows(&pattern, &syntax(&pattern).ok()?))
 }
 
 fn joined<'a>(words: &[usize], text: impl Fn(&usize) -> &'a str) -> Vec<Joined> {

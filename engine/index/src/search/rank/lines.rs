@@ -6,6 +6,7 @@ use std::mem;
 use std::ops::Range;
 
 use super::score::{kind_factor, symbol_at};
+use super::words::rarity;
 use crate::search::compile::query::Compiled;
 use crate::search::verify::verifier::Hit;
 use crate::segment::symbols::StoredSymbol;
@@ -115,13 +116,30 @@ pub(crate) fn best_hits<'a>(
     });
     let mut lines: Vec<(Reverse<u32>, usize, usize)> = lines.collect();
     lines.sort_unstable();
-    let best = lines.iter().take(BEST_LINES);
-    let best = best.flat_map(|(_, first, count)| (*first..first + count).take(BEST_LINE_HITS));
+    let mut best_lines = Vec::from_iter(lines.iter().take(BEST_LINES).copied());
+    // Definitions of a single word must not displace the lines with the other words.
+    if !query.wording.words.is_empty() {
+        let mut others = lines.split_off(best_lines.len());
+        for (value, first, count) in &mut others {
+            *value = Reverse(rarity_of_line(query, &hits[*first..*first + *count]));
+        }
+        others.sort_unstable();
+        best_lines.extend(others.into_iter().take(BEST_LINES));
+    }
+    let best = best_lines.into_iter();
+    let best = best.flat_map(|(_, first, count)| (first..first + count).take(BEST_LINE_HITS));
     let best: Vec<usize> = best.collect();
     let others = (0..hits.len()).filter(|index| !best.contains(index));
     let mut chosen: Vec<usize> = best.iter().copied().chain(others).take(most).collect();
     chosen.sort_unstable();
     chosen.into_iter().map(|index| hits[index]).collect()
+}
+
+/// Returns a number that is higher for a line with more and rarer words.
+fn rarity_of_line(query: &Compiled, line: &[Hit]) -> u32 {
+    let is_in_line = |number: &&usize| line.iter().any(|hit| usize::from(hit.atom) == **number);
+    let words = query.wording.words.iter().filter(is_in_line);
+    words.map(|number| TERM + rarity(&query.atoms[*number]) as u32).sum()
 }
 
 fn worth(query: &Compiled, line: &[Hit], symbols: &[StoredSymbol], worth: &mut LineWorth) -> u32 {

@@ -8,3 +8,4 @@ pub(super) mod score;
 mod standing;
 pub(super) mod tickets;
 pub(super) mod weights;
+pub(super) mod words;

@@ -1,11 +1,13 @@
 //! Scores verified documents by their path, their kind of file and their matches: definitions, whole words, terms close
-//! together. `benches/relevance/README.md` says how the weights were tuned.
+//! together. Each of several words counts for its path, but only the best definition and the [best lines](super::words)
+//! count for all of them. `benches/relevance/README.md` says how the weights were tuned.
 
 use aeterna_query::About;
 use aeterna_query::tree::Matcher;
 
 use super::standing::{Declaration, nesting};
 use super::weights::{EXACT_SYMBOL, PACKAGE, SPELLED_TYPE, TEST_OR_EXAMPLE, Weights};
+use super::words::Coverage;
 use crate::languages::is_example;
 use crate::search::compile::query::Atom;
 use crate::search::compile::wording::Joined;
@@ -53,6 +55,7 @@ struct Scored<'a> {
     language: &'a str,
     path: ScoredPath<'a>,
     symbols: Vec<StoredSymbol>,
+    coverage: Coverage,
 }
 
 impl Scored<'_> {
@@ -102,32 +105,38 @@ impl Verifier<'_> {
             _ => Vec::new(),
         };
         let language = candidates.loaded.segment.languages.get(usize::from(document.language));
+        let path = ScoredPath::new(candidates.view.path(verified.document));
         let scored = Scored {
             segment: verified.segment,
             blob: document.blob,
             language: language.copied().flatten().map_or("", |language| language.name()),
-            path: ScoredPath::new(candidates.view.path(verified.document)),
+            coverage: Coverage::new(self, &symbols, &path.folded),
+            path,
             symbols,
         };
         let (weights, path) = (&query.weights, &scored.path);
-        let (mut score, mut has_exact_symbol) = (0.0, false);
+        let (mut score, mut definition, mut has_exact_symbol) = (0.0, 0f32, false);
         for (number, atom) in query.atoms.iter().enumerate() {
             if !atom.positive {
                 continue;
             }
             if query.wording.is_keyword(number) {
-                score += self.found(number).map_or(0.0, |found| best_word(found, weights));
+                score += best_word(self.found(number), weights);
                 continue;
             }
             let (others, named) = self.best_hit(number, &scored);
             let (named, is_exact) = self.best_named(named, Some(atom), &scored)?;
             has_exact_symbol |= is_exact && atom.symbol.is_some() && atom.folded.is_some();
-            let content = others.max(named);
+            let mut content = others.max(named);
+            if query.wording.words.contains(&number) {
+                definition = definition.max(content);
+                content = best_word(self.found(number), weights);
+            }
             let in_path = atom.folded.as_deref().map_or(0.0, |text| path.score(text, weights));
             score += content.max(in_path) + 0.5 * content.min(in_path);
         }
-        score += self.joined(&scored)?;
-        score += self.proximity();
+        score += definition + self.joined(&scored)?;
+        score += self.closeness(&verified.hits).max(scored.coverage.bonus(&scored.symbols));
         score += weights.count * (1.0 + verified.count as f32).ln().min(5.0);
         let mut flags = candidates.view.flags_of(&document, path.written);
         // Like a copy, a file of declarations repeats the names that another file defines.
@@ -160,40 +169,45 @@ impl Verifier<'_> {
         Ok(score)
     }
 
-    /// Returns the definitions whose whole name an atom matches, and the value of the best of its other matches.
+    /// Returns the definitions whose whole name an atom matches, and the value of the best of its other matches. For one
+    /// of several words, the values are only those of the definitions.
     fn best_hit(&self, number: usize, scored: &Scored) -> (f32, Vec<Named>) {
         let (weights, symbols) = (&self.query.weights, &scored.symbols[..]);
         let hits = self.found(number).map_or(&[][..], |found| &found.hits);
         let (mut best, mut named) = (0f32, Vec::new());
+        let is_alone = !self.query.wording.words.contains(&number);
+        let share = |symbol: &StoredSymbol| {
+            if is_alone { 1.0 } else { scored.coverage.factor(symbols, symbol) }
+        };
         // Number of symbols that start before the hit. Hits ascend, so one pass over the symbols serves all of them.
         let mut before = 0;
         for hit in hits.iter().take(WEIGHED_HITS) {
-            let mut value = word(hit, weights);
+            let mut value = if is_alone { word(hit, weights) } else { 0.0 };
             before += symbols[before..].iter().take_while(|one| one.start < hit.start).count();
             let at_start =
                 symbols[before..].iter().take_while(|one| one.start == hit.start).count();
             let last = symbols[..before + at_start].last();
             if let Some(symbol) = last.filter(|one| hit.end <= one.start + one.length) {
-                let is_prefix = symbol.start == hit.start;
+                let (is_prefix, share) = (symbol.start == hit.start, share(symbol));
                 if is_prefix {
-                    value += self.containers(number, symbol, symbols);
+                    value += share * self.containers(number, symbol, symbols);
                 }
                 if is_prefix && symbol.start + symbol.length == hit.end {
                     let is_package = self
                         .other_words(number)
                         .any(|(_, other)| other.folded.as_deref() == Some(scored.path.folder()));
                     let weight = weights.definition + if is_package { PACKAGE } else { 0.0 };
-                    named.push(self.named(symbol, weight, value, scored));
+                    named.push(self.named(symbol, share * weight, value, scored));
                     continue;
                 }
                 let defines =
                     if is_prefix { weights.definition_prefix } else { weights.definition_part };
-                value += defines * self.factor(symbol.kind);
+                value += share * defines * self.factor(symbol.kind);
             } else if let Some(symbol) = symbols.get(before)
                 && symbol.start + symbol.length <= hit.end
             {
                 // An expression such as `fn \w+` matches more than the name.
-                value += weights.definition_part * self.factor(symbol.kind);
+                value += share(symbol) * weights.definition_part * self.factor(symbol.kind);
             }
             best = best.max(value);
         }
@@ -309,14 +323,17 @@ impl Verifier<'_> {
             });
             let (mut longer, mut named) = (0f32, Vec::new());
             for symbol in scored.symbols.iter().filter(|symbol| symbol.length >= joined.length) {
+                let share = || scored.coverage.factor(&scored.symbols, symbol);
                 match self.joins(joined, symbol) {
                     Some(true) => {
                         let is_type = symbol.kind.is_type() && symbol.kind != SymbolKind::Impl;
                         let bonus = if is_all && is_type { SPELLED_TYPE } else { 0.0 };
-                        named.push(self.named(symbol, weights.joined + bonus, 0.0, scored));
+                        let weight = share() * (weights.joined + bonus);
+                        named.push(self.named(symbol, weight, 0.0, scored));
                     }
                     Some(false) => {
-                        longer = longer.max(weights.joined_part * self.factor(symbol.kind));
+                        longer =
+                            longer.max(share() * weights.joined_part * self.factor(symbol.kind));
                     }
                     None => {}
                 }
@@ -344,24 +361,6 @@ impl Verifier<'_> {
             at = next.end;
         }
         Some(at == end && symbol.length < joined.length + joined.atoms.len() as u32)
-    }
-
-    pub(crate) fn proximity(&self) -> f32 {
-        let mut lists = self
-            .query
-            .atoms
-            .iter()
-            .enumerate()
-            .filter(|(_, atom)| is_term(atom))
-            .filter_map(|(number, _)| self.found(number))
-            .map(|found| &found.hits[..found.hits.len().min(WEIGHED_HITS)])
-            .filter(|hits| !hits.is_empty());
-        let (mut before, mut total, mut pairs) = (lists.next().unwrap_or_default(), 0.0, 0_usize);
-        for hits in lists {
-            total += closeness(before, hits, &self.query.weights);
-            (before, pairs) = (hits, pairs + 1);
-        }
-        total / pairs.max(1) as f32
     }
 }
 
@@ -395,33 +394,6 @@ pub(crate) fn is_term(atom: &Atom) -> bool {
     atom.positive && atom.in_content
 }
 
-/// Returns the bonus of the closest pair from two ascending lists. A pair is adjacent only if the hit of `first` comes
-/// first.
-fn closeness(first: &[Hit], second: &[Hit], weights: &Weights) -> f32 {
-    let mut best = 0f32;
-    let mut at = 0;
-    for hit in first {
-        while at < second.len() && second[at].start < hit.start {
-            at += 1;
-        }
-        let neighbours = second[at.saturating_sub(1)..].iter().take(2);
-        for other in neighbours {
-            let value =
-                if other.start >= hit.end && other.start - hit.end <= 2 && other.line == hit.line {
-                    weights.adjacent
-                } else if other.line == hit.line {
-                    weights.same_line
-                } else if other.line.abs_diff(hit.line) <= 3 {
-                    weights.near
-                } else {
-                    0.0
-                };
-            best = best.max(value);
-        }
-    }
-    best
-}
-
 pub(crate) fn word(hit: &Hit, weights: &Weights) -> f32 {
     match (hit.word_start, hit.word_end) {
         (true, true) => weights.whole_word,
@@ -430,15 +402,19 @@ pub(crate) fn word(hit: &Hit, weights: &Weights) -> f32 {
     }
 }
 
-fn best_word(found: &AtomMatches, weights: &Weights) -> f32 {
-    found.hits.iter().take(WEIGHED_HITS).map(|hit| word(hit, weights)).fold(0.0, f32::max)
+fn best_word(found: Option<&AtomMatches>, weights: &Weights) -> f32 {
+    let hits = found.into_iter().flat_map(|found| &found.hits);
+    hits.take(WEIGHED_HITS).map(|hit| word(hit, weights)).fold(0.0, f32::max)
 }
 
 /// Returns the symbol whose name contains a range.
 pub(crate) fn symbol_at(symbols: &[StoredSymbol], start: u32, end: u32) -> Option<&StoredSymbol> {
-    let after = symbols.partition_point(|symbol| symbol.start <= start);
-    let symbol = symbols.get(after.checked_sub(1)?)?;
-    (end <= symbol.start + symbol.length).then_some(symbol)
+    symbols.get(symbol_index(symbols, start, end)?)
+}
+
+pub(super) fn symbol_index(symbols: &[StoredSymbol], start: u32, end: u32) -> Option<usize> {
+    let index = symbols.partition_point(|symbol| symbol.start <= start).checked_sub(1)?;
+    (end <= symbols[index].start + symbols[index].length).then_some(index)
 }
 
 struct ScoredPath<'a> {

@@ -18,7 +18,7 @@ impl Verifier<'_> {
     pub(crate) fn score_of_ticket(&self, verified: &Verified) -> f32 {
         let candidates = &self.segments[verified.segment as usize];
         let length = candidates.blob_of(verified.document).length as f32;
-        let mut score = self.proximity();
+        let mut score = self.closeness(&verified.hits);
         for (number, atom) in self.query.atoms.iter().enumerate() {
             let Some(found) = self.found(number).filter(|_| is_term(atom)) else { continue };
             let count = found.count as f32;

@@ -14,6 +14,10 @@ pub(super) const UNTYPED_CAPITALS: f32 = 0.9;
 pub(super) const PACKAGE: f32 = 3.0;
 /// All words of the query in a row are the name of a type, as in `udp transport`.
 pub(super) const SPELLED_TYPE: f32 = 4.0;
+/// All of several words are in one line, or in the name, the container and the path of one definition.
+pub(super) const ALL_WORDS: f32 = 7.0;
+/// Factor for [`ALL_WORDS`] if a word of the line is only a part of a longer one.
+pub(super) const PART_OF_WORD: f32 = 0.6;
 /// The name of a definition equals the value of `sym:`. It outweighs everything that favours a longer name.
 pub(super) const EXACT_SYMBOL: f32 = 16.0;
 /// Factor for the score of a test, an example or a mock, which repeat the names of the code that they use.

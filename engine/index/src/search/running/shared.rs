@@ -237,7 +237,7 @@ impl<'a> Running<'a> {
         verified: &Verified,
     ) -> Result<Option<Verified>, Interrupted> {
         let kept = verified.hits.len();
-        match (kept as u64) < verified.count && kept < verifier.keep_hits {
+        match (kept as u64) < verified.count && kept.min(RANKED_HITS) < verifier.keep_hits {
             true => verifier.verify(verified.segment, verified.document),
             false => Ok(None),
         }

@@ -6,6 +6,8 @@ use super::line_feeds::count_line_feeds;
 use super::matches::Matches;
 use super::scan::{is_word_end, is_word_start};
 use super::verifier::{AtomMatches, Hit, Interrupted, Verified, Verifier};
+use super::windows::RANKED_HITS;
+use crate::search::rank::words::fewest_hits;
 
 /// Number of matches between two checks of the limits.
 const MATCHES_PER_CHECK: u64 = 4_096;
@@ -19,6 +21,8 @@ struct DisjointHits {
     lines: u64,
     last: Option<(u32, u32)>,
     last_line: Option<u32>,
+    /// Lines whose matches are kept beyond the limit, up to twice as many. They ascend.
+    wanted_lines: Vec<u32>,
 }
 
 impl DisjointHits {
@@ -32,7 +36,8 @@ impl DisjointHits {
             self.lines += 1;
             self.last_line = Some(hit.line);
         }
-        if self.hits.len() < keep {
+        let is_wanted = || self.wanted_lines.binary_search(&hit.line).is_ok();
+        if self.hits.len() < keep || self.hits.len() / 2 < keep && is_wanted() {
             self.hits.push(hit);
         }
     }
@@ -99,6 +104,14 @@ impl Verifier<'_> {
             .filter(|(_, found)| found.count > 0)
             .collect();
         let mut disjoint = DisjointHits::default();
+        // The matches of a common word must not hide the line that has all words.
+        let count: u64 = sources.iter().map(|(_, found)| found.count).sum();
+        if self.keep_hits == RANKED_HITS
+            && count > RANKED_HITS as u64
+            && !self.query.wording.words.is_empty()
+        {
+            disjoint.wanted_lines.extend(fewest_hits(self.query, found).iter().map(|hit| hit.line));
+        }
         if let [(_, found)] = sources[..] {
             disjoint.hits = found.hits[..found.hits.len().min(self.keep_hits)].to_vec();
             (disjoint.count, disjoint.lines) = (found.count, found.lines);

@@ -9,6 +9,10 @@ use crate::search::compile::query::Compiled;
 const FIRST_BYTES: u64 = 1 << 20;
 /// The first window grows to hold all promising candidates if they have at most this many bytes.
 pub(crate) const MAX_PROMISING_BYTES: u64 = 4 << 20;
+/// For several words, the first window grows until it has this many results, or has [`MAX_GROWN_CANDIDATES`]. The prior
+/// says little about the lines of a document, and a page needs as many results anyway. Both are divided like the bytes.
+const FIRST_RESULTS: usize = 30;
+const MAX_GROWN_CANDIDATES: usize = 512;
 /// Lower bound for one search's share of `FIRST_BYTES`.
 const MIN_FIRST_BYTES: u64 = 64 << 10;
 /// Maximum content of each later window, in bytes, divided likewise.
@@ -28,6 +32,9 @@ pub(crate) enum Growth {
 #[derive(Clone, Copy)]
 pub(crate) struct WindowSize {
     pub(crate) first_bytes: u64,
+    /// The results that the first window grows for, and the candidates at which it stops growing.
+    first_results: usize,
+    grown_candidates: usize,
     later_bytes: u64,
     growth: Growth,
 }
@@ -40,7 +47,10 @@ impl WindowSize {
             Some(_) => share.saturating_mul(4),
             None => share,
         };
+        let divided = |number: usize| number.div_ceil(share.max(1) as usize);
         Self {
+            first_results: if query.wording.words.is_empty() { 0 } else { divided(FIRST_RESULTS) },
+            grown_candidates: divided(MAX_GROWN_CANDIDATES),
             first_bytes: (FIRST_BYTES / u64::from(first_share.max(1))).max(MIN_FIRST_BYTES),
             later_bytes: (LATER_BYTES / u64::from(share.max(1))).max(FIRST_BYTES),
             growth,
@@ -50,6 +60,11 @@ impl WindowSize {
     /// Returns the sizes for a search that shares no work.
     pub(crate) fn undivided(&self, query: &Compiled) -> Self {
         Self::new(query, 1, self.growth)
+    }
+
+    /// Returns whether a first window with these candidates and results also takes the candidates of the next one.
+    pub(crate) fn first_grows(&self, candidates: usize, results: usize) -> bool {
+        results < self.first_results && candidates < self.grown_candidates
     }
 
     /// Like [`Self::after`], for a search in file order that still lacks `missing` results. Its order does not depend on

@@ -167,6 +167,28 @@ impl Windows {
         collector: &mut Collector,
         missing: usize,
     ) -> Result<vec::IntoIter<Verified>, IndexError> {
+        let mut found = self.verify_next(running, collector, missing)?;
+        while self.start == 0
+            && running.mode.file_order.is_none()
+            && running.mode.window_size.first_grows(self.verified, found.len())
+            && running.budget.go_on()
+            && !self.is_last(running)?
+        {
+            let missing = missing.saturating_sub(found.len());
+            found.extend(self.verify_next(running, collector, missing)?);
+        }
+        let mut ready = collector.take_window(running, found)?.into_iter();
+        ready.by_ref().take(self.within).for_each(drop);
+        Ok(ready)
+    }
+
+    /// Verifies a window of the candidates that follow the verified ones.
+    fn verify_next(
+        &mut self,
+        running: Running,
+        collector: &mut Collector,
+        missing: usize,
+    ) -> Result<Vec<Verified>, IndexError> {
         self.read_ahead(running, missing)?;
         let window = self.window(running, missing)?;
         let found = match running.query.question.as_ref().zip(running.shortlist) {
@@ -185,17 +207,15 @@ impl Windows {
             }
             None => self.verify(running, &window)?,
         };
-        self.verified = self.start + window.len();
+        self.verified += window.len();
         self.found += found.len();
-        let mut ready = collector.take_window(running, found)?.into_iter();
-        ready.by_ref().take(self.within).for_each(drop);
-        Ok(ready)
+        Ok(found)
     }
 
     /// Requests the pages of as many candidates as the `missing` results take at the rate so far. Windows grow slowly,
     /// and each would otherwise wait for its own pages.
     fn read_ahead(&mut self, running: Running, missing: usize) -> Result<(), IndexError> {
-        let verified = self.start - self.first;
+        let verified = self.verified - self.first;
         // A search that is merged with others may need far fewer results than it is asked for.
         let missing = if running.request.first.is_some() && running.request.share > 1 {
             missing / 2
@@ -204,11 +224,11 @@ impl Windows {
         };
         let count =
             (verified.saturating_mul(missing) / self.found.max(1)).min(verified * MAX_AHEAD);
-        if count == 0 || self.start < self.requested || !may_be_cold(running.segments) {
+        if count == 0 || self.verified < self.requested || !may_be_cold(running.segments) {
             return Ok(());
         }
-        self.requested = self.order.len().min(self.start + count);
-        request_ahead(running, self.order.from(self.start).take(count))
+        self.requested = self.order.len().min(self.verified + count);
+        request_ahead(running, self.order.from(self.verified).take(count))
     }
 
     pub(crate) fn progress(&self) -> Progress {
@@ -230,17 +250,18 @@ impl Windows {
 
     fn window(&mut self, running: Running, missing: usize) -> Result<Vec<Candidate>, IndexError> {
         if running.mode.exhaustive {
-            return Ok(self.order.from(self.start).collect());
+            return Ok(self.order.from(self.verified).collect());
         }
         let reads = running.query.reads_content();
         let (limit, most) = match running.mode.file_order {
-            Some(_) => WindowSize::for_files(self.start, missing),
-            None => running.mode.window_size.after(self.start),
+            Some(_) => WindowSize::for_files(self.verified, missing),
+            None => running.mode.window_size.after(self.verified),
         };
         let mut bytes = 0;
         let mut window = Vec::new();
         loop {
-            let candidates = self.order.from(self.start + window.len()).take(most - window.len());
+            let candidates =
+                self.order.from(self.verified + window.len()).take(most - window.len());
             for (candidate, cost) in with_costs(running.segments, candidates, reads) {
                 bytes += cost;
                 window.push(candidate);
