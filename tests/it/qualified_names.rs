@@ -5,13 +5,17 @@ use serde_json::{Value, json};
 use crate::harness::{Git, Server, ServerOptions};
 use crate::mcp::Agent;
 
-const FILES: [(&str, &[u8]); 7] = [
+const FILES: [(&str, &[u8]); 11] = [
 ("src/time/mod.rs", b"mod sleep;\n"),
 ("src/time/sleep.rs", b"fn sleep() {}\nfn sleep_until_dawn() {}\n"),
 ("NEWS.md", b"Basket.checkout is faster now.\n"),
 ("shop/cart.py", b"class Till:\n  def checkout(self): pass\nclass Basket:\n  def checkout_all(self): pass\n  def checkout(self): pass\n"),
 ("tests/fakes.py", b"class Basket:\n  def checkout(self): pass\n"),
 ("pkg/prices/parser.go", b"package prices\nfunc ParseList() {}\n"),
+("chart/values.yaml", b"proxy:\n  tls:\n    enabled: true\nserver:\n  tls:\n    # Off for tests.\n    enabled: false\n"),
+("chart/other.yaml", b"server:\n  port: 1\n  size: 2\n  name: a\nproxy:\n  port: 1\n  size: 2\n  tls:\n    enabled: true\n"),
+("tsconfig.json", b"{\n  // Checks\n  \"compilerOptions\": {\n    \"strict\": true\n  }\n}\n"),
+("pyproject.toml", b"[tool.black]\nline-length = 1\n\n[tool.ruff]\nline-length = 2\n"),
 ("src/Client.php", b"<?php\nnamespace Acme;\nclass Client {\n  function send() {}\n}\n"),
 ];
 
@@ -41,6 +45,12 @@ fn a_qualified_name_leads_to_its_definition() {
         ("$client->send()", "src/Client.php:4"),
         ("shop::time::sleep", "src/time/sleep.rs:1"),
         ("x.sleep_until_dawn", "src/time/sleep.rs:2"),
+        ("server.tls.enabled", "chart/values.yaml:7"),
+        (".Values.server.tls.enabled", "chart/values.yaml:7"),
+        ("compilerOptions.strict", "tsconfig.json:4"),
+        ("tool.ruff.line-length", "pyproject.toml:5"),
+        ("server.tls.enabled -path:chart", ""),
+        ("server.enabled", ""),
         ("Other.checkout", ""),
         ("other.Basket.checkout", ""),
     ] {

@@ -20,6 +20,9 @@ pub struct QualifiedName {
     /// The packages and types around the name, outermost first. There is at least one.
     pub outer: Vec<String>,
     pub name: String,
+    /// The parts of a name that has only dots between them, as the path of a key in a configuration file has.
+    #[doc(hidden)]
+    pub keys: Vec<String>,
     /// Byte range of the whole name in the query.
     pub position: Range<usize>,
 }
@@ -40,6 +43,13 @@ impl QualifiedName {
 
     fn read(text: &str, position: Range<usize>) -> Option<Self> {
         let text = text.trim_matches(['`', '@', ';']);
+        // The templates of Helm name a key after `.Values`.
+        let dotted = text.trim_start_matches(['$', '.']);
+        let dotted = dotted.strip_prefix("Values.").unwrap_or(dotted);
+        let mut keys = Vec::from_iter(dotted.split('.').map(str::to_owned));
+        if !keys.iter().all(|key| is_name(&key.replace('-', "_"))) {
+            keys.clear();
+        }
         let called = text.strip_suffix(')').and_then(|call| call.rsplit_once('('));
         let text = called.map_or(text, |(name, _)| name);
         // The `!` of a macro in Rust is no part of its name, unlike that of a method in Ruby.
@@ -50,10 +60,11 @@ impl QualifiedName {
         let is_qualified =
             [".", "::", "#", "->", "\\", "$"].iter().any(|end| before.ends_with(end));
         outer.retain(|part| !RELATIVE.contains(&part.as_str()) && part != "prototype");
-        let is_valid = is_name(name.trim_start_matches('~').trim_end_matches(['?', '!', '=']))
+        let is_valid = (keys.len() > 1
+            || is_name(name.trim_start_matches('~').trim_end_matches(['?', '!', '='])))
             && !outer.is_empty()
             && outer.iter().all(|part| is_name(&part.replace('-', "_")));
-        (is_qualified && is_valid).then_some(Self { outer, name, position })
+        (is_qualified && is_valid).then_some(Self { outer, name, keys, position })
     }
 }
 

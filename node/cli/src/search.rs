@@ -22,6 +22,7 @@ use aeterna_node_api::report::{Completeness, Report, total};
 use aeterna_node_api::search::{
     Corrected, Count, MAX_LINE_BYTES, MAX_RANGES_PER_FILE, SearchAnswer, SearchParameters, Skipped,
 };
+use aeterna_node_api::worth::several_words;
 use aeterna_node_cli_print::listing::PAGE;
 use aeterna_node_cli_print::paths::LocalPaths;
 use aeterna_node_cli_print::printer;
@@ -60,7 +61,9 @@ pub async fn run(args: &SearchArgs, options: &SearchOptions) -> Result<Exit, Com
     let (query, limit) = limited(query, args.limit);
     let is_question = Intent::from(&query) == Intent::Question;
     let time_order = if options.oldest_first { TimeOrder::Oldest } else { TimeOrder::Newest };
-    let search = Search { args, time_order, client: &client, paths, limit, is_question };
+    let mut search =
+        Search { args, time_order, client: &client, paths, limit, is_question, words: None };
+    search.words = search.shows_best_lines(&query).then(|| query.text().to_owned());
     let outcome = match (args.json, is_question) {
         (true, _) => search.json(&query).await,
         (false, true) => search.question(&query).await,
@@ -106,9 +109,21 @@ struct Search<'a> {
     paths: LocalPaths,
     limit: Option<u64>,
     is_question: bool,
+    /// The typed query, if each file begins with its best line.
+    words: Option<String>,
 }
 
 impl Search<'_> {
+    /// Returns whether a person searches for several words, and has left the choice of lines open.
+    fn shows_best_lines(&self, query: &Query) -> bool {
+        let GrepArgs { after_context, before_context, max_count, .. } = self.args.grep;
+        self.is_read_by_person()
+            && self.args.context == 0
+            && after_context.or(before_context).or(max_count).is_none()
+            && !self.wants_every_line(query)
+            && !several_words(query).is_empty()
+    }
+
     /// Returns whether related results are printed after the matches.
     fn shows_related(&self) -> bool {
         !self.args.exact && self.is_read_by_person()
@@ -181,7 +196,18 @@ impl Search<'_> {
             Order::Files => Some(FILE_ORDER),
             Order::Rank => self.is_read_by_person().then_some(FOLD_COPIES),
         };
-        post(self.client, OrderedSearch::new(body, self.time_order), takes_lines, preference).await
+        let send = |body| {
+            post(self.client, OrderedSearch::new(body, self.time_order), takes_lines, preference)
+        };
+        if self.words.is_some() && !query.is_question() {
+            match send(SearchParameters { context: Some(1), ..body.clone() }).await {
+                // A server may allow no context.
+                Err(CommandError::Client(ClientError::Problem(problem)))
+                    if problem.detail.starts_with("`context`") => {}
+                found => return found,
+            }
+        }
+        send(body).await
     }
 
     /// Prints the server's JSON. With `count:all`, the results of all pages are joined into one
@@ -226,7 +252,10 @@ impl Search<'_> {
     async fn text(&self, typed: &Query) -> Result<Exit, CommandError> {
         let Self { args, client, limit, .. } = *self;
         let is_about = args.facets || args.explain;
-        let mut listing = listing_for(args, limit, self.paths.for_query(typed));
+        let new_listing = |query: &Query| {
+            listing_for(args, limit, self.paths.for_query(query)).with_words(self.words.clone())
+        };
+        let mut listing = new_listing(typed);
         let mut cursor = args.cursor.clone();
         // As with grep, a pipe gets every result unless a limit or a single page was asked for.
         let is_unlimited = limit.is_none() && count(typed).is_none() || wants_all(typed, limit);
@@ -300,7 +329,7 @@ impl Search<'_> {
                     query = typed_query(corrected.query);
                     others.wait().await;
                     others = start_others(&query);
-                    listing = listing_for(args, limit, self.paths.for_query(&query));
+                    listing = new_listing(&query);
                     let shown = printable(query.text().as_bytes());
                     eprintln!("no results for the query as typed; showing results for: {shown}");
                     continue;

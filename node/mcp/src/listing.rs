@@ -23,10 +23,10 @@ use super::references::Uses;
 use super::results::{Content, Results, Section};
 use super::rows::{self, Context, one_line};
 use super::shorten::{
-    best_first, best_line, best_passage_first, most_words, most_words_first, shorten,
-    with_most_words,
+    add_neighbours, best_first, best_line, best_passage_first, best_words_first, most_words,
+    shorten, with_most_words,
 };
-use super::source::Sources;
+use super::source::{Sources, text_of};
 
 /// With more results than this, each file shows at most [`FEW_MATCHES`] lines.
 const FEW_FILES: usize = 3;
@@ -38,6 +38,8 @@ const MANY_MATCHES: usize = 30;
 const GENERATED_MATCHES: usize = 2;
 /// Number of top results of `search` whose lines are labelled with their enclosing function.
 const FILES_WITH_SCOPES: usize = 3;
+/// Number of top results for several words whose best line gets the lines around it.
+const FILES_WITH_NEIGHBOURS: usize = 3;
 /// With more results than this, no functions are labelled, since the agent is probably choosing among files.
 const MAX_FILES_FOR_SCOPES: usize = 10;
 
@@ -314,7 +316,15 @@ impl<'a> Layout<'a> {
             return None;
         }
         let found = (kept.as_ref().unwrap_or(result), rank.section, self.context);
-        let group = self.view.group(api, found, self.has_words, &mut self.sources, answer).await?;
+        let mut group =
+            self.view.group(api, found, self.has_words, &mut self.sources, answer).await?;
+        let has_neighbours = (self.context, self.brevity) == (0, Brevity::Keywords)
+            && self.shows_matches(rank)
+            && rank.position < FILES_WITH_NEIGHBOURS
+            && result.chunks.iter().any(|chunk| !chunk.cut);
+        if has_neighbours && let Some(text) = text_of(api, result, answer).await {
+            add_neighbours(&self.worths(found.0), &mut group.rows, &text);
+        }
         if rank.is_further_passage {
             let Group { title, rows } = best_line(result, group);
             let is_shown = rank.has_best_line && !rank.is_secondary;
@@ -337,16 +347,19 @@ impl<'a> Layout<'a> {
         brief.filter(|_| self.shows_matches(rank)).or(usual)
     }
 
-    fn ordered(&self, result: &SearchResult, mut rows: Vec<Row>, cap: usize) -> Vec<Row> {
-        let worths = LineWorths::new(&result.chunks, self.query.text());
+    fn worths(&self, result: &SearchResult) -> LineWorths {
+        LineWorths::in_file(&result.chunks, &self.query, &result.path)
+    }
+
+    /// Moves the best rows to the front. Returns the cap that shows them.
+    fn order(&self, result: &SearchResult, rows: &mut Vec<Row>, cap: usize) -> usize {
+        let worths = self.worths(result);
         match (self.context, self.brevity) {
-            (0, Brevity::Keywords) => most_words_first(result, &worths, rows, cap),
-            (0, _) => best_first(&worths, rows, cap),
-            (context, _) => {
-                best_passage_first(&worths, &mut rows, cap, context);
-                rows
-            }
+            (0, Brevity::Keywords) => return best_words_first(&worths, rows, cap),
+            (0, _) => *rows = best_first(&worths, std::mem::take(rows), cap),
+            (context, _) => best_passage_first(&worths, rows, cap, context),
         }
+        cap
     }
 
     async fn name_scopes(
@@ -443,7 +456,7 @@ pub async fn write(
         is_checked = true;
         let Some(Group { mut title, mut rows }) = group else { continue };
         if let Some(cap) = cap {
-            rows = layout.ordered(&result, rows, cap);
+            let cap = layout.order(&result, &mut rows, cap);
             if !from.is_for_one_file {
                 shorten(&mut rows, cap, context, |rows| cursor(rows, true));
             }

@@ -10,34 +10,51 @@ use aeterna_node_api::worth::LineWorths;
 use super::answer::{Group, Row};
 use super::cursor::Cursor;
 
+/// Longer lines are not added around the best line.
+const NEIGHBOUR_BYTES: usize = 200;
+
 /// Returns whether enough rows exceed `cap` to justify a cursor, which itself takes the space of one or two rows.
 fn exceeds(rows: &[Row], cap: usize) -> bool {
     rows.len() > cap.saturating_add((cap / 2).clamp(1, 5))
 }
 
+/// Moves the best line for several words to the front, with its neighbours. The other lines among the best `cap` follow,
+/// and those with only a common word come last. Returns the number of rows to show.
+pub fn best_words_first(worths: &LineWorths, rows: &mut [Row], cap: usize) -> usize {
+    let (first, best) = (worths.ranked().first().copied(), worths.best(cap));
+    let class = |row: &Row| match row.line.map(u64::from) {
+        Some(line) if first.is_some_and(|first| first.abs_diff(line) <= 1) => 0,
+        Some(line) if best.contains(&line) => 1,
+        Some(line) if !worths.is_minor(line) => 2,
+        _ => 3,
+    };
+    rows.sort_by_key(class);
+    rows.partition_point(|row| class(row) <= 1).max(1)
+}
+
+/// Adds the short lines above and below the best line from the file's text.
+pub fn add_neighbours(worths: &LineWorths, rows: &mut Vec<Row>, text: &str) {
+    let Some(best) = worths.ranked().first().copied() else { return };
+    let lines = (1_u32..).zip(text.lines().map(str::trim));
+    for (number, line) in lines.skip(best.saturating_sub(2) as usize).take(3) {
+        let at = rows.partition_point(|row| row.line.is_some_and(|line| line < number));
+        let is_new = rows.get(at).is_none_or(|row| row.line != Some(number));
+        if is_new
+            && best.abs_diff(number.into()) == 1
+            && (1..=NEIGHBOUR_BYTES).contains(&line.len())
+        {
+            rows.insert(at, Row::numbered(number, format!("{number}-{line}")));
+        }
+    }
+}
+
 /// Moves the best `cap` lines of a long file to the front.
 pub fn best_first(worths: &LineWorths, rows: Vec<Row>, cap: usize) -> Vec<Row> {
-    heaviest_first(rows, cap, |row| worth(worths, row))
-}
-
-/// Like [`best_first`], but a line with more of the query's words outweighs a definition.
-pub fn most_words_first(
-    result: &SearchResult,
-    worths: &LineWorths,
-    rows: Vec<Row>,
-    cap: usize,
-) -> Vec<Row> {
-    let texts = matched_texts(result);
-    let words = |row: &Row| row.line.and_then(|line| texts.get(&line)).map(HashSet::len);
-    heaviest_first(rows, cap, |row| (words(row), worth(worths, row)))
-}
-
-fn heaviest_first<W: Ord>(rows: Vec<Row>, cap: usize, weight: impl Fn(&Row) -> W) -> Vec<Row> {
     if !exceeds(&rows, cap) {
         return rows;
     }
     let mut order: Vec<usize> = (0..rows.len()).collect();
-    order.sort_by_key(|index| Reverse(weight(&rows[*index])));
+    order.sort_by_key(|index| Reverse(worth(worths, &rows[*index])));
     let best: HashSet<usize> = order.into_iter().take(cap).collect();
     let mut numbered: Vec<(usize, Row)> = rows.into_iter().enumerate().collect();
     numbered.sort_by_key(|(index, _)| !best.contains(index));

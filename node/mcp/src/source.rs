@@ -160,12 +160,8 @@ impl Sources {
         result: &FoundResult,
         answer: &mut Answer,
     ) -> Option<Arc<Source>> {
-        if result.page.is_some() || result.path_base64.is_some() {
-            return None;
-        }
-        let revision = origins::revision(result);
-        let file = [&result.repository, &result.path, revision.as_ref().unwrap_or(&result.commit)];
-        self.of_file(api, file, result.language.as_deref(), answer).await
+        let file = file_of(result)?;
+        self.of_file(api, file.each_ref(), result.language.as_deref(), answer).await
     }
 
     pub async fn of_place(
@@ -203,6 +199,22 @@ impl Sources {
         let path = one_line(&path);
         source.map_err(|error| answer.note(format!("no functions shown for {path}: {error}"))).ok()
     }
+}
+
+/// Returns the text of a result's file in any language. A failure becomes a note.
+pub async fn text_of(api: &impl Api, result: &FoundResult, answer: &mut Answer) -> Option<String> {
+    let [repository, path, revision] = file_of(result)?;
+    let name = one_line(&path);
+    let file = files::fetch(api, Location { repository, path, revision: Some(revision) }).await;
+    let file = file.map_err(|error| answer.note(format!("no context shown for {name}: {error}")));
+    Some(file.ok()?.content)
+}
+
+/// Returns the repository, path and revision of a result, if it is a file that can be read by them.
+fn file_of(result: &FoundResult) -> Option<[String; 3]> {
+    let revision = origins::revision(result).unwrap_or_else(|| result.commit.clone());
+    let is_file = result.page.is_none() && result.path_base64.is_none();
+    is_file.then(|| [result.repository.clone(), result.path.clone(), revision])
 }
 
 async fn fetch(api: &impl Api, location: Location, language: Language) -> Result<Source, Failure> {

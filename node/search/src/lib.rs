@@ -57,6 +57,7 @@ pub mod first_pages;
 mod folders;
 mod frames;
 pub mod gather;
+mod keys;
 pub mod lines;
 mod missing;
 mod mixed;

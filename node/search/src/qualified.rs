@@ -2,7 +2,7 @@
 //!
 //! People qualify a name as they use it, not as it is declared: `requests.get` is defined in `requests.api`, and
 //! `res.send` belongs to a `Response`. So definitions of the last name are ranked by how well the other names fit their
-//! containers, paths and repositories.
+//! containers, paths and repositories. A name with dots may also be a [key](crate::keys) of a configuration file.
 
 use std::cmp::Reverse;
 
@@ -110,10 +110,16 @@ impl Search<'_> {
         // A guess never replaces a definition that has exactly this name, even if that is in a test.
         let is_declared = found.iter().any(|(fit, _)| fit.link == Link::Declared);
         found.retain(|(fit, _)| !is_declared || fit.link >= Link::Exported);
+        let keys = self.keys_of(wanted, gaps)?;
+        found.retain(|(fit, _)| keys.is_empty() || fit.link >= Link::Exported);
         found.sort_by_key(|(fit, _)| Reverse(*fit));
         let best = found.first().map(|(fit, _)| *fit);
         let mut shown: Vec<SearchResult> = Vec::new();
-        for (_, mut result) in found.into_iter().filter(|(fit, _)| Some(*fit) == best) {
+        let definitions = found.into_iter().filter(|(fit, _)| Some(*fit) == best);
+        // The best key has a place even beside many definitions.
+        let definitions =
+            definitions.take(if keys.is_empty() { usize::MAX } else { MAX_SHOWN - 1 });
+        for mut result in definitions.map(|(_, result)| result).chain(keys) {
             let is_same = |one: &SearchResult| {
                 one.repository_id == result.repository_id && one.path == result.path
             };

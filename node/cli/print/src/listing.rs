@@ -63,6 +63,12 @@ impl Listing {
         }
     }
 
+    /// Begins each file with its best line for a query of several words. The results should have a line of context.
+    #[doc(hidden)]
+    pub fn with_words(self, words: Option<String>) -> Self {
+        Self { printer: self.printer.with_words(words), ..self }
+    }
+
     pub fn is_for_people(&self) -> bool {
         self.form == Form::Grouped
     }

@@ -1,5 +1,6 @@
 //! Results as text: for people on a terminal, and for programs behind a pipe.
 
+mod best_lines;
 mod copies;
 mod history;
 
@@ -11,6 +12,7 @@ use aeterna_node_api::change_lines::short_commit;
 use aeterna_node_api::origin::FoundResult;
 use aeterna_node_api::search::{Chunk, Explain, Facets, ForgePage, Position, ResultType};
 use aeterna_node_api::worth::LineWorths;
+use aeterna_query::{AnyLanguage, Query};
 use anstyle::{AnsiColor, Style};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -76,6 +78,8 @@ pub struct Printer<W> {
     local: LocalPaths,
     /// The typed query, by which the lines of a shortened file are chosen.
     query: String,
+    /// A query of several words, for which each file begins with its best line.
+    words: Option<String>,
 }
 
 struct Line<'a> {
@@ -100,6 +104,7 @@ impl<W: Write> Printer<W> {
             source: String::new(),
             local: LocalPaths::default(),
             query: String::new(),
+            words: None,
         }
     }
 
@@ -110,6 +115,10 @@ impl<W: Write> Printer<W> {
 
     pub fn with_query(self, query: String) -> Self {
         Self { query, ..self }
+    }
+
+    pub(crate) fn with_words(self, words: Option<String>) -> Self {
+        Self { words, ..self }
     }
 
     pub fn names_repositories(&self) -> bool {
@@ -279,11 +288,39 @@ impl<W: Write> Printer<W> {
         }
         self.printed = true;
         self.end_line(title, self.about(result).as_bytes())?;
-        let is_short = self.lines.is_short && result.match_count > 2 * SHORT;
+        let has_best_line = self.words.is_some() && !result.chunks.is_empty();
+        let is_short = self.lines.is_short && (has_best_line || result.match_count > 2 * SHORT);
+        let written = match has_best_line {
+            true => self.best_lines(result)?,
+            false => self.lines_in_order(result, is_short)?,
+        };
+        if is_short && written < result.match_count {
+            let more = result.match_count - written;
+            let unit = if more == 1 { "match" } else { "matches" };
+            let more = format!("+{more} {unit} in this file; `-m` sets how many lines are shown");
+            paint(&mut self.out, DIM, self.colors, more.as_bytes())?;
+            self.out.write_all(b"\n")?;
+        }
+        if result.chunks.is_empty() {
+            self.symbol(result)?;
+        }
+        Ok(())
+    }
+
+    fn worths(&self, result: &FoundResult) -> LineWorths {
+        match &self.words {
+            Some(text) => {
+                LineWorths::in_file(&result.chunks, &Query::new(text, &AnyLanguage), &result.path)
+            }
+            None => LineWorths::new(&result.chunks, &self.query),
+        }
+    }
+
+    /// Returns the number of matches that were printed.
+    fn lines_in_order(&mut self, result: &FoundResult, is_short: bool) -> io::Result<u64> {
         let most = if is_short { Some(SHORT) } else { self.lines.most };
         let chosen = Lines { most, ..self.lines };
-        let best =
-            is_short.then(|| LineWorths::new(&result.chunks, &self.query).best(SHORT as usize));
+        let best = is_short.then(|| self.worths(result).best(SHORT as usize));
         let mut left = most.unwrap_or(u64::MAX);
         let mut is_shown = |line: u64| match &best {
             Some(best) => best.contains(&line),
@@ -304,16 +341,7 @@ impl<W: Write> Printer<W> {
                 written += line.matched.len() as u64;
             }
         }
-        if is_short && written < result.match_count {
-            let more = result.match_count - written;
-            let more = format!("+{more} matches in this file; `-m` sets how many lines are shown");
-            paint(&mut self.out, DIM, self.colors, more.as_bytes())?;
-            self.out.write_all(b"\n")?;
-        }
-        if result.chunks.is_empty() {
-            self.symbol(result)?;
-        }
-        Ok(())
+        Ok(written)
     }
 
     fn plain(&mut self, title: &[u8], result: &FoundResult) -> io::Result<()> {

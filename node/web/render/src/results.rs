@@ -4,6 +4,7 @@ use aeterna_node_api::bytes_of;
 use aeterna_node_api::change_lines::short_commit;
 use aeterna_node_api::origin::{FoundResult, PullRequest};
 use aeterna_node_api::search::{Chunk, Count, ForgePage, Relation, ResultType};
+use aeterna_node_api::worth::LineWorths;
 use aeterna_query::regex::escaped;
 use aeterna_query::{Qualifier, Query};
 use askama::Template;
@@ -215,7 +216,8 @@ fn hit(result: &FoundResult, listing: &Listing, narrowed: Option<&Query>, room: 
     let (mut chunks, mut is_cut, lines) = (Vec::new(), result.ranges_cut, room.lines);
     for part in listing.parts(result) {
         room.lines = lines;
-        let (chosen, lacks_lines) = snippets.chosen_for(query.text(), part, room);
+        let worths = || LineWorths::in_file(part, query, &result.path);
+        let (chosen, lacks_lines) = snippets.chosen_by(worths, part, room);
         chunks.extend(chosen);
         is_cut |= lacks_lines;
     }
@@ -403,14 +405,14 @@ mod tests {
         let first =
             groups(&new_query("x"), results, PAGE_BYTES).swap_remove(0).files.swap_remove(0).chunks;
         let numbers: Vec<u64> = first.iter().flatten().map(|line| line.number).collect();
-        assert_eq!(numbers, [1, 2, 3, 399], "the definition is among them");
-        assert_eq!(Vec::from_iter(first.iter().map(Vec::len)), [3, 1], "the gap is marked");
+        assert_eq!(numbers, [1, 2, 3, 4, 398, 399, 400], "the definition is among them");
+        assert_eq!(Vec::from_iter(first.iter().map(Vec::len)), [4, 3], "the gap is marked");
         assert_eq!(shape(1), (PAGE_LINES, true, None));
         let all =
             "/search?q=repo%3Ao%2Fr%20%28x%20OR%20y%29%20path%3A%2F%5Ea%5C%2F%3Cb%3E%5C.rs%24%2F"
                 .to_owned();
-        assert_eq!(shape(10), (4, true, Some(all.clone())));
-        assert_eq!(shape(100), (4, true, Some(all)));
+        assert_eq!(shape(10), (7, true, Some(all.clone())));
+        assert_eq!(shape(100), (7, true, Some(all)));
     }
 
     #[test]

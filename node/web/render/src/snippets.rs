@@ -12,8 +12,9 @@ use super::code::{Code, Mark, marked};
 use super::highlight::snippet_colours;
 use super::html::Html;
 
-/// Lines of a file among others, so that five files fit on a screen.
-const BRIEF_LINES: usize = 4;
+/// Matching lines of a file among others, and all of its lines, so that four files fit on a screen.
+const BRIEF_MATCHES: usize = 4;
+const BRIEF_LINES: usize = 7;
 const BRIEF_PASSAGE_LINES: usize = 10;
 const LINE_BYTES: usize = 400;
 /// Bytes shown before the first match in a line that is truncated.
@@ -96,10 +97,19 @@ impl Snippets<'_> {
         found: &[Chunk],
         room: &mut Room,
     ) -> (Vec<Vec<Line>>, bool) {
+        self.chosen_by(|| LineWorths::new(found, query), found, room)
+    }
+
+    pub(crate) fn chosen_by(
+        &self,
+        worths: impl FnOnce() -> LineWorths,
+        found: &[Chunk],
+        room: &mut Room,
+    ) -> (Vec<Vec<Line>>, bool) {
         // A passage is read from its start.
-        let worths = LineWorths::new(if self.is_passage { &[] } else { found }, query);
+        let worths = if self.is_passage { LineWorths::default() } else { worths() };
         let length: usize = found.iter().map(|chunk| chunk.content.lines().count()).sum();
-        if self.is_brief && !self.is_passage && length > BRIEF_LINES {
+        if self.is_brief && !self.is_passage && length > BRIEF_MATCHES {
             return self.best_matches(found, &worths, room);
         }
         let mut order: Vec<&Chunk> = found.iter().collect();
@@ -131,7 +141,7 @@ impl Snippets<'_> {
         (chunks, is_cut)
     }
 
-    /// Returns the best matching lines without their context, as one chunk.
+    /// Returns the best matching lines, and the lines around as many of them as fit, as one chunk.
     fn best_matches(
         &self,
         found: &[Chunk],
@@ -139,19 +149,32 @@ impl Snippets<'_> {
         room: &mut Room,
     ) -> (Vec<Vec<Line>>, bool) {
         let ranked = worths.ranked();
-        let wanted = &ranked[..ranked.len().min(BRIEF_LINES)];
+        let matching = ranked.iter().copied().filter(|number| !worths.is_minor(*number));
+        let matching = Vec::from_iter(matching.take(BRIEF_MATCHES));
+        // The lines in the order in which they get room: the best match, its context, the other matches, their context.
+        let mut wanted = matching.clone();
+        for (place, number) in matching.iter().enumerate() {
+            let around = [number.saturating_sub(1), number + 1].into_iter();
+            let around = Vec::from_iter(around.filter(|line| *line > 0 && !wanted.contains(line)));
+            if wanted.len() + around.len() <= BRIEF_LINES {
+                let at = if place == 0 { 1 } else { wanted.len() };
+                wanted.splice(at..at, around);
+            }
+        }
         let is_wanted = |number: u64| wanted.contains(&number);
         let mut lines = Vec::new();
         for chunk in found {
             if let Some(last) = numbers(chunk).filter(|number| is_wanted(*number)).last() {
                 let most = (last - u64::from(chunk.start.line)) as usize + 1;
                 let rendered = self.rendered(chunk, most, worths, is_wanted);
-                lines.extend(rendered.into_iter().filter(|line| line.is_match));
+                // The neighbours of a line that is cut are seldom shorter.
+                lines.extend(rendered.into_iter().filter(|line| line.is_match || !line.is_cut));
             }
         }
-        lines.sort_by_key(|line| Reverse(line.worth));
+        lines.sort_by_key(|line| wanted.iter().position(|number| *number == line.number));
+        let matches = |lines: &[Line]| lines.iter().filter(|line| line.is_match).count();
         let shown = room.fitting(&lines).min(BRIEF_LINES);
-        let is_cut = shown < ranked.len().max(lines.len());
+        let is_cut = matches(&lines[..shown]) < ranked.len().max(matches(&lines));
         lines.truncate(shown);
         lines.sort_by_key(|line| line.number);
         room.take(&lines);
@@ -326,8 +349,9 @@ mod tests {
         assert_eq!(shape(&[".xxxxxxxxx.", ".x."], 30, false), ".xxxxxxxxx. .x. | false");
         assert_eq!(shape(&[".xxxxxxxxxxx."], 12, false), ".xxxxxxxxxxx | false");
         assert_eq!(shape(&[".x."], 12, true), ".x. | false");
-        assert_eq!(shape(&[".x..x.", ".xx."], 12, true), "xxxx | false");
-        assert_eq!(shape(&[".x..x..x..x..x."], 12, true), "xxxx | true");
+        assert_eq!(shape(&[".x..x.", ".xx."], 12, true), ".x.x.xx | false");
+        assert_eq!(shape(&[".x.", ".x.", ".x."], 12, true), ".x..x.x | false");
+        assert_eq!(shape(&[".x..x..x..x..x."], 12, true), ".x.xxx | true");
     }
 
     #[test]
