@@ -154,12 +154,12 @@ fn use_the_pod() {
     let found = || pod.exec(&["aeterna", "search", "marker"]).lines().count();
     assert_eq!(found(), 3);
 
-    // The restore cannot fall back on the remote.
     pod.exec(&["aeterna", "repo", "archive", "over/https", "--wait"]);
     assert_eq!(found(), 2);
+    // Without the remote, only the archive has the files.
     http.cut(true);
-    pod.exec(&["aeterna", "repo", "restore", "over/https", "--wait"]);
-    assert_eq!(found(), 3);
+    pod.exec(&["aeterna", "repo", "restore", "over/https"]);
+    wait_for("the restored repository", || found() == 3);
 
     let token = fs::read_to_string(pod.path("/etc/aeterna/token")).unwrap();
     let alert = json!({"name": "needles", "query": "needle", "webhookUrl": hook.url("hook")});

@@ -257,7 +257,8 @@ impl Drop for Pod {
         let _ = self.child.wait();
         if std::thread::panicking() {
             let log = fs::read_to_string(self.folder.join("log")).unwrap_or_default();
-            eprintln!("the pod's log:\n{log}");
+            let lines = Vec::from_iter(log.lines().filter(|line| !line.contains("http::access")));
+            eprintln!("the pod's log, without requests:\n{}", lines.join("\n"));
         }
     }
 }
