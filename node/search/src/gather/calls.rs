@@ -361,6 +361,14 @@ impl Gathering<'_> {
         }
         self.calls[source].slow_at = None;
         let Some(assignments) = self.hedges_for(source) else { return };
+        // Such a node would report its copies as possibly old, which is worse than a late answer.
+        let holdings = self.cluster.router().holdings();
+        let lacks_database = |other: &Assignment| {
+            holdings.get(&other.node).is_some_and(|held| !held.reaches_database)
+        };
+        if assignments.iter().any(lacks_database) {
+            return;
+        }
         match self.cluster.hedging().take(assignments.len()) {
             true => self.start_hedges(source, assignments),
             false => self.cluster.metrics().hedged("refused"),
