@@ -88,6 +88,34 @@ pub fn rarities(functions: &[&Counts], terms: usize) -> Vec<f32> {
     having.iter().map(|count| ((functions.len() as f32 + 1.0) / (count + 0.5)).ln()).collect()
 }
 
+/// Guesses from a line alone, in any language.
+#[doc(hidden)]
+pub fn is_comment(line: &str) -> bool {
+    ["//", "# ", "* ", "/*"].iter().any(|start| line.trim_start().starts_with(start))
+}
+
+/// Returns whether each line is a comment, or a part of a block comment or a docstring.
+#[doc(hidden)]
+pub fn comments<'t>(lines: impl Iterator<Item = &'t str>) -> Vec<bool> {
+    const QUOTES: &str = "\"\"\"";
+    // The mark that ends the open block, and whether that block is a comment.
+    let mut open: Option<(&str, bool)> = None;
+    let flags = lines.map(str::trim).map(|line| {
+        if let Some((end, is_comment)) = open {
+            open = open.filter(|_| !line.contains(end));
+            return is_comment;
+        }
+        // `/*)` is a pattern of a shell.
+        if line.starts_with("/*") && !line.contains("*/") && !line.starts_with("/*)") {
+            open = Some(("*/", true));
+        } else if line.matches(QUOTES).count() == 1 {
+            open = Some((QUOTES, line.starts_with(QUOTES)));
+        }
+        is_comment(line) || line.starts_with(QUOTES)
+    });
+    flags.collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -125,5 +153,17 @@ mod tests {
         let lines = [("if(a) {", &[][..]), ("// if b", &[]), ("notify()", &[])];
         assert_eq!(function(&lines).paths(), 2.0);
         assert_eq!(function(&[lines[0]; 50]).paths(), 11.0);
+    }
+
+    #[test]
+    fn blocks_and_docstrings_are_comments_and_other_strings_are_not() {
+        for (text, expected) in [
+            ("/**\n Adds.\n */\nadd();", [true, true, true, false]),
+            ("def add():\n  \"\"\"Adds\n  all.\"\"\"\n  pass", [false, true, true, false]),
+            ("query = \"\"\"\nselect\n\"\"\"\nrun()", [false; 4]),
+            ("/* Adds. */\nadd();\n// Ends.\nend();", [true, false, true, false]),
+        ] {
+            assert_eq!(comments(text.lines()), expected, "{text}");
+        }
     }
 }

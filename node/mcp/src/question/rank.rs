@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use aeterna_index::search::{is_stop_word, stemmed_parts};
 use aeterna_index::symbols::SymbolKind;
 use aeterna_node_api::search::SearchResult;
-use aeterna_node_scoring::{Bm25, Counts, rarities};
+use aeterna_node_scoring::{Bm25, Counts, comments, rarities};
 
 use crate::query::is_word_character;
 use crate::source::{Definition, Source};
@@ -69,13 +69,10 @@ impl<'a> File<'a> {
         source: &'a Source,
         terms: &[String],
     ) -> Self {
-        const QUOTES: &str = "\"\"\"";
-        let (mut lines, mut is_in_docstring) = (Vec::new(), false);
-        for (number, text) in (1..).zip(source.text.lines().map(str::trim)) {
-            let is_comment = is_in_docstring
-                || text == "*"
-                || ["//", "/*", "* ", "*/", "#", "@", QUOTES].iter().any(|it| text.starts_with(it));
-            is_in_docstring ^= text.matches(QUOTES).count() == 1;
+        let (mut lines, texts) = (Vec::new(), source.text.lines().map(str::trim));
+        for ((number, text), is_comment) in (1..).zip(texts.clone()).zip(comments(texts)) {
+            // Annotations stand between a definition and its comment.
+            let is_comment = is_comment || text.starts_with('@') || text.starts_with("#[");
             lines.push(Line { number, text, is_comment, terms: occurrences(text, terms) });
         }
         let first = result.chunks.first().map_or(1, |chunk| chunk.start.line);

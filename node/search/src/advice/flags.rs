@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use aeterna_index::languages::{Language, LanguageType, is_example, is_test, is_vendored};
 use aeterna_node_api::search::{SearchAnswer, SearchNotice, SearchResult};
+use aeterna_node_scoring::is_comment;
 use aeterna_query::regex::escaped;
 use aeterna_query::{About, Qualifier, Query, TokenKind, any_of, quoted};
 
@@ -20,7 +21,6 @@ const FILES: usize = 30;
 const MATCHES: usize = 10;
 const TIME_LIMIT: Duration = Duration::from_secs(1);
 const SHOWN_BYTES: usize = 120;
-const COMMENTS: [&str; 4] = ["//", "/*", "* ", "# "];
 /// Parts of the words before the name of a flag, where it is defined and where it is only read.
 const DEFINING: [&str; 8] = ["flag", "opt", "arg", "long", "var(", "varp(", "name:", "define_"];
 const READING: [&str; 9] =
@@ -79,8 +79,7 @@ fn lines_of<'a>(result: &'a SearchResult, name: &str) -> Vec<Line<'a>> {
         for (text, number) in chunk.content.lines().zip(chunk.start.line..) {
             let before = text.rsplit_once(name).map_or(text, |(before, _)| before).to_lowercase();
             let is_match = chunk.ranges.iter().any(|range| range.end.line == number);
-            let is_comment = COMMENTS.iter().any(|start| text.trim_start().starts_with(start));
-            if is_match && !is_comment && !READING.iter().any(|word| before.contains(word)) {
+            if is_match && !is_comment(text) && !READING.iter().any(|word| before.contains(word)) {
                 let near = above.to_lowercase() + &before;
                 let defines = DEFINING.iter().any(|word| near.contains(word));
                 lines.push(Line { result, number, text: text.trim(), defines });

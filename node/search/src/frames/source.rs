@@ -4,11 +4,10 @@ use std::ops;
 
 use aeterna_node_api::frames::Frame;
 use aeterna_node_api::search::{Chunk, Position, Range, SearchResult, Symbol};
+use aeterna_node_scoring::is_comment;
 use aeterna_query::SymbolKind;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-
-use crate::pasted::is_comment;
 
 /// This expression matches the first character of each line. A result would lack the line of an empty match.
 pub(super) const EVERY_LINE: &str = "^(?:(?s:.)|(?-u:.))";

@@ -8,6 +8,7 @@ use aeterna_index::languages::{
     Language, LanguageType, is_documentation, is_example, is_test, is_vendored,
 };
 use aeterna_node_api::search::SearchResult;
+use aeterna_node_scoring::is_comment;
 
 use super::fit::Fit;
 use super::message::Message;
@@ -213,10 +214,6 @@ pub(super) fn is_translation(file: &SearchResult) -> bool {
 
 fn language_type(file: &SearchResult) -> Option<LanguageType> {
     Some(Language::from_name(file.language.as_deref()?)?.language_type())
-}
-
-pub(crate) fn is_comment(line: &str) -> bool {
-    ["//", "# ", "* ", "/*"].iter().any(|start| line.trim_start().starts_with(start))
 }
 
 /// Returns the name of a file without its extensions.

@@ -36,7 +36,6 @@ use aeterna_node_api::search::{
 };
 use aeterna_query::{AlertCode, GLOBAL_SET, Qualifier, Query, all_of};
 
-pub(crate) use self::evidence::is_comment;
 use self::side::Side;
 use crate::related::{TIME_LIMIT, alert, failure, incomplete};
 use crate::state::ServerState;

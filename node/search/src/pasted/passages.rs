@@ -4,10 +4,9 @@ use std::ops::Range;
 
 use aeterna_index::search::whole_passages;
 use aeterna_node_api::search::{SearchResult, Symbol};
-use aeterna_node_scoring::{Bm25, Counts};
+use aeterna_node_scoring::{Bm25, Counts, comments};
 use aeterna_query::SymbolKind;
 
-use super::evidence::is_comment;
 use super::terms::{Occurrence, Terms};
 use crate::frames::source::Source;
 
@@ -80,27 +79,6 @@ pub(super) fn cut<'a>(
     passages
 }
 
-/// Returns whether each line is a comment, or a part of a block comment or a docstring.
-fn comments<'t>(lines: impl Iterator<Item = &'t str>) -> Vec<bool> {
-    const QUOTES: &str = "\"\"\"";
-    // The mark that ends the open block, and whether that block is a comment.
-    let mut open: Option<(&str, bool)> = None;
-    let flags = lines.map(str::trim).map(|line| {
-        if let Some((end, is_comment)) = open {
-            open = open.filter(|_| !line.contains(end));
-            return is_comment;
-        }
-        // `/*)` is a pattern of a shell.
-        if line.starts_with("/*") && !line.contains("*/") && !line.starts_with("/*)") {
-            open = Some(("*/", true));
-        } else if line.matches(QUOTES).count() == 1 {
-            open = Some((QUOTES, line.starts_with(QUOTES)));
-        }
-        is_comment(line) || line.starts_with(QUOTES)
-    });
-    flags.collect()
-}
-
 impl Passage<'_> {
     fn count(&mut self, terms: &mut Terms) {
         let mut find = |text: &str| Vec::from_iter(terms.find(text).iter().map(|one| one.term));
@@ -171,22 +149,5 @@ impl Passage<'_> {
             }
         }
         (!chunks.is_empty()).then(|| source.result(chunks))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn blocks_and_docstrings_are_comments_and_other_strings_are_not() {
-        for (text, expected) in [
-            ("/**\n Adds.\n */\nadd();", [true, true, true, false]),
-            ("def add():\n  \"\"\"Adds\n  all.\"\"\"\n  pass", [false, true, true, false]),
-            ("query = \"\"\"\nselect\n\"\"\"\nrun()", [false; 4]),
-            ("/* Adds. */\nadd();\n// Ends.\nend();", [true, false, true, false]),
-        ] {
-            assert_eq!(comments(text.lines()), expected, "{text}");
-        }
     }
 }

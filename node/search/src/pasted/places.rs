@@ -5,12 +5,13 @@ use aeterna_node_api::frames::{FRAME_MOVED, FRAMES_LEFT_OUT};
 use aeterna_node_api::pasted::{Author, Certainty, Outline, PastedKind, is_exception};
 use aeterna_node_api::search::{Count, Relation, SearchNotice, SearchResult};
 use aeterna_node_request::search::Flag;
+use aeterna_node_scoring::is_comment;
 use aeterna_query::Qualifier;
 
 use super::candidates::Line;
 use super::code::marked_line;
 use super::evidence::{
-    Context, WEIGHTS, first_line, is_comment, is_quoting, is_same_file, is_translation, stem,
+    Context, WEIGHTS, first_line, is_quoting, is_same_file, is_translation, stem,
 };
 use super::side::{Content, Side};
 use super::{Found, code, lines, report};
