@@ -9,12 +9,14 @@ use serde_json::Value;
 use super::{PATIENT_PEERS, SOON, found, repositories};
 use crate::harness::{Cluster, Database, Git, Request, S3, server};
 
-const SETTINGS: [&str; 5] = [
+const SETTINGS: [&str; 6] = [
     SOON,
     PATIENT_PEERS,
     "cluster.shards=3",
     "cluster.replicas=2",
     "operations.listen=127.0.0.1:0",
+    // Without the database, a hand-over lasts until this timeout.
+    "http.shutdown_timeout_seconds=3",
 ];
 
 /// Writes or updates a Secret's volume as the kubelet does: the files are links, and one link is swapped.
