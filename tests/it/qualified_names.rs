@@ -1,9 +1,11 @@
-//! Tests that a qualified name leads to its definition, and that its matches stay the same.
+//! Tests that a name leads to the same definition in every interface, and that its matches stay the same.
 
 use serde_json::{Value, json};
 
-use crate::harness::{Git, Server, ServerOptions};
+use crate::harness::{Git, Server, ServerOptions, escape};
 use crate::mcp::Agent;
+use crate::questions::on_terminal;
+use crate::web::page;
 
 const FILES: [(&str, &[u8]); 11] = [
 ("src/time/mod.rs", b"mod sleep;\n"),
@@ -70,4 +72,91 @@ fn a_qualified_name_leads_to_its_definition() {
     let text = agent.call("search", &json!({"query": "Basket.checkout"})).unwrap();
     let (_, after) = text.split_once("cart.py (related: definition)").expect(&text);
     assert!(after.contains("NEWS.md"), "{text}");
+}
+
+const LEDGER: [(&str, &[u8]); 8] = [
+    ("ledger/__init__.py", b"from .api import post\n"),
+    ("ledger/api.py", b"def post(entry):\n    return entry\n"),
+    ("mail/box.py", b"class Box:\n    def post(self): pass\n"),
+    ("bills.py", b"def settle(bill): pass\nclass Bill:\n    def pay(self, a, b): pass\ndef pay(): pass\n"),
+    ("till.py", b"import ledger\nfrom bills import Bill, settle\nledger.post(1)\nsettle(2)\nBill().pay(3, 4)\n"),
+    ("meter/tally.go", b"package meter\nfunc NewTally() {}\nfunc reset() { NewTally() }\n"),
+    ("vendor/meter/tally.go", b"package meter\nfunc NewTally() {}\n"),
+    ("page.js", b"function on$click() {}\non$click();\n"),
+];
+
+#[test]
+fn a_name_means_the_same_in_every_interface() {
+    let git = Git::with_files("shop", &LEDGER);
+    let server = Server::start();
+    server.add_whole(&git.url());
+    let agent = Agent::over_http(&server, None);
+    for (name, is_qualified, (path, line), (user, used)) in [
+        ("ledger.post", true, ("ledger/api.py", 1), ("till.py", 3)),
+        ("ledger.post()", true, ("ledger/api.py", 1), ("till.py", 3)),
+        ("Bill.pay", true, ("bills.py", 3), ("till.py", 5)),
+        ("Bill#pay(a, b)", true, ("bills.py", 3), ("till.py", 5)),
+        ("meter.NewTally", true, ("meter/tally.go", 2), ("meter/tally.go", 3)),
+        ("NewTally", false, ("meter/tally.go", 2), ("meter/tally.go", 3)),
+        ("settle()", false, ("bills.py", 1), ("till.py", 4)),
+        ("self.settle", false, ("bills.py", 1), ("till.py", 4)),
+        ("on$click", false, ("page.js", 1), ("page.js", 2)),
+    ] {
+        // The definition of a bare name is among the matches.
+        if is_qualified {
+            let related = &server.search(name, "").json()["related"];
+            let start = &related[0]["chunks"][0]["ranges"][0]["start"];
+            let found = (&related[0]["path"], &start["line"], &related[1]);
+            assert_eq!(found, (&json!(path), &json!(line), &Value::Null), "{name}");
+        }
+
+        let defined = server.cli(&["definitions", name]).stdout;
+        let own = Vec::from_iter(defined.lines().filter(|row| !row.contains(":vendor/")));
+        let place = format!("owner/shop:{path}:{line}:");
+        assert!(own.len() == 1 && defined.starts_with(&place), "{name}: {defined}");
+        let uses = server.cli(&["references", name]);
+        assert!(uses.stdout.contains(&format!(":{user}:{used}:")), "{name}: {uses:?}");
+
+        let told = |tool: &str| agent.call(tool, &json!({"name": name})).unwrap();
+        let (defined, uses) = (told("definitions"), told("references"));
+        let first = defined.lines().skip(1).find(|row| !row.starts_with("in ")).unwrap_or("");
+        assert!(defined.starts_with(&format!("owner/shop:{path}\n")), "{name}: {defined}");
+        assert!(first.starts_with(&format!("{line}:")), "{name}: {defined}");
+        assert!(!defined.contains("Note:"), "{name}: {defined}");
+        assert!(uses.contains(user) && uses.contains(&format!("\n{used}:")), "{name}: {uses}");
+
+        let target = format!("/r/owner/shop/-/name/{user}?part=card&q={}", escape(name));
+        let card = page(server.address, &target).text();
+        assert!(card.contains(&format!("/file/{path}#L{line}\"")), "{name}: {card}");
+        assert_eq!(card.matches("#L").count(), 1, "{name}: {card}");
+    }
+}
+
+#[test]
+fn words_that_name_a_definition_are_no_phrase() {
+    let files: [(&str, &[u8]); 3] = [
+        ("batch.rs", b"struct WriteBatch;\n"),
+        ("NEWS.md", b"A write batch has a size limit.\n"),
+        ("limits.md", b"The limit is on the size.\n"),
+    ];
+    let git = Git::with_files("shop", &files);
+    let server = Server::start();
+    server.add_whole(&git.url());
+    let agent = Agent::over_http(&server, None);
+    for (words, apart, is_shown) in
+        [("write batch", "batch.rs", true), ("size limit", "limits.md", false)]
+    {
+        let found = [
+            agent.call("search", &json!({"query": words})).unwrap(),
+            on_terminal(&server, words).stdout,
+            page(server.address, &format!("/search?part=results&q={}", escape(words))).text(),
+        ];
+        for text in found {
+            assert!(
+                text.contains("NEWS.md") && text.contains(apart) == is_shown,
+                "{words}: {text}"
+            );
+        }
+        assert!(server.cli(&["search", words]).stdout.contains(apart), "{words}");
+    }
 }

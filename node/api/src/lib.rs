@@ -40,6 +40,8 @@ pub mod copies;
 pub mod counts;
 pub mod credentials;
 mod decoded;
+#[doc(hidden)]
+pub mod definitions;
 pub mod dependencies;
 pub mod facets;
 pub mod frames;
@@ -50,6 +52,8 @@ pub mod indexing;
 pub mod limits;
 pub mod lines;
 pub mod links;
+#[doc(hidden)]
+pub mod names;
 pub mod navigation;
 #[doc(hidden)]
 pub mod order;
@@ -58,8 +62,6 @@ pub mod pasted;
 pub mod problem;
 #[doc(hidden)]
 pub mod pull_request_file;
-#[doc(hidden)]
-pub mod qualified;
 pub mod query;
 pub mod question;
 #[doc(hidden)]

@@ -16,6 +16,21 @@ pub fn phrase_of_words(typed: &Query) -> Option<(Query, Query)> {
     Some((typed.for_text(&phrase), typed.for_text(&apart)))
 }
 
+/// Returns [`phrase_of_words`] if people and agents get only the phrase: some file has it, and the words do not name a
+/// definition, as `write batch` names `WriteBatch`. The results of the phrase would lack that definition.
+pub async fn shown_phrase<E, F: Future<Output = Result<bool, E>>>(
+    typed: &Query,
+    has_results: impl Fn(Query) -> F,
+) -> Result<Option<(Query, Query)>, E> {
+    let Some(both) = phrase_of_words(typed) else { return Ok(None) };
+    if !has_results(both.0.clone()).await? {
+        return Ok(None);
+    }
+    let Some(name) = typed.as_joined_name() else { return Ok(Some(both)) };
+    // Not every query is valid with `sym:`.
+    Ok((!has_results(name).await.unwrap_or(false)).then_some(both))
+}
+
 /// Returns the phrase or the correction that a search shows in place of a query. `sample` fetches a first result; its
 /// errors are left to the caller's own request.
 pub async fn instead_of<E, F: Future<Output = Result<SearchAnswer, E>>>(
@@ -24,9 +39,11 @@ pub async fn instead_of<E, F: Future<Output = Result<SearchAnswer, E>>>(
     sample: impl Fn(Query) -> F,
 ) -> Option<Query> {
     let typed = typed.without_option(Qualifier::Count);
-    if let Some((phrase, _)) = phrase_of_words(&typed).filter(|_| prefers_phrase)
-        && !sample(phrase.clone()).await.ok()?.results.is_empty()
-    {
+    let has_results = |query| {
+        let found = sample(query);
+        async { Ok::<_, E>(!found.await?.results.is_empty()) }
+    };
+    if prefers_phrase && let Some((phrase, _)) = shown_phrase(&typed, has_results).await.ok()? {
         return Some(phrase);
     }
     typed.interpretations().queries.first()?;

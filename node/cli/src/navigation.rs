@@ -24,7 +24,8 @@ pub async fn run(lookup: Lookup, args: &PositionArgs) -> Result<Exit, CommandErr
     let files =
         args.files.unwrap_or(if io::stdout().is_terminal() { DEFAULT_FILES } else { u32::MAX });
     let defining_files = if lookup == Lookup::Definitions { files } else { DEFAULT_FILES };
-    let (position, gaps) = match definitions(&client, args, defining_files).await? {
+    let (position, gaps) = match definitions(&client, args, lookup, defining_files as usize).await?
+    {
         None => (args.position.clone(), Vec::new()),
         Some(found) if lookup == Lookup::Definitions || found.results.is_empty() => {
             return print(&found, args);

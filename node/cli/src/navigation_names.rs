@@ -1,16 +1,15 @@
 //! Finds the definitions of a name that was given without a position.
 
 use aeterna_index::search::new_query;
-use aeterna_index::symbols::package::components;
+use aeterna_node_api::definitions::{Candidates, Definitions};
+use aeterna_node_api::names::Name;
 use aeterna_node_api::navigation::{
-    Confidence, Navigation, Place, PositionParameters, add_gap, gaps_of,
+    Confidence, Lookup, Navigation, Place, PositionParameters, add_gap, gaps_of,
 };
-use aeterna_node_api::qualified::QualifiedName;
 use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::search::{SearchAnswer, SearchParameters, SearchResult, Skipped};
-use aeterna_query::regex::escaped;
-use aeterna_query::{Qualifier, Query};
+use aeterna_query::{Qualifier, Query, all_of};
 use reqwest::Method;
 
 use super::client::Client;
@@ -23,10 +22,12 @@ const MAX_CHOICES: usize = 20;
 const MAX_PAGES: usize = 100;
 
 /// Returns the definitions in at most `files` files, the best first, or `None` if the arguments have a position.
+/// Other lookups start from one definition, so they get only the preferred ones.
 pub async fn definitions(
     client: &Client,
     args: &PositionArgs,
-    files: u32,
+    lookup: Lookup,
+    files: usize,
 ) -> Result<Option<Navigation>, CommandError> {
     let Some(typed) = args.position.name.as_deref().filter(|_| args.position.path.is_empty())
     else {
@@ -35,72 +36,68 @@ pub async fn definitions(
             None => Ok(None),
         };
     };
-    let qualified = QualifiedName::in_query(&new_query(typed));
-    let name = qualified.as_ref().map_or(typed, |qualified| qualified.name.as_str());
-    let symbol = match &qualified {
-        Some(qualified) => {
-            Qualifier::Symbol.unquoted(&format!("{}.{name}", qualified.outer.join(".")))
-        }
-        None => Qualifier::Symbol.matching(&format!("^{}$", escaped(name))),
-    };
-    let mut query = new_query(symbol)
-        .with_filter(&Qualifier::Revision.with(args.rev.as_deref().unwrap_or("HEAD")))
-        .with_option(Qualifier::Case, "yes");
+    let mut filter = Qualifier::Revision.with(args.rev.as_deref().unwrap_or("HEAD"));
     if let Some(repo) = &args.repo {
         let found: Repository =
             client.json(client.request(Method::GET, &["api", "v1", "repos", repo])).await?;
-        query = query.with_filter(&Qualifier::Repository.with(&found.name));
+        filter = all_of([filter, Qualifier::Repository.with(&found.name)]);
     }
-    let found = search(client, &query, name, files).await?;
-    if found.results.is_empty() {
-        let command = if qualified.is_some() { "definitions" } else { "search" };
-        let advice = format!("{} {command} {}", program(), shell_quoted(name));
+    let run = |term: String| search(client, new_query(term).with_filter(&filter), files);
+    let Definitions { name, files: mut found, preferred, gaps: mut skipped, .. } =
+        Definitions::of(Name::read(typed), run).await?;
+    if lookup != Lookup::Definitions {
+        found.truncate(preferred);
+    }
+    if found.len() > files {
+        found.truncate(files);
+        add_gap(&mut skipped, limit_reached());
+    }
+    if found.is_empty() {
+        let command = if name.outer.is_empty() { "search" } else { "definitions" };
+        let advice = format!("{} {command} {}", program(), shell_quoted(&name.name));
         eprintln!("no definition of `{typed}` was found; try `{advice}`");
     }
-    Ok(Some(found))
+    let (results, complete) = (found.iter().flat_map(places).collect(), skipped.is_empty());
+    let name = Some(name.name);
+    Ok(Some(Navigation { name, results, complete, skipped, ..Navigation::default() }))
 }
 
-async fn search(
-    client: &Client,
-    query: &Query,
-    name: &str,
-    mut files: u32,
-) -> Result<Navigation, CommandError> {
+/// Fetches pages until they have more than `files` files.
+async fn search(client: &Client, query: Query, files: usize) -> Result<Candidates, CommandError> {
     let mut parameters = SearchParameters {
         q: query.to_string(),
         context: Some(0),
         mode: Some(SearchMode::Exact),
         ..SearchParameters::default()
     };
-    let mut found = Navigation { name: Some(name.to_owned()), ..Navigation::default() };
-    'pages: for _ in 0..MAX_PAGES {
+    let (mut found, mut gaps) = (Vec::new(), Vec::new());
+    for _ in 0..MAX_PAGES {
         let request = client.request(Method::POST, &["api", "v1", "search"]).json(&parameters);
         let answer: SearchAnswer = client.json(request).await?;
-        gaps_of(&answer).for_each(|gap| add_gap(&mut found.skipped, gap));
-        for places in answer.results.iter().map(|result| places(result, name)) {
-            let Some(left) = files.checked_sub(u32::from(!places.is_empty())) else { break 'pages };
-            files = left;
-            found.results.extend(places);
-        }
+        gaps_of(&answer).for_each(|gap| add_gap(&mut gaps, gap));
+        found.extend(answer.results);
         parameters.cursor = answer.next_cursor;
-        if parameters.cursor.is_none() {
-            return Ok(Navigation { complete: found.skipped.is_empty(), ..found });
+        if parameters.cursor.is_none() || found.len() > files {
+            break;
         }
     }
-    found.skipped.push(Skipped {
+    gaps.extend(parameters.cursor.map(|_| limit_reached()));
+    Ok((found, gaps))
+}
+
+fn limit_reached() -> Skipped {
+    Skipped {
         reason: "limitReached".to_owned(),
         message: "more files define this name; add its type or `--repo`".to_owned(),
         items: Vec::new(),
         repositories: None,
-    });
-    Ok(found)
+    }
 }
 
-/// Returns the definitions in a file. The `impl` blocks and constructors of a type are not counted beside it.
-fn places(result: &SearchResult, name: &str) -> Vec<Place> {
+fn places(result: &SearchResult) -> Vec<Place> {
     let mut places = Vec::new();
     for chunk in &result.chunks {
-        for symbol in chunk.symbols.iter().filter(|one| one.name == name && one.kind != "impl") {
+        for symbol in &chunk.symbols {
             let line = symbol.range.start.line;
             let text = chunk.content.lines().nth(line.saturating_sub(chunk.start.line) as usize);
             places.push(Place {
@@ -121,12 +118,6 @@ fn places(result: &SearchResult, name: &str) -> Vec<Place> {
                 after: Vec::new(),
             });
         }
-    }
-    let is_constructor = |place: &Place| {
-        place.container.as_deref().and_then(|path| components(path).pop()).as_deref() == Some(name)
-    };
-    if !places.iter().all(is_constructor) {
-        places.retain(|place| !is_constructor(place));
     }
     places
 }

@@ -13,11 +13,11 @@ use aeterna_index::search::{GapReason, Intent, reads_as_sentence};
 use aeterna_node_api::copies::FOLD_COPIES;
 use aeterna_node_api::json as api_json;
 use aeterna_node_api::lines::{FILE_ORDER, LINES_TYPE};
+use aeterna_node_api::names::{Name, take_definitions};
 use aeterna_node_api::order::{Order as TimeOrder, OrderedSearch};
 use aeterna_node_api::pasted::may_be_pasted;
-use aeterna_node_api::qualified::{QualifiedName, take_definitions};
 use aeterna_node_api::question::{SearchMode, remove_repeated};
-use aeterna_node_api::reading::{SENTENCE_RANGES, phrase_of_words};
+use aeterna_node_api::reading::{SENTENCE_RANGES, shown_phrase};
 use aeterna_node_api::report::{Completeness, Report, total};
 use aeterna_node_api::search::{
     Corrected, Count, MAX_LINE_BYTES, MAX_RANGES_PER_FILE, SearchAnswer, SearchParameters, Skipped,
@@ -188,7 +188,7 @@ impl Search<'_> {
         let wants_related = self.shows_related() || self.args.json && !self.args.exact;
         if !wants_related && (Intent::from(query) == Intent::Either || may_be_pasted(query)) {
             body.mode = Some(SearchMode::Exact);
-        } else if QualifiedName::in_query(query).is_some() {
+        } else if Name::in_query(query).is_some() {
             body.mode = Some(if wants_related { SearchMode::Auto } else { SearchMode::Exact });
         }
         let takes_lines = self.takes_lines(&body) && !query.searches_dependencies();
@@ -271,10 +271,8 @@ impl Search<'_> {
         {
             return Ok(exit);
         }
-        let phrase = match is_for_people.then(|| phrase_of_words(typed)).flatten() {
-            Some(both) if reading::files(client, &both.0).await?.value > 0 => Some(both),
-            _ => None,
-        };
+        let has_files = |query| reading::has_files(client, query);
+        let phrase = if is_for_people { shown_phrase(typed, has_files).await? } else { None };
         let is_sentence = wants_related && phrase.is_none() && reads_as_sentence(typed);
         if is_sentence && let Some(exit) = self.typed_question(typed).await? {
             return Ok(exit);

@@ -3,18 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use aeterna_index::languages::{is_build_output, is_vendored};
 use aeterna_index::symbols::SymbolKind;
+use aeterna_node_api::definitions::{Definitions, all_symbols};
+use aeterna_node_api::names::Name;
 use aeterna_node_api::search::{SearchResult, Symbol};
-use aeterna_query::regex::escaped;
-use aeterna_query::{Qualifier, Query, any_of};
+use aeterna_query::any_of;
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Failure};
 use super::correct::{first_page, note_alerts};
 use super::cursor::Cursor;
 use super::listing::{Listing, View, write};
-use super::query::{filtered, split_name, symbol, tool_query};
+use super::query::{filtered, refuse_count, symbol, tool_query};
 use super::results::{Content, Page, Results};
 use super::rows::{self, indentation, one_line, pieces};
 use super::source::{Definition, Source, is_named_after};
@@ -25,44 +25,25 @@ const MAX_WHOLE: usize = 4;
 /// A type or module with more lines is shown as a list of its members.
 const MAX_TYPE_LINES: u32 = 60;
 /// A docstring is cut after its first paragraph if more than this many lines follow.
-const MAX_DOCSTRING_REST: u32 = 8;
+const MAX_DOCSTRING_REST: u32 = 3;
 const DOCSTRING_QUOTES: &str = "\"\"\"";
 
+/// The definitions of several names. Without names, all definitions are selected.
 #[derive(Debug, Default)]
-pub struct Names {
-    /// The names without qualifiers; `None` selects all definitions.
-    wanted: Option<Vec<String>>,
-    /// The containers and names of the definitions outside of vendored and built files.
-    originals: BTreeSet<(Option<String>, String)>,
-}
+pub struct Names(Vec<Definitions>);
 
 impl Names {
-    pub fn exactly(names: Vec<String>) -> Self {
-        Self { wanted: Some(names), ..Self::default() }
-    }
-
-    fn remember_originals(&mut self, page: &Page) {
-        let own = page.found.results.iter().filter(|one| !is_derived(one));
-        let symbols = own.flat_map(|one| self.symbols(one));
-        self.originals = symbols.map(|one| (one.container.clone(), one.name.clone())).collect();
-    }
-
-    /// Whether a file is vendored or built, and each of its selected definitions is also found in a file that is not.
     pub fn is_copy(&self, result: &SearchResult) -> bool {
-        let has_original =
-            |one: &Symbol| self.originals.contains(&(one.container.clone(), one.name.clone()));
-        is_derived(result) && self.symbols(result).all(has_original)
-    }
-
-    fn selects(&self, symbol: &Symbol) -> bool {
-        let Some(wanted) = &self.wanted else { return true };
-        // `Impl` symbols (a method's receiver, or the type of an `impl` block) use a type without defining it.
-        symbol.kind != SymbolKind::Impl.as_str() && wanted.iter().any(|name| is_named(symbol, name))
+        self.0.iter().all(|one| one.are_copies(result, one.symbols(result)))
     }
 
     pub fn symbols<'a>(&'a self, result: &'a SearchResult) -> impl Iterator<Item = &'a Symbol> {
-        let all = result.chunks.iter().flat_map(|chunk| &chunk.symbols);
-        all.filter(|symbol| self.selects(symbol))
+        let selected = Vec::from_iter(self.0.iter().flat_map(|one| one.symbols(result)));
+        let is_selected = move |symbol: &&Symbol| {
+            self.0.is_empty()
+                || selected.iter().any(|one| one.range.start.offset == symbol.range.start.offset)
+        };
+        all_symbols(result).filter(is_selected)
     }
 
     fn all<'a>(&'a self, page: &'a Page) -> impl Iterator<Item = &'a Symbol> {
@@ -84,14 +65,19 @@ impl Names {
     }
 }
 
-fn is_derived(file: &SearchResult) -> bool {
-    is_vendored(file.path.as_bytes()) || is_build_output(file.path.as_bytes())
-}
-
-/// Returns whether a symbol has this name. The last component suffices, as in the namespace `Acme.Net`.
-fn is_named(symbol: &Symbol, name: &str) -> bool {
-    let before = symbol.name.strip_suffix(name);
-    before.is_some_and(|before| before.is_empty() || before.ends_with(['.', ':', '\\']))
+/// Looks up a name among the first results of the searches with this filter.
+pub async fn resolve(
+    api: &impl Api,
+    name: Name,
+    filter: Option<&str>,
+) -> Result<Definitions, Failure> {
+    let search = |term: String| async move {
+        let query = filtered(&tool_query(term), filter)?;
+        refuse_count(&query)?;
+        let found = Page::first(api, &query, Content::Lines(0)).await?.found;
+        Ok::<_, Failure>((found.results, found.skipped))
+    };
+    Definitions::of(name, search).await
 }
 
 /// Returns `in Type`, unless the definition's line or its file names the type.
@@ -110,21 +96,25 @@ pub async fn definitions(
 ) -> Result<Listing, Failure> {
     let typed = split_list(text)?;
     let content = Content::Lines(context);
-    let bare: Vec<String> = typed.iter().map(|name| split_name(name).1).collect();
-    let mut names = Names::exactly(bare.clone());
-    let mut queries = vec![exact_query(&typed), exact_query(&bare)];
-    queries.dedup_by(|one, other| one.text() == other.text());
-    for query in queries {
+    let read = Vec::from_iter(typed.iter().map(|name| Name::read(name)));
+    let bare = Vec::from_iter(read.iter().map(|one| Name::bare(&one.name)));
+    let similar = tool_query(any_of(bare.iter().map(|one| symbol(&one.name))));
+    let is_qualified = read.iter().any(|one| !one.outer.is_empty());
+    for wanted in [read].into_iter().chain(is_qualified.then_some(bare)) {
+        let mut names = Names::default();
+        for name in wanted {
+            names.0.push(resolve(api, name, filter).await?);
+        }
+        let query = tool_query(any_of(names.0.iter().map(Definitions::term)));
         let page = first_page(api, &filtered(&query, filter)?, content, &mut answer).await?;
         let has_more = page.found.next_cursor.is_some();
-        names.remember_originals(&page);
         let count = names.all(&page).count();
         if count == 0 && !has_more {
             answer.note(format!("no definition is named exactly {}", typed.join(" or ")));
             continue;
         }
-        for (typed, bare) in typed.iter().zip(&bare).filter(|_| !has_more) {
-            if !names.all(&page).any(|symbol| is_named(symbol, bare)) {
+        for (typed, one) in typed.iter().zip(&names.0).filter(|_| !has_more) {
+            if page.found.results.iter().all(|file| one.symbols(file).is_empty()) {
                 answer.note(format!("no definition is named exactly {typed}"));
             }
         }
@@ -137,7 +127,6 @@ pub async fn definitions(
         };
         return show(api, page, &view, answer, from).await;
     }
-    let similar = tool_query(any_of(bare.iter().map(|name| symbol(name))));
     let page = first_page(api, &filtered(&similar, filter)?, content, &mut answer).await?;
     show(api, page, &View::Signatures(Names::default()), answer, from).await
 }
@@ -154,13 +143,13 @@ async fn show(
     write(api, results, view, answer, from).await
 }
 
-/// Splits at commas, except those between type arguments as in `Map<K, V>::get`.
+/// Splits at commas, except those between arguments as in `Map<K, V>::put(K, V)`.
 pub fn split_list(text: &str) -> Result<Vec<String>, Failure> {
     let mut depth = 0usize;
     let parts = text.split(|c| {
         match c {
-            '<' => depth += 1,
-            '>' => depth = depth.saturating_sub(1),
+            '<' | '(' => depth += 1,
+            '>' | ')' => depth = depth.saturating_sub(1),
             _ => {}
         }
         c == ',' && depth == 0
@@ -171,16 +160,6 @@ pub fn split_list(text: &str) -> Result<Vec<String>, Failure> {
         true => Ok(names),
         false => Err(Failure(format!("`name` must have 1 to {MAX_NAMES} names between commas"))),
     }
-}
-
-/// Returns a query that finds a superset of the definitions of these names. The query language matches qualified names
-/// only by substring, so [`Names`] filters the results.
-pub fn exact_query(names: &[String]) -> Query {
-    let terms = names.iter().map(|name| match split_name(name) {
-        (Some(_), _) => symbol(name),
-        (None, last) => Qualifier::Symbol.matching(&format!("^{}$", escaped(&last))),
-    });
-    tool_query(any_of(terms)).with_option(Qualifier::Case, "yes")
 }
 
 /// Returns the lines of the definitions that a search has matched by name.

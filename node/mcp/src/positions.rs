@@ -2,6 +2,7 @@
 
 use aeterna_index::languages::is_test;
 use aeterna_index::symbols::SymbolKind;
+use aeterna_node_api::names::Name;
 use aeterna_node_api::navigation::{
     Confidence, DEFAULT_FILES, Lookup, Navigation, Place, PositionParameters,
 };
@@ -11,9 +12,9 @@ use super::answer::{Answer, Group, Row};
 use super::api::{Api, Call, Failure, ask};
 use super::correct::first_page;
 use super::cursor::{Cursor, Digest, outdated};
-use super::definitions::{Names, container_heading, exact_query, split_list};
+use super::definitions::{container_heading, resolve, split_list};
 use super::locate::{guess, locate};
-use super::query::{excludes_tests, filtered, known_prefix, split_name, tool_query};
+use super::query::{excludes_tests, filtered, known_prefix, tool_query};
 use super::results::Content;
 use super::rows::{one_line, pieces};
 use super::source::Sources;
@@ -148,17 +149,22 @@ async fn of_definitions(
         let advice = "for implementations, give one name, and `revision` only with `at`";
         return Err(Failure(advice.to_owned()));
     }
-    let query = filtered(&exact_query(&[typed.to_owned()]), arguments.text("filter"))?;
-    if query.searches_pull_requests() {
+    let filter = arguments.text("filter");
+    if tool_query(filter.unwrap_or_default()).searches_pull_requests() {
         let advice = "implementations are not found in pull requests; leave out `then`, or `pr:` in `filter`";
         return Err(Failure(advice.to_owned()));
     }
+    let found = resolve(api, Name::read(typed), filter).await?;
+    let query = filtered(&tool_query(found.term()), filter)?;
     let page = first_page(api, &query, Content::Lines(0), answer).await?;
     page.found.skipped.iter().for_each(|gap| answer.gap(gap.sentence()));
-    let names = Names::exactly(vec![split_name(typed).1]);
-    let all = page.found.results.iter();
-    let mut all =
-        Vec::from_iter(all.flat_map(|file| names.symbols(file).map(move |one| (file, one))));
+    let mut all = Vec::new();
+    for file in &page.found.results {
+        let symbols = found.symbols(file);
+        if !found.are_copies(file, symbols.iter().copied()) {
+            all.extend(symbols.into_iter().map(|one| (file, one)));
+        }
+    }
     // Constructors are named like their type.
     all.retain(|(_, symbol)| symbol.kind != SymbolKind::Constructor.as_str());
     if all.iter().any(|one| SymbolKind::from_name(&one.1.kind).is_some_and(SymbolKind::is_type)) {
@@ -193,7 +199,7 @@ async fn positions(
         Some(at) => vec![of_line(api, arguments, at.trim(), answer).await?],
         None => of_definitions(api, arguments, answer).await?,
     };
-    let (_, name) = split_name(arguments.text("name").unwrap_or_default().trim());
+    let name = Name::read(arguments.text("name").unwrap_or_default()).name;
     let positions = lines.into_iter().map(|line| PositionParameters {
         name: Some(name.clone()),
         context: Some(arguments.context() as u32),

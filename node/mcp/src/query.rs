@@ -1,7 +1,7 @@
 //! Builds and inspects the queries that the tools send.
 
 use aeterna_query::regex::escaped;
-use aeterna_query::tree::{Filter, Matcher, Node, ResultType, Scope};
+use aeterna_query::tree::{Filter, Node, ResultType, Select};
 use aeterna_query::{About, AnyLanguage, ConditionOn, Qualifier, Query, simplify};
 
 use super::api::Failure;
@@ -37,6 +37,12 @@ pub fn excludes_tests(query: &Query) -> bool {
 
 pub fn selects(query: &Query) -> bool {
     query.options().is_some_and(|options| options.select.is_some())
+}
+
+pub fn selects_files(query: &Query) -> bool {
+    query.about() == About::Code
+        && !query.searches_dependencies()
+        && query.options().is_some_and(|options| options.select == Some(Select::File))
 }
 
 /// Refuses `count:`, because it could put all results on a single page.
@@ -91,21 +97,6 @@ pub fn symbol(name: &str) -> String {
     }
 }
 
-/// Splits `module::Type::method` into `Type` and `method`, as the parser of queries does.
-pub fn split_name(name: &str) -> (Option<String>, String) {
-    if let Some(Node::Pattern(pattern)) = simplified(&tool_query(symbol(name)))
-        && let (Scope::Symbol { container }, Matcher::Literal(last)) =
-            (pattern.scope, pattern.matcher)
-    {
-        let container = container.unwrap_or_default();
-        // Type arguments are not part of a name.
-        let container = container.split('<').next().unwrap_or_default();
-        let qualifier = container.rsplit(|c| !is_word_character(c)).find(|part| !part.is_empty());
-        return (qualifier.map(str::to_owned), last);
-    }
-    (None, name.to_owned())
-}
-
 /// Returns the regular expression for a text as a whole word.
 pub fn word(text: &str) -> String {
     let boundary = |c: Option<char>| if c.is_some_and(is_word_character) { r"\b" } else { "" };
@@ -144,15 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_is_split_at_its_last_qualifier() {
-        for (name, qualifier, last) in [
-            ("method", None, "method"),
-            ("a::Type::method", Some("Type"), "method"),
-            ("a.$b", Some("a"), "$b"),
-            ("operator->", None, "operator->"),
-        ] {
-            assert_eq!(split_name(name), (qualifier.map(str::to_owned), last.to_owned()));
-        }
+    fn a_word_has_boundaries_only_at_letters() {
         assert_eq!(word("$b"), r"\$b\b");
         assert_eq!(word("::"), "::");
     }

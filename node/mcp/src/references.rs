@@ -5,18 +5,20 @@
 
 use aeterna_index::search::GapReason;
 use aeterna_index::symbols::SymbolKind;
+use aeterna_node_api::definitions::{all_symbols, owner};
+use aeterna_node_api::names::Name;
 use aeterna_node_api::report::total;
-use aeterna_node_api::search::{Chunk, Range, SearchResult, Skipped};
+use aeterna_node_api::search::{Chunk, Range, SearchResult, Skipped, Symbol};
 use aeterna_query::{Qualifier, Query, any_of};
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Failure};
 use super::correct::{first_page, note_alerts};
 use super::cursor::Cursor;
-use super::definitions::{Names, exact_query};
+use super::definitions::resolve;
 use super::listing::{View, write};
-use super::query::{filtered, is_word_character, split_name, tool_query, word};
-use super::results::{Content, Page, Results, sample};
+use super::query::{filtered, is_word_character, tool_query, word};
+use super::results::{Content, Results, sample};
 use super::rows;
 
 /// Operators between a qualifier and a name.
@@ -57,8 +59,8 @@ pub async fn find(
     (typed, filter, context): (&str, Option<&str>, u64),
     answer: &mut Answer,
 ) -> Result<(Results, Uses), Failure> {
-    let typed = typed.trim();
-    let (qualifier, name) = split_name(typed);
+    let read = Name::read(typed);
+    let (qualifier, name) = (read.outer.last().cloned(), read.name.clone());
     let any_use = tool_query(Qualifier::Content.matching(&word(&name)));
     let mut query = any_use.with_option(Qualifier::Case, "yes");
     if let Some(qualifier) = &qualifier {
@@ -74,7 +76,7 @@ pub async fn find(
     }
     note_alerts(api, &page, answer).await?;
     let qualifier = match qualifier {
-        Some(qualifier) => Some(classify(api, (typed, &name), qualifier, &page.query).await?),
+        Some(qualifier) => Some(classify(api, read, qualifier, &page.query).await?),
         None => None,
     };
     // The first group is the mention, also if the query was corrected.
@@ -96,8 +98,8 @@ pub async fn find(
 /// local server does not wait for them.
 async fn unread_symbols(api: &impl Api, name: &str, filter: Option<&str>) -> Vec<Skipped> {
     // The search for uses, which follows, reports errors.
-    let Ok(query) = filtered(&exact_query(&[name.to_owned()]), filter) else { return Vec::new() };
-    let mut gaps = sample(api, &query, 1).await.map(|found| found.skipped).unwrap_or_default();
+    let found = resolve(api, Name::bare(name), filter).await;
+    let mut gaps = found.map(|found| found.gaps).unwrap_or_default();
     gaps.retain(|gap| gap.reason == GapReason::IndexStale.as_str());
     gaps
 }
@@ -106,32 +108,21 @@ async fn unread_symbols(api: &impl Api, name: &str, filter: Option<&str>) -> Vec
 /// assumed to be a package, for example from the standard library.
 async fn classify(
     api: &impl Api,
-    (typed, name): (&str, &str),
+    name: Name,
     qualifier: String,
     query: &Query,
 ) -> Result<Owner, Failure> {
-    let query = exact_query(&[typed.to_owned()]).with_filter(&query.required_repository_filters());
-    let page = Page::first(api, &query, Content::Lines(0)).await?;
-    let names = Names::exactly(vec![name.to_owned()]);
-    let mut files = Vec::new();
-    for result in &page.found.results {
-        for symbol in names.symbols(result) {
-            let is_member = matches!(
-                SymbolKind::from_name(&symbol.kind),
-                Some(
-                    SymbolKind::Method
-                        | SymbolKind::Field
-                        | SymbolKind::Property
-                        | SymbolKind::Event
-                )
-            );
-            if is_member {
-                return Ok(Owner::Type(qualifier));
-            }
-            files.push((result.repository.clone(), result.path.clone()));
-        }
+    let found = resolve(api, name, Some(&query.required_repository_filters())).await?;
+    let is_member = |symbol: &Symbol| {
+        use SymbolKind::{Event, Field, Method, Property};
+        matches!(SymbolKind::from_name(&symbol.kind), Some(Method | Field | Property | Event))
+            && owner(symbol).is_some_and(|owner| owner.eq_ignore_ascii_case(&qualifier))
+    };
+    if found.files.iter().flat_map(all_symbols).any(is_member) {
+        return Ok(Owner::Type(qualifier));
     }
-    Ok(Owner::Package(qualifier, files))
+    let files = found.files.into_iter().map(|file| (file.repository, file.path));
+    Ok(Owner::Package(qualifier, files.collect()))
 }
 
 impl Uses {

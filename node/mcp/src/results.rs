@@ -3,10 +3,10 @@
 use std::collections::{HashSet, VecDeque};
 
 use aeterna_index::search::{Intent, reads_as_sentence};
+use aeterna_node_api::names::{Name, take_definitions};
 use aeterna_node_api::order::{Order, OrderedSearch};
 use aeterna_node_api::origin::{FoundResult, Origin};
 use aeterna_node_api::pasted::{PastedKind, may_be_pasted};
-use aeterna_node_api::qualified::{QualifiedName, take_definitions};
 use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::reading::SENTENCE_RANGES;
 use aeterna_node_api::search::{Count, Relation, ResultType, SearchAnswer, SearchParameters};
@@ -102,8 +102,7 @@ async fn search(
     content: Content,
     mut parameters: SearchParameters,
 ) -> Result<(SearchAnswer, Vec<Origin>), Failure> {
-    let may_have_related =
-        Intent::from(query) == Intent::Either || QualifiedName::in_query(query).is_some();
+    let may_have_related = Intent::from(query) == Intent::Either || Name::in_query(query).is_some();
     if parameters.mode.is_some() || !may_have_related {
         return ask(api, query, content, parameters).await;
     }
@@ -282,7 +281,7 @@ impl Results {
 
     /// Puts the definition first if the query is a qualified name.
     pub async fn prepend_definition(&mut self, api: &impl Api, query: &Query, answer: &mut Answer) {
-        if QualifiedName::in_query(query).is_none() {
+        if Name::in_query(query).is_none() {
             return;
         }
         let (mode, page_size) = (Some(SearchMode::Auto), Some(1));

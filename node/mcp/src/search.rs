@@ -1,7 +1,7 @@
 //! The tool `search`, which runs a query exactly, as a phrase, as pasted text or as a question.
 
 use aeterna_index::search::{Intent, reads_as_sentence};
-use aeterna_node_api::reading::phrase_of_words;
+use aeterna_node_api::reading::shown_phrase;
 use aeterna_node_api::report::total;
 use aeterna_node_api::search::{Count, Relation, SearchResult};
 use aeterna_query::Query;
@@ -60,9 +60,7 @@ async fn as_question(
         Intent::Either if reads_as_sentence(query) => {}
         Intent::Either | Intent::Exact => return Ok(None),
     }
-    if let Some((phrase, _)) = phrase_of_words(query)
-        && !sample(api, &phrase, 1).await?.results.is_empty()
-    {
+    if phrase_of(api, query).await?.is_some() {
         return Ok(None);
     }
     // Errors are ignored here; the exact search that follows reports them.
@@ -80,7 +78,10 @@ async fn matches(
 ) -> Result<Results, Failure> {
     let page = first_page(api, query, content, answer).await?;
     note_alerts(api, &page, answer).await?;
-    if let Some(phrase) = as_phrase(api, &page).await? {
+    if !page.is_empty()
+        && let Some(phrase) = phrase_of(api, &page.query).await?
+    {
+        let phrase = Page::first(api, &phrase, content).await?;
         let counts = (page.found.stats.document_count, phrase.found.stats.document_count);
         words_apart(counts).into_iter().for_each(|note| answer.note(note));
         return Results::new(api, phrase, answer).await;
@@ -127,13 +128,11 @@ pub async fn list(
     Ok(write(api, results, &view, answer, from).await?.text())
 }
 
-/// Searches the words of a query as one phrase. Returns `None` for a single word, or if no file contains the phrase.
-async fn as_phrase(api: &impl Api, page: &Page) -> Result<Option<Page>, Failure> {
-    let Some((phrase, _)) = phrase_of_words(&page.query).filter(|_| !page.is_empty()) else {
-        return Ok(None);
+async fn phrase_of(api: &impl Api, query: &Query) -> Result<Option<Query>, Failure> {
+    let has_results = |query: Query| async move {
+        sample(api, &query, 1).await.map(|found| !found.results.is_empty())
     };
-    let phrase = Page::first(api, &phrase, page.content).await?;
-    Ok((!phrase.is_empty()).then_some(phrase))
+    Ok(shown_phrase(query, has_results).await?.map(|(phrase, _)| phrase))
 }
 
 /// Returns a note about the files that contain all the words, but not as a phrase.

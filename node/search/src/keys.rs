@@ -4,9 +4,10 @@
 //! with comments, but it misses keys within a line, as in `tls: {enabled: true}`.
 
 use std::cmp::Reverse;
+use std::ops::Range;
 
 use aeterna_index::languages::{is_example, is_test, is_vendored};
-use aeterna_node_api::qualified::QualifiedName;
+use aeterna_node_api::names::Name;
 use aeterna_node_api::search::{Chunk, SearchResult, Skipped};
 use aeterna_node_request::problem::Problem;
 use aeterna_query::regex::escaped;
@@ -37,7 +38,8 @@ impl Search<'_> {
     /// Returns the files that have the key, each with its line, the best first.
     pub(crate) fn keys_of(
         &self,
-        wanted: &QualifiedName,
+        wanted: &Name,
+        position: &Range<usize>,
         gaps: &mut Vec<Skipped>,
     ) -> Result<Vec<SearchResult>, Problem> {
         let keys = &wanted.keys;
@@ -45,8 +47,7 @@ impl Search<'_> {
             return Ok(Vec::new());
         }
         let mut find = |terms: String, files: usize, matches: usize, context: usize| {
-            let query =
-                self.request.query().with_term(wanted.position.clone(), &format!("({terms})"));
+            let query = self.request.query().with_term(position.clone(), &format!("({terms})"));
             let request = self.probe(query, files).with_chunks(true);
             let (results, outcome) =
                 self.collect(&request.with_ranges(matches).with_context(context))?;

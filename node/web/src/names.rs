@@ -5,6 +5,8 @@ use std::cmp::Reverse;
 
 use aeterna_index::languages::{detect, is_test};
 use aeterna_index::search::new_query;
+use aeterna_node_api::definitions::{Candidates, Definitions, all_symbols};
+use aeterna_node_api::names::Name;
 use aeterna_node_api::navigation::{
     Confidence, DEFAULT_FILES, Lookup as Kind, MAX_FILES, Navigation, Place, PositionParameters,
     add_gap, gaps_of,
@@ -48,7 +50,9 @@ struct Lookup<'a> {
     revision: String,
     path: &'a [u8],
     languages: Vec<&'static str>,
+    /// The name without its qualifiers and arguments.
     name: &'a str,
+    read: &'a Name,
 }
 
 pub async fn get(
@@ -57,23 +61,24 @@ pub async fn get(
     path: &[u8],
     wanted: &FileParameters,
 ) -> Result<Response, Problem> {
-    let name = wanted.q.trim();
+    let (typed, read) = (wanted.q.trim(), &Name::read(&wanted.q));
+    let name = read.name.as_str();
     let repository: Repository = visitor.get(&links::api(repository, "")).await?;
     let mut panel = Panel {
         action: links::path("name", &repository.name, path, ""),
         revision: plain(&wanted.rev).into_owned(),
-        name: plain(name).into_owned(),
+        name: plain(typed).into_owned(),
         ..Panel::default()
     };
     let title = "Definitions and uses";
-    if name.is_empty() || name.len() > MAX_NAME || name.contains(char::is_whitespace) {
+    if name.is_empty() || typed.len() > MAX_NAME || name.contains(char::is_whitespace) {
         panel.notes.push(format!("Type one name of at most {MAX_NAME} bytes."));
         return tool(visitor, &repository, wanted, title, &panel);
     }
     let scope = Scope::new(&repository, &wanted.rev);
     let revision = if scope.is_substitute { scope.revision.clone() } else { wanted.rev.clone() };
     let languages = family(detect(path, b""));
-    let lookup = Lookup { visitor, scope, revision, path, languages, name };
+    let lookup = Lookup { visitor, scope, revision, path, languages, name, read };
     let origin = Origin {
         repository: &repository.name,
         revision: &wanted.rev,
@@ -115,17 +120,14 @@ fn notes(gaps: impl Iterator<Item = Skipped>) -> Vec<String> {
 }
 
 impl Lookup<'_> {
-    fn defined(&self) -> Query {
-        new_query(symbol(self.name)).with_option(Qualifier::Case, "yes")
-    }
-
     fn used(&self) -> Query {
         new_query(word(self.name)).with_option(Qualifier::Case, "yes")
     }
 
     fn searches(&self) -> Vec<(&'static str, String)> {
+        let defined = new_query(symbol(self.name)).with_option(Qualifier::Case, "yes");
         vec![
-            ("All definitions", links::search(self.defined().text())),
+            ("All definitions", links::search(defined.text())),
             ("Uses in this repository", links::search(self.within(&self.used()).text())),
             ("Uses in all repositories", links::search(self.used().text())),
         ]
@@ -134,7 +136,7 @@ impl Lookup<'_> {
     /// Returns the link to this lookup, with the page of uses that begins at `cursor`.
     fn link(&self, wanted: &FileParameters, cursor: Option<&str>) -> String {
         let page = links::path("name", &self.scope.repository, self.path, &wanted.rev);
-        let mut link = links::with(&page, &format!("q={}", links::value(self.name)));
+        let mut link = links::with(&page, &format!("q={}", links::value(wanted.q.trim())));
         link.extend(wanted.line.map(|line| format!("&line={line}")));
         link.extend(wanted.column.map(|column| format!("&column={column}")));
         links::page_of(&link, cursor)
@@ -241,38 +243,42 @@ impl Lookup<'_> {
         [all.with_filter(&file), neighbours, all]
     }
 
-    /// Returns the nearest definitions, and why some may be missing. The search widens until it has found `enough`.
-    /// Other repositories are searched only if this one has no definition.
+    /// Returns the nearest definitions, and why some may be missing.
     async fn definitions(&self, enough: usize) -> Result<(Vec<Definition>, Vec<Skipped>), Problem> {
-        let languages: Vec<String> =
-            self.languages.iter().map(|one| Qualifier::Language.with(one)).collect();
-        let elsewhere = (!languages.is_empty()).then(|| {
-            let at_heads = self.defined().with_filter(&Qualifier::Revision.with("HEAD"));
-            at_heads.with_filter(&any_of(&languages))
-        });
-        let queries = self.widening(&self.defined()).map(|query| (query, enough));
-        let (mut found, mut gaps) = (Vec::<(bool, Definition)>::new(), Vec::new());
-        for (query, enough) in queries.into_iter().chain(elsewhere.map(|query| (query, 1))) {
-            if found.iter().filter(|(is_impl, _)| !is_impl).count() >= enough {
-                continue;
-            }
-            let context = Some(signature::CONTEXT);
-            let answer = scope::search(self.visitor, query, FILES_OF_SEARCH, context).await?;
-            gaps.extend(gaps_of(&answer));
-            for result in self.nearest_first(answer.results) {
-                for (is_impl, definition) in self.definitions_in(&result) {
-                    if found.iter().all(|(_, known)| known.link != definition.link) {
-                        found.push((is_impl, definition));
-                    }
-                }
-            }
+        let search = |term: String| self.candidates(new_query(term), enough);
+        let Definitions { mut files, preferred, gaps, .. } =
+            Definitions::of(self.read.clone(), search).await?;
+        // A bare name in a vendored file means the vendored definition.
+        if !self.read.outer.is_empty() {
+            files.truncate(preferred);
         }
-        found.sort_by_key(|(is_impl, _)| *is_impl);
-        Ok((found.into_iter().map(|(_, definition)| definition).collect(), gaps))
+        let mut files = self.nearest_first(files);
+        files.sort_by_key(|file| file.repository != self.scope.repository);
+        Ok((files.iter().flat_map(|file| self.definitions_in(file)).collect(), gaps))
     }
 
-    /// Returns the first definitions in a file, and whether each is only an `impl` block.
-    fn definitions_in(&self, result: &SearchResult) -> Vec<(bool, Definition)> {
+    /// Widens a search until it has found `enough` definitions. Other repositories are searched only if this one has none.
+    async fn candidates(&self, query: Query, enough: usize) -> Result<Candidates, Problem> {
+        let elsewhere = (!self.languages.is_empty()).then(|| {
+            let languages = any_of(self.languages.iter().map(|one| Qualifier::Language.with(one)));
+            query.with_filter(&Qualifier::Revision.with("HEAD")).with_filter(&languages)
+        });
+        let queries = self.widening(&query).map(|query| (query, enough));
+        let (mut files, mut gaps) = (Vec::<SearchResult>::new(), Vec::new());
+        for (query, enough) in queries.into_iter().chain(elsewhere.map(|query| (query, 1))) {
+            let defined =
+                files.iter().flat_map(all_symbols).filter(|one| one.kind != "impl").count();
+            if defined < enough {
+                let context = Some(signature::CONTEXT);
+                let answer = scope::search(self.visitor, query, FILES_OF_SEARCH, context).await?;
+                gaps.extend(gaps_of(&answer));
+                files.extend(answer.results);
+            }
+        }
+        Ok((files, gaps))
+    }
+
+    fn definitions_in(&self, result: &SearchResult) -> Vec<Definition> {
         let (page, language) = (self.page(result), result.language.as_deref().unwrap_or_default());
         let place = match result.repository == self.scope.repository {
             true => result.path.clone(),
@@ -283,13 +289,12 @@ impl Lookup<'_> {
         let definitions = symbols.take(MAX_DEFINITIONS + 1).map(|(chunk, symbol)| {
             let line = symbol.range.start.line;
             let at = line.saturating_sub(chunk.start.line) as usize;
-            let definition = Definition {
+            Definition {
                 kind: places::kind(&symbol.kind, symbol.container.as_deref()),
                 place: format!("{place}:{line}"),
                 link: format!("{page}#L{line}"),
                 signature: signature::of(&chunk.content, at, language),
-            };
-            (symbol.kind == "impl", definition)
+            }
         });
         definitions.collect()
     }

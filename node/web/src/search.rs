@@ -7,10 +7,10 @@
 use std::time::Duration;
 
 use aeterna_index::search::{CountMethod, Intent, Ranked, new_query, reads_as_sentence};
+use aeterna_node_api::names::take_definitions;
 use aeterna_node_api::order::Order;
 use aeterna_node_api::origin::FoundResult;
 use aeterna_node_api::pasted::PastedKind;
-use aeterna_node_api::qualified::take_definitions;
 use aeterna_node_api::query::Counting;
 use aeterna_node_api::question::{SearchMode, remove_repeated};
 use aeterna_node_api::report::Report;

@@ -25,6 +25,10 @@ pub(super) async fn files(client: &Client, query: &Query) -> Result<Count, Clien
     Ok(sample(client, query.clone()).await?.stats.document_count)
 }
 
+pub(super) async fn has_files(client: &Client, query: Query) -> Result<bool, ClientError> {
+    Ok(files(client, &query).await?.value > 0)
+}
+
 async fn instead_of(client: &Client, typed: &Query) -> Option<Query> {
     reading::instead_of(typed, io::stdout().is_terminal(), |query| sample(client, query)).await
 }
