@@ -39,6 +39,16 @@ fn a_question_gets_the_code_that_decides() {
 }
 
 #[test]
+fn a_question_names_few_files_and_selected_files_have_no_lines() {
+    let paths = ["a.go", "b.go", "c.go", "d.go", "e.go"];
+    let texts = paths.map(|path| format!("{SAMPLER}// {path}\n"));
+    let shop = Shop::with(&Vec::from_iter(paths.into_iter().zip(texts.iter().map(String::as_str))));
+    let answer = shop.search("when does the sampler drop an entry");
+    assert_eq!(answer.matches("(related").count(), 3, "{answer}");
+    assert_eq!(shop.search("thereafter path:a.go select:file"), "owner/shop:\na.go");
+}
+
+#[test]
 fn excluded_tests_are_left_out_of_rust_files_and_implementations() {
     let rust = "#[cfg(not(test))]\nfn pay() {\n    charge();\n}\n#[tokio::test]\nasync fn pays() {\n    charge();\n}\n\
                 #[cfg(test)]\nmod tests {\n    fn helper() {\n        charge();\n    }\n}\n";

@@ -327,7 +327,7 @@ impl<'a> Layout<'a> {
         }
         if rank.is_further_passage {
             let Group { title, rows } = best_line(result, group);
-            let is_shown = rank.has_best_line && !rank.is_secondary;
+            let is_shown = self.chosen.is_empty() && rank.has_best_line && !rank.is_secondary;
             return Some(Group { title, rows: if is_shown { rows } else { Vec::new() } });
         }
         Some(if self.files == Some(1) { with_message(result, group) } else { group })

@@ -28,7 +28,7 @@ use super::mistyped::{similar_repository, suggestions};
 use super::origins::refuse_pull_request;
 use super::outline::outline;
 use super::positions;
-use super::query::tool_query;
+use super::query::{selects_files, tool_query};
 use super::references::references;
 use super::results::Content;
 use super::rows::Context;
@@ -104,10 +104,10 @@ impl<A: Api> Tools<A> {
                 let context = Context { before: arguments.before(), after: arguments.context() };
                 let query =
                     tool_query(text("query")).with_oldest_first(arguments.wants_oldest_first());
+                let wants_paths = arguments.wants_paths()
+                    || selects_files(&query) && context.before + context.after == 0;
                 let view = match arguments.then() {
-                    None if arguments.wants_paths() && query.history_kind().is_none() => {
-                        View::Paths
-                    }
+                    None if wants_paths && query.history_kind().is_none() => View::Paths,
                     Some(Task::Definitions) => View::Enclosing(context),
                     then => View::Matches {
                         context,

@@ -20,6 +20,8 @@ use super::source::Sources;
 
 /// Number of files whose definitions are compared.
 const FILES: usize = 3;
+/// Maximum number of files that are printed or named.
+const SHOWN_FILES: usize = 3;
 /// Maximum number of definitions that are printed or named.
 const DEFINITIONS: usize = 4;
 /// A further file or definition needs this share of the best score to be named.
@@ -28,7 +30,7 @@ const WORTH_NAMING: f32 = 0.5;
 const WORTH_NAMING_SECONDARY: f32 = 0.9;
 /// A further definition of several lines needs this share to be printed, and must be in the file of the best.
 const WORTH_PRINTING: f32 = 0.7;
-/// Further definitions are printed while all code has at most this many bytes.
+/// One further function is printed if all code then has at most this many bytes.
 const CODE_BYTES: usize = 800;
 /// A function with more bytes is cut to [`CODE_BYTES`] around its best line.
 const LONG_FUNCTION: usize = 1_400;
@@ -78,7 +80,7 @@ pub async fn choose(
     if !rows.is_empty() {
         let is_named = |at: &usize| !positions.contains(at) && fits(&results[*at]);
         let order = positions.iter().copied().chain((0..results.len()).filter(is_named));
-        *results = order.map(|at| results[at].clone()).collect();
+        *results = order.take(SHOWN_FILES).map(|at| results[at].clone()).collect();
     }
     Ok(rows)
 }
@@ -88,7 +90,7 @@ fn print(ranked: &[Candidate<'_>], is_whole: bool) -> Vec<(usize, Vec<Row>)> {
     let best = ranked.first().map_or(0.0, |one| one.score);
     let good = ranked.iter().take(DEFINITIONS).filter(|one| one.score >= WORTH_NAMING * best);
     let mut files: Vec<(&File<'_>, Printer<'_>, Vec<String>)> = Vec::new();
-    let (mut spent, mut has_function) = (0, false);
+    let (mut spent, mut functions) = (0, 0);
     for one in good {
         let (file, definition) = (one.file, one.definition);
         let known = files.iter().position(|other| other.0.position == file.position);
@@ -100,8 +102,8 @@ fn print(ranked: &[Candidate<'_>], is_whole: bool) -> Vec<(usize, Vec<Row>)> {
         let (numbers, note) = printer.body(&file.result.path, definition);
         let bytes: usize = numbers.iter().map(|line| file.bytes(*line)).sum();
         let is_close = one.score >= WORTH_PRINTING * best;
-        let is_main = spent == 0 || is_close && one.is_function && !has_function;
-        let has_room = index == 0 && spent + bytes <= CODE_BYTES;
+        let is_main = spent == 0 || is_close && one.is_function && functions == 0;
+        let has_room = index == 0 && functions < 2 && spent + bytes <= CODE_BYTES;
         if is_main && bytes > LONG_FUNCTION && !is_whole {
             let heading = format!("in {} (excerpt)", file.source.place(definition));
             printer.add(best_part(one, &numbers), None, Some(heading));
@@ -113,7 +115,7 @@ fn print(ranked: &[Candidate<'_>], is_whole: bool) -> Vec<(usize, Vec<Row>)> {
             continue;
         }
         spent += bytes;
-        has_function |= one.is_function;
+        functions += usize::from(one.is_function);
     }
     let mut chosen = Vec::new();
     for (file, printer, mut named) in files {
@@ -137,5 +139,12 @@ fn best_part(candidate: &Candidate<'_>, numbers: &BTreeSet<u32>) -> BTreeSet<u32
     let mut part = BTreeSet::from_iter(above.take_while(|line| fits(*line, CODE_BYTES / 4)));
     let below = numbers.range(candidate.best_line + 1..).copied();
     part.extend(below.take_while(|line| fits(*line, CODE_BYTES)));
+    // A last comment is about code that is not shown.
+    while part
+        .last()
+        .is_some_and(|last| *last > candidate.best_line && candidate.file.is_comment(*last))
+    {
+        part.pop_last();
+    }
     part
 }

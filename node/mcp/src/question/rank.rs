@@ -89,6 +89,10 @@ impl<'a> File<'a> {
         self.line(number).map_or(0, |line| line.text.len())
     }
 
+    pub fn is_comment(&self, number: u32) -> bool {
+        self.line(number).is_some_and(|line| line.is_comment)
+    }
+
     /// Returns the lines of the server's passage if it is no candidate, such as a type or the file's first comment.
     pub fn passage_outside_functions(&self) -> Option<String> {
         let (first, last) = (self.passage.start(), self.passage.end());
