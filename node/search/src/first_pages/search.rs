@@ -350,11 +350,13 @@ mod tests {
                 let facts = CatalogFacts::default();
                 LocalRun::start(&pages, Cow::Borrowed(&request), facts, Reader::Merger)
             };
+            // The search that fills the cache must not resume, or the cached page would grow.
+            assert!(until_pause(&mut start()).len() < usize::from(FILES));
             let expected = until_end(&mut start());
             assert_eq!(expected.len(), usize::from(FILES));
 
             let mut cached = start();
-            assert!(cached.can_resume(), "the page is not from the cache");
+            assert!(cached.can_resume(), "no paused page is cached");
             manager.index().close_shard(shard);
             assert_eq!(until_end(&mut cached), expected);
             assert!(cached.response().unwrap().complete);
