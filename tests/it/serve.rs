@@ -43,7 +43,7 @@ fn with_the_json_format_every_line_of_a_first_start_is_json() {
     let folder = tempfile::tempdir().unwrap();
     let serve = |url: &str| {
         let mut command = aeterna(&["serve", "--listen", "127.0.0.1:0", "--log-format", "json"]);
-        command.args(["--stop-with-stdin", "--index"]).arg(git.path());
+        command.arg("--index").arg(git.path());
         command.arg("--data").arg(folder.path().join("data")).env("DATABASE_URL", url);
         command
     };
@@ -55,7 +55,7 @@ fn with_the_json_format_every_line_of_a_first_start_is_json() {
     let file = std::fs::File::create(&log).unwrap();
     let mut command = serve(database.url());
     command.stdin(std::process::Stdio::piped()).stdout(file.try_clone().unwrap()).stderr(file);
-    let mut server = command.spawn().unwrap();
+    let mut server = command.arg("--stop-with-stdin").spawn().unwrap();
     let read = || std::fs::read_to_string(&log).unwrap();
     wait_until(|| read().contains(" search --server "), read);
     // This closes the server's input.

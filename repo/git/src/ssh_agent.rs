@@ -225,6 +225,9 @@ mod tests {
         let mut agent = Agent::start(Path::new("ssh"), &key, None).unwrap();
         let mut watched = watch(&agent);
         drop(agent.companion.stdin.take());
+        agent.companion.wait().unwrap();
+        // Saves the ten seconds after which the agent would wake by itself. It may have ended already.
+        let _ = UnixStream::connect(agent.folder.path().join(SOCKET));
         watched.read_to_end(&mut Vec::new()).unwrap();
     }
 
