@@ -230,6 +230,9 @@ fn a_standalone_server_is_imported_into_a_cluster() {
         "existingSecret": "keys",
         "settings": {"git.allow_local_paths": true, "operations.listen": "127.0.0.1:0"},
     });
+    for volume in ["data", "node"] {
+        fs::create_dir(root.join(volume)).unwrap();
+    }
     let git = Git::with_files("shop", &[("a.txt", b"marker\n")]);
     let mut single = Server::start_in(&root.join("data"), &options("StatefulSet", &values));
     assert_eq!(single.search("marker", "").status, 401);
