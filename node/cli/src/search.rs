@@ -15,7 +15,7 @@ use aeterna_node_api::json as api_json;
 use aeterna_node_api::lines::{FILE_ORDER, LINES_TYPE};
 use aeterna_node_api::names::{Name, take_definitions};
 use aeterna_node_api::order::{Order as TimeOrder, OrderedSearch};
-use aeterna_node_api::pasted::may_be_pasted;
+use aeterna_node_api::pasted::{Certainty, PastedText, may_be_pasted};
 use aeterna_node_api::question::{SearchMode, remove_repeated};
 use aeterna_node_api::reading::{SENTENCE_RANGES, shown_phrase};
 use aeterna_node_api::report::{Completeness, Report, total};
@@ -122,6 +122,7 @@ impl Search<'_> {
             && after_context.or(before_context).or(max_count).is_none()
             && !self.wants_every_line(query)
             && !several_words(query).is_empty()
+            && PastedText::recognise(query).is_none_or(|text| text.certainty() == Certainty::Plain)
     }
 
     /// Returns whether related results are printed after the matches.

@@ -92,15 +92,16 @@ impl<'a> Comparison<'a> {
         if one.path == other.path && one.repository_id == other.repository_id {
             return false;
         }
+        if one.object.is_some() && one.object == other.object {
+            // The results for pasted text may be different lines of these files.
+            return marked_lines(one).any(|line| marked_lines(other).any(|same| line == same));
+        }
         let (here, there) = (Place::of(one), Place::of(other));
-        let is_identical = one.object.is_some() && one.object == other.object;
-        let is_in_fork =
-            || here.is_in_namesake_of(there) && (self.is_fork(one) || self.is_fork(other));
-        self.lines(one).eq(self.lines(other))
-            && (is_identical
-                || has_exact_lines(one)
-                    && has_exact_lines(other)
-                    && (here.is_vendored_version_of(there) || is_in_fork()))
+        has_exact_lines(one)
+            && has_exact_lines(other)
+            && self.lines(one).eq(self.lines(other))
+            && (here.is_vendored_version_of(there)
+                || here.is_in_namesake_of(there) && (self.is_fork(one) || self.is_fork(other)))
     }
 
     /// Returns whether a copy is the original, although another has a better rank.
@@ -133,19 +134,22 @@ impl<'a> Comparison<'a> {
     }
 }
 
+fn marked_lines(result: &SearchResult) -> impl Iterator<Item = u32> {
+    result.chunks.iter().flat_map(|chunk| &chunk.ranges).map(|range| range.start.line)
+}
+
 /// Lines that a result lacks, or has only in part, are known to be equal only in equal files.
 fn has_exact_lines(result: &SearchResult) -> bool {
     !result.ranges_cut && result.chunks.iter().all(|one| !one.cut && one.content_base64.is_none())
 }
 
 pub(crate) fn copied_file(result: &SearchResult) -> CopiedFile {
-    let first = result.chunks.iter().flat_map(|chunk| &chunk.ranges).next();
     CopiedFile {
         repository: result.repository.clone(),
         repository_id: result.repository_id.clone(),
         path: result.path.clone(),
         revision: result.branches.first().cloned().unwrap_or_default(),
-        line: first.map_or(1, |range| range.start.line),
+        line: marked_lines(result).next().unwrap_or(1),
     }
 }
 
