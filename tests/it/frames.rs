@@ -180,6 +180,8 @@ fn commits_and_other_spellings_are_offered() {
         ("sym:Turnstle", &["sym:Turnstile"]),
         ("drainWorkers lang:rust", &["drain_workers lang:rust"]),
         ("DrianWorkers", &["drain_workers"]),
+        ("drainworkers", &["drain_workers"]),
+        ("Turnstile2", &[]),
         ("Turnstlie lang:go", &[]),
         ("\"Turnstlie\"", &[]),
         ("Turnpike", &[]),

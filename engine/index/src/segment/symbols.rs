@@ -3,7 +3,7 @@
 //! For each blob, it has the positions of its definitions' names, compressed as distances. An index of the folded names
 //! finds a definition without looking at its uses. It is divided into parts, each of which is a bundle of files: a
 //! [table of names](names), a [table of their trigrams](name_grams), and a [tantivy index](tantivy_index) of the same
-//! names for earlier versions.
+//! names, in which [similar] ones are found.
 //!
 //! Both tables, the version of the extractor and the blobs with missing definitions were added later: files of earlier
 //! versions lack them, and earlier versions ignore them.
@@ -12,6 +12,7 @@ mod name_grams;
 mod name_list;
 mod names;
 mod nearby;
+mod similar;
 mod tantivy_index;
 
 use std::collections::{BTreeMap, HashMap};
@@ -24,6 +25,7 @@ use self::name_grams::GramLists;
 use self::name_list::{BlobNames, NameList};
 use self::names::{Named, TableWriter};
 use self::nearby::LongLists;
+pub(crate) use self::similar::SimilarNames;
 use self::tantivy_index::TantivyNames;
 use super::file::{SectionFile, SectionWriter};
 use super::grams::{Collector, read_varint, write_varint};
@@ -263,9 +265,10 @@ pub(crate) struct SymbolFile {
     long_lists: LongLists,
 }
 
-enum Part {
-    Table(Range<usize>),
-    Tantivy(TantivyNames),
+struct Part {
+    /// `None` if an earlier version wrote the file.
+    table: Option<Range<usize>>,
+    dictionary: TantivyNames,
 }
 
 /// The blobs that define a name, and those that define a longer name that starts with it.
@@ -292,10 +295,10 @@ impl SymbolFile {
             at += length;
         }
         let gram_tables =
-            bundles.values().map(|files| files.get(Path::new(GRAM_TABLE)).cloned()).collect();
-        let part = |files: HashMap<PathBuf, Range<usize>>| match files.get(Path::new(NAME_TABLE)) {
-            Some(table) => Part::Table(table.clone()),
-            None => Part::Tantivy(TantivyNames::new(Arc::clone(&file), files)),
+            bundles.values_mut().map(|files| files.remove(Path::new(GRAM_TABLE))).collect();
+        let part = |mut files: HashMap<PathBuf, Range<usize>>| Part {
+            table: files.remove(Path::new(NAME_TABLE)),
+            dictionary: TantivyNames::new(Arc::clone(&file), files),
         };
         let parts = bundles.into_iter().map(|(first, files)| (first, part(files))).collect();
         let version =
@@ -430,7 +433,7 @@ impl SymbolFile {
     ) -> Result<Option<Vec<u32>>, IndexError> {
         let (mut asked, mut lookups) = (Vec::new(), Vec::new());
         for (first, part) in &self.parts {
-            let Part::Table(table) = part else { return Ok(None) };
+            let Some(table) = &part.table else { return Ok(None) };
             for prefix in prefixes {
                 asked.push((*first, prefix));
                 lookups.push(names::leaves_with_prefix(&self.file, table.clone(), prefix));
@@ -450,6 +453,16 @@ impl SymbolFile {
         all.sort_unstable();
         all.dedup();
         Ok(Some(all))
+    }
+
+    /// Returns the blobs that define one of the names, unsorted and with duplicates. A file in cold storage has none: its
+    /// dictionaries would have to be fetched as a whole.
+    pub(crate) fn defining_similar(&self, names: &SimilarNames) -> Result<Vec<u32>, IndexError> {
+        let mut all = Vec::new();
+        for (first, part) in self.parts.iter().filter(|_| !self.file.is_remote()) {
+            all.extend(part.dictionary.defining_similar(names)?.iter().map(|blob| first + blob));
+        }
+        Ok(all)
     }
 
     pub(crate) async fn defining_prefix(&self, prefix: &str) -> Result<Defining, IndexError> {
@@ -483,11 +496,11 @@ impl SymbolFile {
         name: &str,
         wants_longer: bool,
     ) -> Result<Named, IndexError> {
-        match part {
-            Part::Table(table) => {
+        match &part.table {
+            Some(table) => {
                 names::look_up(&self.file, table.clone(), name.as_bytes(), wants_longer).await
             }
-            Part::Tantivy(index) => index.look_up(name, wants_longer).await,
+            None => part.dictionary.look_up(name, wants_longer).await,
         }
     }
 }

@@ -49,6 +49,7 @@ mod rounds;
 mod several_words;
 mod shards;
 mod sieves;
+mod similar_names;
 mod small_repositories;
 mod snapshot;
 mod support;

@@ -79,7 +79,7 @@ pub struct Request {
     flags: u8,
 }
 
-/// Options for the stages before the engine. They do not affect the results of a shard.
+/// Options for the stages before the engine. Only [`Self::SimilarNames`] affects the results of a shard.
 #[derive(Clone, Copy, Debug)]
 pub enum Flag {
     /// The caller's default set does not apply. Sets that the query names still do.
@@ -94,6 +94,8 @@ pub enum Flag {
     WithoutDefinitions = 16,
     /// The visible repositories are those with the files of pull requests.
     SeesPullRequests = 32,
+    /// `sym:NAME` matches the names that `NAME` may be a typo of, except in cold storage.
+    SimilarNames = 64,
     /// The copies of a file become one result.
     FoldsCopies = 128,
 }
@@ -210,6 +212,10 @@ impl Request {
         }
         // Pinned commits are read from the mirrors, like the history.
         if !self.mounts().is_empty() || names_commit(parsed) {
+            return None;
+        }
+        // Similar names are missing while a shard is restored.
+        if self.has(Flag::SimilarNames) {
             return None;
         }
         let step = submodules.as_ref().map(|scope| scope.step);

@@ -2,24 +2,21 @@
 
 use std::cmp::Reverse;
 use std::collections::HashSet;
-use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use aeterna_node_api::search::{Chunk, SearchAnswer, SearchNotice, SearchResult, Span};
 use aeterna_node_api::similar::{COMMIT_ID, OTHER_SPELLING};
-use aeterna_node_request::search::Output;
+use aeterna_node_request::search::{Flag, Output};
 use aeterna_query::past::is_commit_id;
-use aeterna_query::{OnlyWord, Qualifier, any_of};
+use aeterna_query::{OnlyWord, Qualifier};
 
 use super::{Advisor, add_correction};
 
 /// Shorter names are one typo away from too many others.
 const MIN_LETTERS: usize = 5;
-const MAX_LETTERS: usize = 64;
-/// Names of this many letters may have two typos next to each other.
-const LONG_NAME: usize = 8;
-/// Each place for a typo is a term of the search, which every segment is tested for.
-const MAX_GAPS: usize = 8;
+const MAX_LETTERS: usize = 63;
+/// Nodes of earlier releases return all names that contain the typed one.
+const MAX_TYPOS: usize = 2;
 /// Number of files that are searched for spellings, and of matches in each.
 const FILES: usize = 30;
 const MATCHES: usize = 20;
@@ -84,27 +81,24 @@ impl Advisor<'_> {
             return;
         }
         let advisor = Advisor { until: self.until.min(Instant::now() + TIME_LIMIT), ..*self };
-        let whole = name.pattern(0..name.letters.len(), Style::Any);
-        let same_words = match word.is_symbol {
-            true => Qualifier::Symbol.matching(&format!("^{NAME_START}{whole}$")),
-            false => Qualifier::Content.matching(&format!(r"\b{NAME_START}{whole}\b")),
-        };
-        let searches = match name.has_several_words() {
-            true => vec![same_words, name.typos(Style::Typed), name.typos(Style::Opposite)],
-            false => vec![name.typos(Style::Typed)],
-        };
-        let mut names = Vec::new();
-        for terms in searches {
-            let request = self.probe(typed.with_term(word.term.clone(), &terms), FILES);
+        let find = |term: String, is_typo: bool| {
+            let request = self.probe(typed.with_term(word.term.clone(), &term), FILES);
             let request = request.with_chunks(true).with_context(0).with_ranges(MATCHES);
-            let Some((results, _)) = advisor.run(request.with_bytes(MAX_BYTES)) else { break };
-            let found = names.into_iter().chain(results.iter().flat_map(matched_names));
-            names = name.nearest(found, &word.text);
-            if names.first().is_some_and(|near| name.distance(near) <= 1) {
-                break;
+            let request = request.with_bytes(MAX_BYTES).with(Flag::SimilarNames, is_typo);
+            let (results, _) = advisor.run(request)?;
+            let names = name.nearest(results.iter().flat_map(matched_names), &word.text);
+            (!names.is_empty()).then_some(names)
+        };
+        // The dictionaries have only definitions, but a name in another style may also be a key or come from a library.
+        let same_words = name.has_several_words().then(|| match word.is_symbol {
+            true => Qualifier::Symbol.matching(&format!("^{NAME_START}{}$", name.in_any_style())),
+            false => {
+                Qualifier::Content.matching(&format!(r"\b{NAME_START}{}\b", name.in_any_style()))
             }
-        }
-        for near in names {
+        });
+        let names = same_words.and_then(|term| find(term, false));
+        let names = names.or_else(|| find(Qualifier::Symbol.with(&word.text), true));
+        for near in names.unwrap_or_default() {
             let rewrite = typed.with_term(word.position.clone(), &near).to_string();
             let message = format!("did you mean `{near}`?");
             answer.alerts.push(offer(word, OTHER_SPELLING, message, rewrite));
@@ -130,18 +124,6 @@ fn matched_names(result: &SearchResult) -> Vec<String> {
 struct Name {
     /// Each letter in lower case, and whether a word may begin with it.
     letters: Vec<(char, bool)>,
-    /// The patterns for the signs that were typed before each letter.
-    signs: Vec<String>,
-}
-
-/// The signs between the words of a name.
-#[derive(Clone, Copy)]
-enum Style {
-    Typed,
-    /// None if any were typed, and otherwise one between all words.
-    Opposite,
-    /// Together with a gap for a typo, this would leave the index little to select by.
-    Any,
 }
 
 impl Name {
@@ -149,7 +131,7 @@ impl Name {
         let is_name = text.starts_with(|c: char| c.is_alphabetic() || c == '_')
             && text.chars().all(|c| c.is_alphanumeric() || c == '_' || c == '-');
         let characters: Vec<char> = text.chars().take(2 * MAX_LETTERS).collect();
-        let (mut letters, mut signs) = (Vec::new(), Vec::new());
+        let mut letters = Vec::new();
         for (at, c) in characters.iter().enumerate().filter(|(_, c)| c.is_alphanumeric()) {
             let begins = !letters.is_empty() && {
                 let (before, next) = (characters[at - 1], characters.get(at + 1));
@@ -158,61 +140,24 @@ impl Name {
                     || c.is_uppercase()
                         && (before.is_lowercase() || next.is_some_and(|c| c.is_lowercase()))
             };
-            let before =
-                characters[..at].iter().rev().take_while(|c| begins && !c.is_alphanumeric());
-            signs.push(before.map(|c| if *c == '_' { "_" } else { "[_-]" }).collect());
             letters.push((c.to_lowercase().next().unwrap_or(*c), begins));
         }
         (is_name && (MIN_LETTERS..=MAX_LETTERS).contains(&letters.len()))
-            .then_some(Self { letters, signs })
+            .then_some(Self { letters })
     }
 
     fn has_several_words(&self) -> bool {
         self.letters.iter().any(|(_, begins)| *begins)
     }
 
-    /// Returns a regular expression for some of the letters.
-    fn pattern(&self, range: Range<usize>, style: Style) -> String {
+    /// Returns a regular expression for the words, with or without a sign between them.
+    fn in_any_style(&self) -> String {
         let mut pattern = String::new();
-        for ((letter, begins), signs) in self.letters[range.clone()].iter().zip(&self.signs[range])
-        {
-            pattern.push_str(match style {
-                Style::Typed => signs,
-                Style::Opposite if *begins && self.signs.iter().all(String::is_empty) => "[_-]",
-                Style::Any if *begins => "[_-]?",
-                Style::Opposite | Style::Any => "",
-            });
+        for (letter, begins) in &self.letters {
+            pattern.push_str(if *begins { "[_-]?" } else { "" });
             pattern.push(*letter);
         }
         pattern
-    }
-
-    /// Returns terms for the definitions with one letter added, missing, changed or swapped, and some more. Each has
-    /// a gap in another place, so that the rest of the name selects candidates through the index.
-    fn typos(&self, style: Style) -> String {
-        let count = self.letters.len();
-        let width = if count < LONG_NAME { 1 } else { (count - 1).div_ceil(MAX_GAPS) + 1 };
-        let around = |gap: Range<usize>, inside: &str| {
-            let (before, after) =
-                (self.pattern(0..gap.start, style), self.pattern(gap.end..count, style));
-            // Without three letters in a row, every definition would be read.
-            (gap.start.max(count - gap.end) >= 3 || inside.chars().all(char::is_alphanumeric)).then(
-                || Qualifier::Symbol.matching(&format!("^{NAME_START}{before}{inside}{after}$")),
-            )
-        };
-        let mut terms = Vec::new();
-        for start in (0..count - usize::from(width > 1)).step_by(width.max(2) - 1) {
-            let end = count.min(start + width);
-            let length = end - start;
-            let words = self.letters[start..end].iter().filter(|(_, begins)| *begins).count();
-            let most = length + 1 + words.max(usize::from(self.has_several_words()));
-            terms.extend(around(start..end, &format!(".{{{},{most}}}", length - 1)));
-            if width == 1 && end < count {
-                let swapped = String::from_iter([self.letters[end].0, self.letters[start].0]);
-                terms.extend(around(start..end + 1, &swapped));
-            }
-        }
-        any_of(terms)
     }
 
     /// Returns the number of typos between this name and another.
@@ -221,23 +166,16 @@ impl Name {
         strsim::osa_distance(&letters, &other.to_lowercase().replace(['_', '-'], ""))
     }
 
-    /// Returns the distinct names that are nearest, the most frequent first. Numbers are never typos.
+    /// Returns the distinct names that are nearest, the most frequent first.
     fn nearest(&self, found: impl Iterator<Item = String>, typed: &str) -> Vec<String> {
-        let digits = |text: &str| text.chars().filter(|c| c.is_numeric()).collect::<String>();
-        let most = if self.letters.len() < LONG_NAME { 1 } else { 2 };
         let mut names: Vec<(usize, Reverse<usize>, String)> = Vec::new();
-        for name in found.filter(|name| name != typed && digits(name) == digits(typed)) {
-            let distance = self.distance(&name);
+        for name in found.filter(|name| name != typed) {
             match names.iter_mut().find(|(.., known)| *known == name) {
                 Some((_, Reverse(count), _)) => *count += 1,
-                None if distance <= most
-                    && name.chars().all(|c| c.is_alphanumeric() || "_-".contains(c)) =>
-                {
-                    names.push((distance, Reverse(1), name));
-                }
-                None => {}
+                None => names.push((self.distance(&name), Reverse(1), name)),
             }
         }
+        names.retain(|(distance, ..)| *distance <= MAX_TYPOS);
         names.sort_by_key(|(distance, count, _)| (*distance, *count));
         let best = names.first().map(|(distance, ..)| *distance);
         let names = names.into_iter().filter(|(distance, ..)| Some(*distance) == best);
@@ -252,11 +190,6 @@ impl Name {
 
 #[cfg(test)]
 mod tests {
-    use aeterna_index::search::new_query;
-    use aeterna_query::regex::compile;
-    use aeterna_query::simplify;
-    use aeterna_query::tree::Node;
-
     use super::*;
 
     #[test]
@@ -275,55 +208,11 @@ mod tests {
         }
     }
 
-    fn finds(typed: &str, style: Style, right: &str) -> bool {
-        let query = new_query(Name::new(typed).unwrap().typos(style));
-        let Node::Or(terms) = simplify(query.tree().unwrap().root.clone()) else {
-            panic!("{query}")
-        };
-        let finds = |term: &Node| matches!(term, Node::Pattern(pattern) if compile(pattern).unwrap().is_match(right));
-        terms.iter().any(finds)
-    }
-
     #[test]
-    fn a_typo_is_found_among_signs_and_in_the_opposite_style() {
-        for (typed, style, right) in [
-            ("ne_wnotebook", Style::Typed, "new_notebook"),
-            ("Py_BuldValue", Style::Typed, "Py_BuildValue"),
-            ("drain-wrokers", Style::Typed, "drain_workers"),
-            ("drainAllWrokers", Style::Opposite, "drain_all_workers"),
-            ("drain_all_wrokers", Style::Opposite, "drainAllWorkers"),
-        ] {
-            assert!(finds(typed, style, right), "{typed}");
-        }
-    }
-
-    #[test]
-    fn every_single_typo_is_found() {
-        for right in ["Worker", "Semaphore", "drain_workers", "ReadWriteLocker"] {
-            let letters: Vec<char> = right.chars().collect();
-            for at in (0..letters.len() - 1).filter(|at| !letters[*at..at + 2].contains(&'_')) {
-                let mut typos =
-                    [letters.clone(), letters.clone(), letters.clone(), letters.clone()];
-                typos[0].swap(at, at + 1);
-                typos[1].insert(at, 'q');
-                typos[2][at] = 'q';
-                typos[3].remove(at);
-                for typed in typos.map(String::from_iter) {
-                    let name = Name::new(&typed).unwrap();
-                    assert!(finds(&typed, Style::Typed, right), "{typed}");
-                    let found = name.nearest([right.to_owned()].into_iter(), &typed);
-                    assert_eq!(found, [right], "{typed}");
-                }
-            }
-        }
-    }
-
-    #[test]
-    fn the_nearest_names_come_first_and_numbers_must_agree() {
-        let found =
-            ["read_flie2", "read_file", "readFiles2", "READ_FILE2", "read_file2", "read_file2"];
+    fn only_the_nearest_names_are_offered_and_each_in_one_case() {
+        let found = ["read_flie2", "readFiles2", "READ_FILE2", "read_file2", "read_file2"];
         let name = Name::new("readFile2").unwrap();
-        assert_eq!(name.pattern(0..9, Style::Any), "read[_-]?file[_-]?2");
+        assert_eq!(name.in_any_style(), "read[_-]?file[_-]?2");
         assert_eq!(name.nearest(found.map(str::to_owned).into_iter(), "readFile2"), ["read_file2"]);
     }
 }

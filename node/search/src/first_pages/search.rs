@@ -12,7 +12,7 @@ use aeterna_index::search::{
 use aeterna_index::{IndexError, RepositoryId};
 use aeterna_node_api::lines::write_file;
 use aeterna_node_api::result::AS_JSON;
-use aeterna_node_request::search::{Output, Request};
+use aeterna_node_request::search::{Flag, Output, Request};
 use aeterna_node_service::cache::Lookup;
 use uuid::Uuid;
 
@@ -146,6 +146,10 @@ impl<'a> LocalRun<'a> {
         let search = self.pages.manager.index().run_in_steps(request, AS_JSON);
         let search = search.with_query(&self.request.query()).with_facts(self.facts.clone());
         let search = search.with_submodules(self.request.submodules().cloned());
+        let search = match self.request.has(Flag::SimilarNames) {
+            true => search.with_similar_names(),
+            false => search,
+        };
         let search = match self.request.output() {
             Output::Json => search,
             Output::Lines => search.with_lines(&write_file),

@@ -52,6 +52,8 @@ const BYTES_METADATA: &str = "aeterna-max-bytes";
 const CALLER_METADATA: &str = "aeterna-caller";
 /// Metadata of a search of the history whose oldest results come first. Earlier releases ignore it, which their cursor reveals.
 const OLDEST_METADATA: &str = "aeterna-oldest-first";
+/// Metadata of a search call with [`Flag::SimilarNames`]. Earlier releases search for the name as it was typed.
+const SIMILAR_METADATA: &str = "aeterna-similar-names";
 
 /// Options for which the message has no fields are sent as metadata. A call that has a [`proto::SubmoduleScope`] among its
 /// extensions is one of the service `Submodules`.
@@ -107,6 +109,9 @@ pub(super) fn encode_request(
     }
     if request.has(Flag::MayDecline) {
         metadata.insert(DECLINE_METADATA, 1_u64.into());
+    }
+    if request.has(Flag::SimilarNames) {
+        metadata.insert(SIMILAR_METADATA, 1_u64.into());
     }
     if let Output::Counts(method) = request.output() {
         metadata.insert(COUNT_METADATA, AsciiMetadataValue::from_static(method.as_str()));
@@ -176,6 +181,7 @@ pub(super) fn decode_request(
     Ok(request
         .with_output(Output::new(takes_lines, method))
         .with_file_order(after.transpose()?)
+        .with(Flag::SimilarNames, metadata.contains_key(SIMILAR_METADATA))
         .with(Flag::MayDecline, metadata.contains_key(DECLINE_METADATA)))
 }
 

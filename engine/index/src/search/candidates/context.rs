@@ -63,6 +63,7 @@ pub(crate) struct Task<'a> {
     /// Set if the caller wants only counts.
     pub(crate) count: Option<CountMethod>,
     pub(crate) submodules: Option<Arc<SubmoduleScope>>,
+    pub(crate) wants_similar_names: bool,
     pub(crate) facts: CatalogFacts,
     pub(crate) fetches: Arc<Fetches>,
     /// Shards that are left out because their pages did not arrive.
@@ -138,6 +139,9 @@ impl Planned {
         }
         let mut steps = Steps::start();
         let mut query = compile(parsed)?;
+        if task.wants_similar_names {
+            query.match_similar_names()?;
+        }
         query.weights = request.weights;
         query.reports_submodules = !task.is_at(SubmoduleStep::Search);
         let budget = Budget::start(&request.limits, query.options.timeout, request.cancel.clone());

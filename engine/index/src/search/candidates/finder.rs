@@ -177,6 +177,15 @@ impl Finder<'_, '_> {
         seen: Option<&Bits>,
         may_defer: bool,
     ) -> Result<(AtomUnits, Option<Bits>, u64), IndexError> {
+        if let Some(names) = atom.similar_names() {
+            let blobs = match &self.loaded.symbols {
+                Some(symbols) => symbols.defining_similar(names)?,
+                None => Vec::new(),
+            };
+            let units = seen.cloned().unwrap_or_else(|| Bits::all(self.view.units.len()));
+            let documents = self.view.documents_of_blobs(&blobs).await;
+            return Ok((AtomUnits { units, anchors: 0 }, Some(documents), 0));
+        }
         // Only a cold segment looks up the names before it knows that any text may match, which saves it rounds.
         let is_early = atom.symbol.is_some() && self.view.may_be_cold();
         let early = async { if is_early { self.defining(atom).await } else { Ok(None) } };

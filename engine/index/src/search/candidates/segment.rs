@@ -253,7 +253,8 @@ pub(crate) async fn candidates<'a>(
             Some(owner) => finder.owned_by(owner, &left, pace)?,
             None => finder.paths(atom, runs, &allowed, pace)?,
         });
-        if pace.has_run_out() {
+        // The search of a dictionary does not check the clock.
+        if pace.has_run_out() || atom.similar_names().is_some() && !pace.go_on() {
             left = Bits::none(finder.documents());
         }
     }

@@ -16,6 +16,7 @@ use crate::languages::Language;
 use crate::plan::{
     Barriers, Fragments, GramExpr, Plan, RowExpr, Runs, plan_with_rows, rows_across_repetitions,
 };
+use crate::segment::symbols::SimilarNames;
 use crate::symbols::SymbolKind;
 use crate::symbols::package::components;
 use crate::ticket::Test;
@@ -129,6 +130,10 @@ pub(crate) struct Atom {
 }
 
 impl Atom {
+    pub(crate) fn similar_names(&self) -> Option<&SimilarNames> {
+        self.symbol.as_ref()?.similar.as_deref()
+    }
+
     pub(crate) fn is_narrowed(&self) -> bool {
         self.refinement.as_ref().is_some_and(|refinement| refinement.narrows())
     }
@@ -142,6 +147,8 @@ pub(crate) struct SymbolScope {
     pub(crate) name: Option<String>,
     /// The kind in `select:`, if no other atom concerns definitions.
     pub(crate) kind: Option<SymbolKind>,
+    /// The names to match in the place of the pattern, which is then empty.
+    pub(crate) similar: Option<Box<SimilarNames>>,
 }
 
 impl SymbolScope {
@@ -152,7 +159,8 @@ impl SymbolScope {
         };
         let is_plain =
             |name: &&str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
-        Self { container, name: anchored.filter(is_plain).map(str::to_owned), kind: None }
+        let name = anchored.filter(is_plain).map(str::to_owned);
+        Self { container, name, kind: None, similar: None }
     }
 }
 
@@ -316,12 +324,31 @@ impl Compiled {
         if !self.wants_symbols() || self.atoms.iter().any(is_named) {
             return Ok(());
         }
-        let scope = Scope::Symbol { container: None };
-        let every = Pattern::new(Matcher::Regex(String::new()), Case::Sensitive, scope, 0..0);
-        let atom = self.atom(every, true)?;
+        let atom = self.any_definition(true)?;
         self.atoms.push(atom);
         let selected = std::mem::replace(&mut self.expr, Expr::All);
         self.expr = Expr::And(vec![selected, Expr::Atom(self.atoms.len() - 1)]);
+        Ok(())
+    }
+
+    fn any_definition(&self, positive: bool) -> Result<Atom, SearchFailure> {
+        let (matcher, scope) = (Matcher::Regex(String::new()), Scope::Symbol { container: None });
+        self.atom(Pattern::new(matcher, Case::Sensitive, scope, 0..0), positive)
+    }
+
+    /// Makes each unqualified name of a definition match the names that it may be a typo of.
+    pub(crate) fn match_similar_names(&mut self) -> Result<(), SearchFailure> {
+        for number in 0..self.atoms.len() {
+            let Atom { symbol, folded, positive, .. } = &self.atoms[number];
+            if let Some(scope) = symbol.as_ref().filter(|scope| scope.container.is_empty())
+                && let Some(names) = folded.as_deref().and_then(SimilarNames::new)
+            {
+                let (kind, similar) = (scope.kind, Some(Box::new(names)));
+                let symbol = Some(SymbolScope { container: Vec::new(), name: None, kind, similar });
+                let atom = Atom { symbol, ..self.any_definition(*positive)? };
+                self.atoms[number] = atom;
+            }
+        }
         Ok(())
     }
 

@@ -65,6 +65,7 @@ impl Searcher {
             after: None,
             count: None,
             submodules: None,
+            wants_similar_names: false,
             facts: CatalogFacts::default(),
             fetches: Arc::new(Fetches::new(Arc::clone(&self.turns))),
             unfetched: Vec::new(),
@@ -170,6 +171,14 @@ impl<'a> SearchRun<'a> {
     #[doc(hidden)]
     pub fn with_submodules(mut self, scope: Option<Arc<SubmoduleScope>>) -> Self {
         self.task.submodules = scope;
+        self
+    }
+
+    /// Makes `sym:NAME` match the whole names that `NAME` may be a typo of. The results are only advice: definitions in
+    /// cold storage are left out without notice.
+    #[doc(hidden)]
+    pub fn with_similar_names(mut self) -> Self {
+        self.task.wants_similar_names = true;
         self
     }
 

@@ -107,6 +107,9 @@ impl Verifier<'_> {
 
 /// A pattern like `^name$` does not match one line of a longer name. The table of names could not find that line.
 fn matches_name(atom: &Atom, name: &[u8], pace: &Pace) -> Result<bool, Stopped> {
+    if let Some(names) = atom.similar_names() {
+        return Ok(names.accepts(name));
+    }
     let is_one_line = !atom.plan.crosses_lines
         && matches!(&atom.finds, Finds::Regex(expression) if expression.is_anchored());
     Ok(atom.finds.is_match(name, pace)?

@@ -1,7 +1,7 @@
 //! A part of the name index in tantivy's format, with a document for each blob.
 //!
-//! Earlier versions read only this form. Its dictionary must be at hand as a whole, so this version reads it only if
-//! the part has no [table of names](super::names).
+//! Its dictionary is an FST, which an automaton searches for [similar names](super::similar). It must be at hand as a
+//! whole, so exact names are looked up in it only if the part has no [table of names](super::names).
 #![allow(unsafe_code, reason = "lends mapped bytes to tantivy")]
 
 use std::collections::HashMap;
@@ -25,6 +25,7 @@ use tantivy::{
 
 use super::name_list::NameList;
 use super::names::{MAX_PREFIX_NAMES, Named, TableWriter};
+use super::similar::SimilarNames;
 use crate::IndexError;
 use crate::rounds::fetch;
 use crate::segment::file::SectionFile;
@@ -120,16 +121,24 @@ impl TantivyNames {
         wants_longer: bool,
     ) -> Result<Named, IndexError> {
         let Bundle { file, files } = &self.bundle;
-        let names = match self.names.get() {
-            Some(names) => names,
-            None => {
-                fetch(file, files.values().cloned()).await;
-                let opened = self.open()?;
-                self.names.get_or_init(|| opened)
-            }
-        };
-        let Some(names) = names else { return Ok(Named::default()) };
+        if self.names.get().is_none() {
+            fetch(file, files.values().cloned()).await;
+        }
+        let Some(names) = self.names()? else { return Ok(Named::default()) };
         find(names, name.as_bytes(), wants_longer).map_err(|error| file.damaged(error.to_string()))
+    }
+
+    pub(super) fn defining_similar(&self, similar: &SimilarNames) -> Result<Vec<u32>, IndexError> {
+        let Some(names) = self.names()? else { return Ok(Vec::new()) };
+        find_similar(names, similar).map_err(|error| self.bundle.file.damaged(error.to_string()))
+    }
+
+    fn names(&self) -> Result<Option<&InvertedIndexReader>, IndexError> {
+        if let Some(names) = self.names.get() {
+            return Ok(names.as_deref());
+        }
+        let opened = self.open()?;
+        Ok(self.names.get_or_init(|| opened).as_deref())
     }
 
     fn open(&self) -> Result<Option<Arc<InvertedIndexReader>>, IndexError> {
@@ -160,6 +169,14 @@ fn find(names: &InvertedIndexReader, name: &[u8], wants_longer: bool) -> io::Res
     }
     longer.iter().try_for_each(|term| add_blobs(names, term, &mut named.longer))?;
     Ok(named)
+}
+
+fn find_similar(names: &InvertedIndexReader, similar: &SimilarNames) -> io::Result<Vec<u32>> {
+    let (mut terms, mut blobs) = (names.terms().search(similar).into_stream()?, Vec::new());
+    while terms.advance() {
+        add_blobs(names, terms.value(), &mut blobs)?;
+    }
+    Ok(blobs)
 }
 
 /// A read-only tantivy directory over the sections of a file.
