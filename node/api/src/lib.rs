@@ -49,6 +49,8 @@ mod gaps;
 pub mod history;
 #[doc(hidden)]
 pub mod indexing;
+#[doc(hidden)]
+pub mod kinds;
 pub mod limits;
 pub mod lines;
 pub mod links;

@@ -1,8 +1,7 @@
 //! The queries that pages, commands and tools run for the typed one.
 
 use aeterna_index::search::new_query;
-use aeterna_query::tree::ResultType;
-use aeterna_query::{About, Qualifier, Query, TicketKind, Together};
+use aeterna_query::{Qualifier, Query, Together};
 
 use crate::search::SearchAnswer;
 
@@ -48,13 +47,4 @@ pub async fn instead_of<E, F: Future<Output = Result<SearchAnswer, E>>>(
     }
     typed.interpretations().queries.first()?;
     Some(typed.for_text(&sample(typed.clone()).await.ok()?.corrected?.query))
-}
-
-/// Returns the same search for each kind of a forge's documents, if the query is valid and searches files.
-pub fn other_kinds(query: &Query) -> Vec<(TicketKind, Query)> {
-    let finds_files = query.options().is_some_and(|all| all.result_type == ResultType::File);
-    let is_of_code = finds_files && query.about() == About::Code && query.history_kind().is_none();
-    let kinds =
-        TicketKind::ALL.into_iter().filter(|_| is_of_code && !query.searches_dependencies());
-    kinds.map(|kind| (kind, query.with_type(kind.as_str()))).collect()
 }

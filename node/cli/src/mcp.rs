@@ -10,6 +10,7 @@ use aeterna_node_api::search::SearchParameters;
 use aeterna_node_control::{Needs, Session};
 use aeterna_node_mcp::Tools;
 use aeterna_node_mcp::api::{Api, Call, Checkout, Failure, HistoryCall};
+use aeterna_query::Qualifier;
 use clap::Args;
 use reqwest::Method;
 use reqwest::header::CONTENT_TYPE;
@@ -82,6 +83,12 @@ impl Api for Local {
     async fn ask(&self, call: Call) -> Result<Vec<u8>, Failure> {
         let needs = match &call {
             Call::Position(..) => Needs { symbols: true, history: false },
+            // A count with a time limit only offers another kind, which is not worth a wait for the history.
+            Call::Search(asked)
+                if asked.chunks == Some(false) && typed_query(&asked.q).has(Qualifier::Timeout) =>
+            {
+                Needs::default()
+            }
             _ => call.query().map(|text| index_needs(&typed_query(text))).unwrap_or_default(),
         };
         self.client(needs).await?.ask(call).await

@@ -374,7 +374,8 @@ impl Search<'_> {
                 }
             }
             self.related(typed, &related, shown > 0)?;
-            others.print(client, shown > 0).await;
+            // An empty answer must stay cheap for scripts.
+            others.print(client, &query, is_for_people && shown == 0).await;
             return Ok(exit_status(shown > 0, gaps.completeness));
         }
     }

@@ -1,6 +1,7 @@
 //! The tool `search`, which runs a query exactly, as a phrase, as pasted text or as a question.
 
 use aeterna_index::search::{Intent, reads_as_sentence};
+use aeterna_node_api::kinds::better_kind;
 use aeterna_node_api::reading::shown_phrase;
 use aeterna_node_api::report::total;
 use aeterna_node_api::search::{Count, Relation, SearchResult};
@@ -78,6 +79,12 @@ async fn matches(
 ) -> Result<Results, Failure> {
     let page = first_page(api, query, content, answer).await?;
     note_alerts(api, &page, answer).await?;
+    let count = |query: Query| async move {
+        sample(api, &query, 1).await.map(|found| found.stats.document_count)
+    };
+    if let Some(line) = better_kind(&page.query, page.is_empty(), count).await {
+        answer.note(line);
+    }
     if !page.is_empty()
         && let Some(phrase) = phrase_of(api, &page.query).await?
     {

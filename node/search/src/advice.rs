@@ -46,14 +46,6 @@ pub fn advise(search: Search<'_>, answer: &mut SearchAnswer) {
     let advisor = Advisor::after(search);
     advisor.name_unknown_branches(answer);
     let typed = request.query();
-    answer.alerts.extend(typed.as_dependency_search().map(|query| {
-        let message =
-            "this was searched as text; manifests and lock files write versions in other ways";
-        SearchNotice {
-            rewrite: Some(query.to_string()),
-            ..alert("other-query", message.to_owned())
-        }
-    }));
     // The results of one package can hide that another has none.
     if typed.searches_dependencies() && (is_empty || typed.packages().len() > 1) {
         advisor.offer_modules(answer);

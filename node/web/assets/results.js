@@ -46,12 +46,35 @@ addEventListener('click', (event) => {
   quietly(loadFacets(true).then(() => say($('#facets .total')?.textContent ?? '')));
 });
 
+// Kinds.
+
+const fetchKinds = latest();
+
+/** Replaces the row of kinds by the one with counts. The focus stays on its link. */
+function showKinds(counted) {
+  const row = $('.results > .kinds');
+  if (!row || row.dataset.query !== counted?.dataset.query) return;
+  const focused = row.contains(document.activeElement) && document.activeElement.href;
+  row.replaceWith(counted);
+  $$('a', counted).find((link) => link.href === focused)?.focus({ preventScroll: true });
+}
+
+async function loadKinds() {
+  const query = $('.kinds')?.dataset.query;
+  if (query) showKinds($('.kinds', parse(await fetchKinds(`${home}search?part=kinds&q=${encodeURIComponent(query)}`))));
+}
+
+function loadCounts() {
+  quietly(loadFacets());
+  quietly(loadKinds());
+}
+
 // Results while typing. The URL always names the results that the page shows.
 
 /** Milliseconds without a keystroke after which a query counts as finished. */
 const PAUSE = 900;
 const fetchResults = latest();
-const loadFacetsSoon = after(400, () => quietly(loadFacets()));
+const loadCountsSoon = after(400, loadCounts);
 /** The parameters whose results are shown or on their way; null after a failure.
  * @type {string | null} */
 let asked = location.search;
@@ -79,7 +102,7 @@ function show(part) {
   // Once it has moved to the top, the box stays there while it is emptied for the next query.
   if (!$('.start')) delete document.body.dataset.start;
   if (focused && !focused.isConnected) {
-    const same = $$('.switches a').find((link) => link.textContent === focused.textContent);
+    const same = $$('.switches a, .kinds a').find((link) => link.firstChild.textContent === focused.firstChild?.textContent);
     (same ?? $('#main')).focus({ preventScroll: true });
   }
   $$('.hit').forEach(equip);
@@ -87,8 +110,8 @@ function show(part) {
   document.title = query ? `${query} · Search · Aeterna` : 'Search · Aeterna';
   say($('#total')?.textContent ?? $('#main h1')?.textContent ?? '');
   dispatchEvent(new Event('results'));
-  if (isTyping) loadFacetsSoon();
-  else quietly(loadFacets());
+  if (isTyping) loadCountsSoon();
+  else loadCounts();
 }
 
 function showHeld() {
@@ -161,7 +184,7 @@ addEventListener('popstate', () => {
 
 // Filters change the results in place.
 addEventListener('click', (event) => {
-  const link = around(event, '#facets li a, .filters a, .switches a');
+  const link = around(event, '#facets li a, .filters a, .switches a, .kinds a[href]');
   if (!link || !isPlain(event)) return;
   event.preventDefault();
   // These links belong to an earlier query.
@@ -169,7 +192,7 @@ addEventListener('click', (event) => {
   link.closest('#facets')?.setAttribute('aria-busy', 'true');
   putInBox(new URL(link.href).searchParams.get('q'));
   [isKept, isTyping] = [true, false];
-  ask(orderIn(link.closest('.switches') ? link : location));
+  ask(orderIn(link.closest('.switches, .kinds') ? link : location));
   isKept = true;
 });
 
@@ -258,5 +281,6 @@ addEventListener('click', (event) => {
 
 $$('.hit').forEach(equip);
 showTotal();
+showKinds($('.found > .kinds'));
 // The visitor may have typed before this script loaded.
 if (box.value !== box.defaultValue) typed();

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use aeterna_index::search::CountMethod;
 use aeterna_node_api::facets::FacetCounts;
-use aeterna_node_api::reading::other_kinds;
 use aeterna_node_request::problem::Problem;
 use aeterna_query::{About, Qualifier, Query, TicketKind};
 
@@ -31,8 +30,7 @@ pub async fn facets(visitor: &Visitor, query: &Query, method: CountMethod) -> St
             }
         }
         let states = states(visitor, query, method).await;
-        let others = others(visitor, query, method).await;
-        Facets::new(query, &counts, lists, states, others).into_html().map_err(unrendered)
+        Facets::new(query, &counts, lists, states).into_html().map_err(unrendered)
     };
     rendered.await.unwrap_or_else(|problem| {
         tracing::debug!(detail = problem.detail(), "results are shown without counts");
@@ -54,31 +52,6 @@ pub async fn counted(
 async fn documents(visitor: &Visitor, query: &Query, method: CountMethod) -> Option<Amount> {
     let counts = counted(visitor, query, method).await.ok()?;
     Some(Amount::documents(&counts)).filter(|amount| amount.count.value > 0)
-}
-
-/// For a code search, counts the matches in other kinds of documents, such as issues. For `type:any`, counts each kind.
-pub async fn others(
-    visitor: &Visitor,
-    query: &Query,
-    method: CountMethod,
-) -> Vec<(About, Query, Amount)> {
-    let mut found = Vec::new();
-    for (kind, query) in other_queries(visitor, query) {
-        if let Some(amount) = documents(visitor, &query, method).await {
-            found.push((kind, query, amount));
-        }
-    }
-    found
-}
-
-fn other_queries(visitor: &Visitor, query: &Query) -> Vec<(About, Query)> {
-    if query.about() == About::Any {
-        return query.of_each_kind().unwrap_or_default();
-    }
-    let any = About::Tickets(TicketKind::Issue);
-    let has_any = !visitor.state.access.visible(&visitor.caller, any).is_empty();
-    let others = if has_any { other_kinds(query) } else { Vec::new() };
-    others.into_iter().map(|(kind, query)| (About::Tickets(kind), query)).collect()
 }
 
 /// Counts the issues or pull requests that match, by state. `open` includes drafts, `closed` includes merged ones.

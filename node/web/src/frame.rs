@@ -166,10 +166,30 @@ pub fn streamed(
     content: &impl Template,
     later: impl Stream<Item = String> + Send + 'static,
 ) -> Result<Response, Problem> {
+    Ok(html(Body::from_stream(filled(render(frame, content)?, later)?.map(Ok::<_, Infallible>))))
+}
+
+/// Like [`streamed`], for a page with two placeholders.
+pub fn streamed_twice(
+    frame: &Frame,
+    content: &impl Template,
+    first: impl Future<Output = String> + Send + 'static,
+    second: impl Future<Output = String> + Send + 'static,
+) -> Result<Response, Problem> {
     let page = render(frame, content)?;
+    let (before, rest) = split_at_placeholder(&page).ok_or_else(Problem::internal)?;
+    let rest = filled(rest.to_owned(), stream::once(second))?;
+    let parts = stream::iter([before.to_owned()]).chain(stream::once(first)).chain(rest);
+    Ok(html(Body::from_stream(parts.map(Ok::<_, Infallible>))))
+}
+
+fn filled(
+    page: String,
+    later: impl Stream<Item = String>,
+) -> Result<impl Stream<Item = String>, Problem> {
     let (before, after) = split_at_placeholder(&page).ok_or_else(Problem::internal)?;
     let [before, after] = [before, after].map(|part| stream::iter([part.to_owned()]));
-    Ok(html(Body::from_stream(before.chain(later).chain(after).map(Ok::<_, Infallible>))))
+    Ok(before.chain(later).chain(after))
 }
 
 /// Renders a part of a page whose status is already sent.

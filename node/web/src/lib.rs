@@ -47,6 +47,7 @@ mod forges;
 mod frame;
 mod help;
 mod history;
+mod kinds;
 pub mod manual;
 mod matches;
 mod names;

@@ -28,13 +28,18 @@ pub struct Phrase {
 ///
 /// Errors give `None`: the search for the words then runs as typed, and reports its own errors.
 pub fn find(search: Search<'_>) -> Option<Phrase> {
-    let query = search.request.is_first_page().then(|| search.request.query())?;
-    let count = |query: &Query, page_size: usize| {
-        let probe = search.probe(query.clone(), page_size).with_chunks(false).within(TIME_LIMIT);
-        Some(Count::from(search.collect(&probe).ok()?.1.counts.documents))
-    };
-    let has_results = |query: Query| ready(count(&query, 1).map(|files| files.value > 0).ok_or(()));
-    let (together, apart) = shown_phrase(&query, has_results).now_or_never()?.ok()??;
-    let files = count(&apart, MAX_COUNTED)?;
+    let (together, apart) = search.request.is_first_page().then(|| shown(search))??;
+    let files = count(search, apart.clone(), MAX_COUNTED)?;
     Some(Phrase { together, apart, files })
+}
+
+/// Like [`find`], but returns only the queries for the words together and apart.
+pub fn shown(search: Search<'_>) -> Option<(Query, Query)> {
+    let has_results = |query| ready(count(search, query, 1).map(|files| files.value > 0).ok_or(()));
+    shown_phrase(&search.request.query(), has_results).now_or_never()?.ok()?
+}
+
+fn count(search: Search<'_>, query: Query, page_size: usize) -> Option<Count> {
+    let probe = search.probe(query, page_size).with_chunks(false).within(TIME_LIMIT);
+    Some(Count::from(search.collect(&probe).ok()?.1.counts.documents))
 }

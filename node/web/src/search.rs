@@ -1,12 +1,13 @@
-//! The search page. Results are sent as soon as they are found; the facets follow in the same
-//! response.
+//! The search page. Results are sent as soon as they are found; the facets and the counts of the kinds
+//! follow in the same response.
 //!
 //! Every link, count, export and alert of the page is made from the query that was run. Only the box and the advice
 //! refer to the typed one.
 
-use std::time::Duration;
+use std::sync::Arc;
 
 use aeterna_index::search::{CountMethod, Intent, Ranked, new_query, reads_as_sentence};
+use aeterna_node_api::kinds;
 use aeterna_node_api::names::take_definitions;
 use aeterna_node_api::order::Order;
 use aeterna_node_api::origin::FoundResult;
@@ -21,20 +22,20 @@ use aeterna_node_request::blocking;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::{Flag, Purpose};
-use aeterna_query::{AlertCode, FilePlace, PatternType, Query, with_groups};
+use aeterna_query::{AlertCode, FilePlace, PatternType, Qualifier, Query, with_groups};
 use askama::Template;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
-use futures_util::stream;
 use serde::Deserialize;
 
-use super::changes::{changing, in_history};
-use super::chosen::removable;
-use super::counts::{facets, others};
-use super::facets::{documents_of, nouns_of};
+use super::changes::changing;
+use super::chosen::{qualified, removable};
+use super::counts::facets;
+use super::facets::nouns_of;
 use super::frame::{
-    Frame, Html, Pages, html, page, page_with_status, render_part, streamed, unrendered,
+    Frame, Html, Pages, html, page, page_with_status, render_part, streamed_twice, unrendered,
 };
+use super::kinds::Row;
 use super::notices::{Advice, Notices};
 use super::phrase::{self, Phrase};
 use super::results::{Kind, Listing, PAGE_BYTES};
@@ -54,10 +55,6 @@ const PASSAGES: usize = 10;
 const MAX_RESULTS: usize = 100;
 /// Maximum number of matches shown for a file.
 const MATCHES: usize = 100;
-/// Number of commits suggested on a page without results.
-const CHANGES: usize = 3;
-/// Time limit for finding the suggested commits.
-const HISTORY_DEADLINE: Duration = Duration::from_secs(2);
 /// Minimum number of plain words for which a page with many matches offers to search them as a question.
 const QUESTION_WORDS: usize = 4;
 /// Alerts that an unfinished query causes: an open quote, an open parenthesis, or a qualifier without a value.
@@ -92,6 +89,8 @@ enum Accuracy {
 enum Fragment {
     Results,
     Facets,
+    /// The row of kinds with its counts.
+    Kinds,
     /// The text of the query after `toggle`.
     Query,
 }
@@ -100,6 +99,7 @@ enum Fragment {
 #[template(path = "results.html")]
 struct Results {
     error: Option<Advice>,
+    kinds: Option<Row>,
     notices: Notices,
     /// Each removable filter, with a link to the query without it.
     filters: Vec<(String, String)>,
@@ -145,21 +145,11 @@ struct Related {
 
 /// Suggestions for a page without results.
 struct Nothing {
-    /// Counts of matching documents of other kinds, with links.
-    others: Vec<(String, String)>,
     /// Variants of the query with one filter removed, each with a link.
     fewer: Vec<(String, String)>,
-    history: Option<InHistory>,
     /// The noun for the kind of document that was searched, such as `file`.
     document: &'static str,
     searched: Searched,
-}
-
-/// The newest commits that added or removed a text that no current file contains.
-struct InHistory {
-    groups: Html,
-    /// A link to all such commits.
-    all: String,
 }
 
 #[derive(Template)]
@@ -201,6 +191,9 @@ pub async fn search(
     if search.part == Some(Fragment::Facets) {
         return Ok(html(facets(&visitor, &query, method).await));
     }
+    if search.part == Some(Fragment::Kinds) {
+        return Ok(html(counted_kinds(&visitor, Row::new(&query)).await));
+    }
     let (status, results) = match found(&visitor, &query, cursor).await {
         Ok((report, ..)) if let Some(kind) = PastedKind::in_answer(&report.answer) => {
             (StatusCode::OK, pasted(&visitor, &query, report.answer, kind).await?)
@@ -220,14 +213,23 @@ pub async fn search(
     }
     let title = format!("{} · Search", query.text().chars().take(80).collect::<String>());
     let frame = Frame { query: query.to_string(), is_search: true, ..visitor.frame(&title) };
-    let Some(counted) = results.counted.clone() else {
+    if !status.is_success() {
         return page_with_status(status, &frame, &results);
+    }
+    let (counted, row) = (results.counted.clone(), results.kinds.clone());
+    let visitor = Arc::new(visitor);
+    let same = Arc::clone(&visitor);
+    let later_facets = async move {
+        let Some(counted) = counted else { return String::new() };
+        facets(&same, &counted, method).await
     };
-    streamed(
-        &frame,
-        &results,
-        stream::once(async move { facets(&visitor, &counted, method).await }),
-    )
+    let later_kinds = async move { counted_kinds(&visitor, row).await };
+    streamed_twice(&frame, &results, later_facets, later_kinds)
+}
+
+async fn counted_kinds(visitor: &Visitor, row: Option<Row>) -> String {
+    let Some(row) = row else { return String::new() };
+    row.counted(visitor).await
 }
 
 /// The meaning that a page gives to the words of its query.
@@ -306,6 +308,7 @@ async fn pasted(
     let listing = Listing::new(visitor.is_local, typed.clone(), Kind::Places);
     Ok(Results {
         notices: Notices::new(typed, alerts, skipped, true),
+        kinds: Row::new(typed),
         filters: linked(typed),
         total: format!("{places} in {:.0} ms", stats.duration_ms.ceil()),
         groups: listed(listing, without_origins(related), PAGE_BYTES).await?,
@@ -330,6 +333,7 @@ async fn shown(
     if query.is_literal() && !results.is_empty() && !query.grouped().choices().is_empty() {
         query = query.for_text(&with_groups(query.text(), &query.parse_options()));
     }
+    let is_as_typed = matches!(reading, Reading::AsTyped);
     let apart = match reading {
         Reading::Phrase(Phrase { apart, mut files, .. }) => {
             // That count stops early, and each file with the phrase has the words too.
@@ -407,6 +411,8 @@ async fn shown(
     let groups = listed(listing, results, bytes).await?;
     Ok(Results {
         error: None,
+        // Each kind decides for itself whether the words are a phrase.
+        kinds: Row::new(if is_as_typed { &query } else { typed }),
         notices: Notices::new(typed, answer.alerts, answer.skipped, !is_empty),
         filters: linked(filtered),
         switches: switches(filtered),
@@ -448,47 +454,25 @@ async fn listed(
 }
 
 async fn nothing(visitor: &Visitor, query: &Query) -> Result<Nothing, Problem> {
-    let kind = query.about();
-    let others = others(visitor, query, CountMethod::Estimate).await;
-    let others = others.into_iter().map(|(kind, query, amount)| {
-        let (one, several) = documents_of(kind);
-        (amount.with_unit(one, several), links::search(query.text()))
-    });
-    // Without its `type:`, the query would search for a different kind of document.
-    let is_like = |without: &Query| {
-        !without.text().is_empty()
-            && without.about() == kind
-            && nouns_of(without) == nouns_of(query)
-    };
+    // The row of kinds leads to the query without its `type:`.
+    let kind = kinds::Kind::of(query);
+    let is_like = |without: &Query| !without.text().is_empty() && kinds::Kind::of(without) == kind;
     let fewer = removable(query).into_iter().map(|filter| filter.without).filter(is_like);
     Ok(Nothing {
-        others: others.collect(),
         fewer: fewer.map(|query| (query.to_string(), links::search(query.text()))).collect(),
         document: nouns_of(query).0,
-        history: history(visitor, query).await,
         searched: Searched::load(visitor).await?,
     })
 }
 
-/// Searches commit diffs for a query that matches no current file. Errors are ignored, since this is only a suggestion.
-async fn history(visitor: &Visitor, query: &Query) -> Option<InHistory> {
-    let query = in_history(query).filter(|_| !query.searches_pull_requests())?;
-    let request = request(visitor, Purpose::Probe, &query, SearchParameters::default()).ok()?;
-    let request =
-        request.probe(query.clone(), CHANGES).with_ranges(MATCHES).within(HISTORY_DEADLINE);
-    let all = links::search(query.text());
-    let listing = Listing::new(visitor.is_local, query, Kind::Matches);
-    let groups = within_limits(visitor, request, move |search| {
-        let results = without_origins(search.collect(search.request)?.0);
-        listing.render(results, PAGE_BYTES / 4).map_err(unrendered)
-    });
-    // Not every query is valid for the history.
-    let groups = groups.await.ok().filter(|groups| !groups.0.is_empty())?;
-    Some(InHistory { groups, all })
-}
-
+/// Lists the filters that have no button of their own, each with a link that removes it.
 fn linked(query: &Query) -> Vec<(String, String)> {
-    let filters = removable(query).into_iter();
+    let has_tab = kinds::Kind::of(query).is_some_and(|kind| kind != kinds::Kind::Code);
+    let has_button = |text: &str| {
+        has_tab && matches!(qualified(text), Some((Qualifier::Type, _)))
+            || Toggle::ALL.iter().any(|toggle| toggle.is_on(text))
+    };
+    let filters = removable(query).into_iter().filter(|filter| !has_button(filter.text));
     filters.map(|filter| (filter.text.to_owned(), links::search(filter.without.text()))).collect()
 }
 

@@ -27,6 +27,8 @@ pub enum Toggle {
 }
 
 impl Toggle {
+    pub const ALL: [Self; 2] = [Self::Case, Self::Regex];
+
     fn term(self) -> (Qualifier, &'static str) {
         match self {
             Self::Case => (Qualifier::Case, "yes"),
@@ -75,7 +77,7 @@ pub fn patterns() -> Value {
 /// Returns whether the box has nothing but its options.
 pub fn is_blank(query: &Query) -> bool {
     let without = |query: Query, toggle: Toggle| toggle.off(&query).unwrap_or(query);
-    [Toggle::Case, Toggle::Regex].into_iter().fold(query.clone(), without).text().trim().is_empty()
+    Toggle::ALL.into_iter().fold(query.clone(), without).text().trim().is_empty()
 }
 
 #[cfg(test)]

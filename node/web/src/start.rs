@@ -55,21 +55,6 @@ impl Searched {
             refusal: visitor.state.access.search_refusal(&visitor.caller),
         })
     }
-
-    /// Returns the link, the name and the indexed branches of each repository.
-    pub fn with_branches(&self) -> Vec<(String, &str, String)> {
-        let all = self.repositories.iter();
-        all.map(|one| (links::repository(&one.name), &*one.name, branches(one))).collect()
-    }
-}
-
-fn branches(repository: &Repository) -> String {
-    let first: Vec<&str> = repository.revisions.iter().take(3).map(|one| &*one.name).collect();
-    match repository.revisions.len() {
-        0 => label_of(repository.state.as_str()).to_owned(),
-        1..=3 => first.join(", "),
-        all => format!("{} and {} more", first.join(", "), all - 3),
-    }
 }
 
 struct Card {

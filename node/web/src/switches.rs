@@ -3,7 +3,6 @@
 use aeterna_index::search::Intent;
 use aeterna_query::{About, Qualifier, Query};
 
-use super::changes::in_history;
 use super::links;
 
 pub struct Switch {
@@ -33,12 +32,10 @@ pub fn switches(query: &Query) -> Vec<Switch> {
     let tests = Switch::new("No tests", query.without_negated(Qualifier::Is, "test"), || {
         Some(query.excluding(&Qualifier::Is.with("test")))
     });
-    let name = if query.searches_pull_requests() { "Diff" } else { "History" };
-    let history = Switch::new(name, query.without(Qualifier::Type, "diff"), || in_history(query));
     let newest = query.is_oldest_first().then(|| query.clone().with_oldest_first(false));
     let oldest = Switch::new("Oldest first", newest, || {
         let lists_commits = query.history_kind().is_some() && !query.has(Qualifier::Select);
         lists_commits.then(|| query.clone().with_oldest_first(true))
     });
-    [tests, history, oldest].into_iter().flatten().collect()
+    [tests, oldest].into_iter().flatten().collect()
 }

@@ -1,10 +1,9 @@
-//! Counts the issues, pull requests, wiki pages and accounts that match the query of a code search. The requests run beside
+//! Offers other kinds of results after a code search. The requests for issues, pull requests, wiki pages and accounts run beside
 //! that for the first page, so the command does not wait for them one after the other.
 
-use aeterna_node_api::reading::other_kinds;
-use aeterna_node_api::report::total;
+use aeterna_node_api::kinds::{Kind, better_kind};
 use aeterna_node_api::search::Count;
-use aeterna_query::Query;
+use aeterna_query::{Query, TicketKind};
 use reqwest::StatusCode;
 use tokio::task::JoinHandle;
 
@@ -14,15 +13,12 @@ use crate::terminal::printable;
 
 #[derive(Default)]
 pub(super) struct OtherKinds {
-    /// The changes that added or removed the text. They are counted only if no code is found.
-    history: Option<Kind>,
-    tickets: Vec<Kind>,
+    tickets: Vec<Other>,
 }
 
-struct Kind {
+struct Other {
+    kind: Kind,
     query: Query,
-    /// The noun for these results, in singular and plural.
-    names: (&'static str, &'static str),
     count: Counting,
 }
 
@@ -37,14 +33,14 @@ impl OtherKinds {
     /// Sends the requests in the background, if the query searches files.
     pub(super) fn start(client: &Client, query: &Query) -> Self {
         let mut tickets = Vec::new();
-        for (kind, query) in other_kinds(query) {
+        let is_of_code = Kind::of(query) == Some(Kind::Code);
+        for kind in TicketKind::ALL.map(Kind::Tickets).into_iter().filter(|_| is_of_code) {
+            let Some(query) = kind.query(query) else { continue };
             let (client, asked) = (client.clone(), query.clone());
             let request = tokio::spawn(async move { files(&client, &asked).await });
-            tickets.push(Kind { query, names: kind.names(), count: Counting::Running(request) });
+            tickets.push(Other { kind, query, count: Counting::Running(request) });
         }
-        let names = ("change in the history", "changes in the history");
-        let history = Kind { query: query.with_type("diff"), names, count: Counting::Later };
-        Self { history: (!tickets.is_empty()).then_some(history), tickets }
+        Self { tickets }
     }
 
     /// Waits for the requests that run, and returns whether there were any. Those that exceeded a limit on concurrent
@@ -62,19 +58,20 @@ impl OtherKinds {
         has_waited
     }
 
-    /// Prints the counts that are not 0.
-    pub(super) async fn print(mut self, client: &Client, has_code: bool) {
+    /// Prints the kind that fits a query better, and the counts that are not 0.
+    pub(super) async fn print(mut self, client: &Client, query: &Query, is_empty: bool) {
         self.wait().await;
-        for kind in self.history.filter(|_| !has_code).into_iter().chain(self.tickets) {
-            let found = match kind.count {
+        let count = |query: Query| async move { files(client, &query).await };
+        let mut lines = Vec::from_iter(better_kind(query, is_empty, count).await);
+        for Other { kind, query, count } in self.tickets {
+            let found = match count {
                 Counting::Ended(found) => found,
-                _ => files(client, &kind.query).await.ok(),
+                _ => files(client, &query).await.ok(),
             };
-            if let Some(found) = found.filter(|found| found.value > 0) {
-                let name = if found.value == 1 { kind.names.0 } else { kind.names.1 };
-                let query = printable(kind.query.text().as_bytes());
-                eprintln!("also {} {name}: {query}", total(found));
-            }
+            lines.extend(found.and_then(|found| kind.offer(&query, found)));
+        }
+        for line in lines {
+            eprintln!("{}", printable(line.as_bytes()));
         }
     }
 }

@@ -4,7 +4,7 @@ use aeterna_node_api::change_lines::{name_of, short_commit};
 use aeterna_node_api::changes::{Change, LineChange};
 use aeterna_node_api::origin::{FoundResult, PullRequest};
 use aeterna_node_api::search::ResultType;
-use aeterna_query::{Qualifier, Query, all_of, quoted};
+use aeterna_query::{Qualifier, all_of, quoted};
 
 use super::code::marked;
 use super::html::Html;
@@ -37,16 +37,6 @@ pub struct ChangedFile {
     pub chunks: Vec<(&'static str, Vec<Line>)>,
     /// Whether the commit changed more of the file than the page shows.
     pub is_cut: bool,
-}
-
-/// Converts a search for files to a search for the same text in the history. Returns `None` for other searches.
-pub fn in_history(query: &Query) -> Option<Query> {
-    let is_for_files = !query.has(Qualifier::Type)
-        && !query.has(Qualifier::Select)
-        && query.history_kind().is_none()
-        && query.submodules() != Some(true);
-    let history = is_for_files.then(|| query.with_filter(&Qualifier::Type.with("diff")))?;
-    history.history_kind().map(|_| history)
 }
 
 /// Prints the search for the commits of a repository that added or removed exactly this text.

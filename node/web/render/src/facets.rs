@@ -263,28 +263,19 @@ impl Facets {
         self.render()
     }
 
-    /// `states` has the counts by state, and `others` the counts and queries for other kinds of documents.
+    /// `states` has the counts by state.
     pub fn new(
         query: &Query,
         counts: &FacetCounts,
         lists: Vec<List<'_>>,
         states: Vec<(&'static str, Amount)>,
-        others: Vec<(About, Query, Amount)>,
     ) -> Self {
         let listed = lists.iter().flat_map(|list| &list.values).map(|(_, amount)| amount);
-        let listed = listed.chain(states.iter().map(|(_, amount)| amount));
-        let mut listed = listed.chain(others.iter().map(|(.., amount)| amount));
+        let mut listed = listed.chain(states.iter().map(|(_, amount)| amount));
         let has_estimates = counts.estimated || listed.any(|amount| amount.is_estimate);
         let exact = (has_estimates || counts.matches.is_none())
             .then(|| format!("{}&counts=exact", links::search(query.text())));
         let mut facets = Vec::new();
-        if !others.is_empty() {
-            let name = if query.about() == About::Any { "Kind" } else { "Also found" };
-            let other = |(kind, query, count): (About, Query, Amount)| {
-                Value::new(documents_of(kind).1, count, &query)
-            };
-            facets.push(Facet::new(name, others.into_iter().map(other).collect()));
-        }
         if states.len() > 1 {
             let narrowed = query.grouped();
             let state = |(state, count): (&str, Amount)| {
@@ -356,7 +347,7 @@ fn results_of(query: &Query, counts: &FacetCounts) -> String {
     text::counted(repositories, "repository", "repositories")
 }
 
-pub fn documents_of(about: About) -> (&'static str, &'static str) {
+fn documents_of(about: About) -> (&'static str, &'static str) {
     match about {
         About::Code => ("file", "files"),
         About::Any => ("result", "results"),

@@ -1,0 +1,164 @@
+//! The row above the results that leads to the other kinds of results. It is sent with the results, and once more with
+//! its counts.
+
+use std::time::Duration;
+
+use aeterna_index::search::{Gap, GapReason, Ranked};
+use aeterna_node_api::kinds::Kind;
+use aeterna_node_api::query::Counting;
+use aeterna_node_api::report::Completeness;
+use aeterna_node_api::search::{Count, Relation, SearchParameters};
+use aeterna_node_request::problem::Problem;
+use aeterna_node_request::search::Purpose;
+use aeterna_node_search::Search;
+use aeterna_query::{About, Qualifier, Query, TicketKind};
+use askama::Template;
+use axum::http::StatusCode;
+
+use super::frame::render_late;
+use super::searches::{request, within_limits};
+use super::visitor::Visitor;
+use super::{links, phrase, text};
+
+/// Counting of a kind stops at this number.
+const MAX_COUNTED: usize = 100;
+/// Limits for counting one kind. After them, its count is a lower bound or unknown.
+const TIME_LIMIT: Duration = Duration::from_millis(500);
+const MAX_BYTES: u64 = 32 << 20;
+/// Time limit for counting all kinds.
+const DEADLINE: Duration = Duration::from_secs(2);
+
+#[derive(Clone, Template)]
+#[template(path = "kinds.html")]
+pub struct Row {
+    query: Query,
+    tabs: Vec<Tab>,
+}
+
+#[derive(Clone)]
+struct Tab {
+    kind: Kind,
+    is_current: bool,
+    /// `None` if the words or filters do not apply to this kind.
+    query: Option<Query>,
+    count: Option<Count>,
+}
+
+impl Row {
+    /// Returns `None` for queries that only one kind can answer, such as a question or a pasted trace.
+    pub fn new(query: &Query) -> Option<Self> {
+        if query.text().contains('\n') || query.is_question() || query.tree().is_err() {
+            return None;
+        }
+        let current = Kind::of(query);
+        let tab = |kind: Kind| Tab {
+            kind,
+            is_current: current == Some(kind),
+            query: kind.query(query),
+            count: None,
+        };
+        Some(Self { query: query.clone(), tabs: Kind::all().map(tab).collect() })
+    }
+
+    /// Renders the row with its counts. On failure it is omitted, and the page keeps the row without counts.
+    pub async fn counted(mut self, visitor: &Visitor) -> String {
+        let tickets = About::Tickets(TicketKind::Issue);
+        if visitor.state.access.visible(&visitor.caller, tickets).is_empty() {
+            self.tabs.retain(Tab::is_shown);
+        }
+        let counted = async {
+            let all = request(visitor, Purpose::Probe, &self.query, SearchParameters::default())?;
+            within_limits(visitor, all.within(DEADLINE), move |search| {
+                self.tabs.iter_mut().for_each(|tab| tab.fill(search));
+                Ok(render_late(&self))
+            })
+            .await
+        };
+        counted.await.unwrap_or_else(|problem| {
+            tracing::debug!(detail = problem.detail(), "kinds are shown without counts");
+            String::new()
+        })
+    }
+}
+
+impl Tab {
+    fn fill(&mut self, search: Search<'_>) {
+        let Some(query) = &self.query else { return };
+        self.count = Some(Count { value: 0, relation: Relation::Gte });
+        if search.time_left().is_zero() || search.request.cancel.is_cancelled() {
+            return;
+        }
+        match count(search, query) {
+            Ok(count) => self.count = Some(count),
+            // Only the search knows whether a word can be the name of a package.
+            Err(problem) if problem.status() == StatusCode::BAD_REQUEST && !self.is_current => {
+                (self.query, self.count) = (None, None);
+            }
+            Err(problem) => tracing::debug!(detail = problem.detail(), "cannot count a kind"),
+        }
+    }
+
+    fn has_results(&self) -> bool {
+        self.count.is_some_and(|count| count.value > 0)
+    }
+
+    fn is_shown(&self) -> bool {
+        self.is_current || self.has_results() || !matches!(self.kind, Kind::Tickets(_))
+    }
+
+    fn name(&self) -> &'static str {
+        match self.kind {
+            Kind::Code => "Code",
+            Kind::Files => "Files",
+            Kind::Packages => "Packages",
+            Kind::Repositories => "Repositories",
+            Kind::Commits => "Commits",
+            Kind::Changes => "Changes",
+            Kind::Tickets(TicketKind::Issue) => "Issues",
+            Kind::Tickets(TicketKind::PullRequest) => "Pull requests",
+            Kind::Tickets(TicketKind::WikiPage) => "Wiki",
+            Kind::Tickets(TicketKind::User) => "Users",
+            Kind::Tickets(TicketKind::Organisation) => "Organisations",
+        }
+    }
+
+    fn link(&self) -> Option<String> {
+        self.query.as_ref().map(|query| links::search(query.text()))
+    }
+
+    /// Returns `3`, `100+`, or `?` for an unknown count.
+    fn badge(&self) -> String {
+        match self.count {
+            None => String::new(),
+            // The page may show passages or places, which are no matches.
+            Some(Count { value: 0, .. }) if self.is_current => String::new(),
+            Some(Count { value: 0, relation: Relation::Gte }) => "?".to_owned(),
+            Some(count) => text::counted(count, "", "").trim_end().to_owned(),
+        }
+    }
+}
+
+/// Counts the results that the page of a query shows. Blocks.
+fn count(search: Search<'_>, query: &Query) -> Result<Count, Problem> {
+    let query = query.without_option(Qualifier::Count);
+    let probe = search.probe(query.clone(), MAX_COUNTED).within(TIME_LIMIT);
+    let probe = probe.with_chunks(false).with_ranges(1).with_bytes(MAX_BYTES);
+    let search = search.with(&probe);
+    let shown = phrase::shown(search).map_or(query, |(together, _)| together);
+    let (probe, mut found) = (search.probe(shown.clone(), MAX_COUNTED), Vec::<Ranked>::new());
+    let outcome = search.with(&probe).run(&mut found)?;
+
+    // Every repository lacks its history for a while after its files are indexed.
+    let lacks_history = |gap: &Gap| {
+        shown.history_kind().is_some() && gap.reason.broad() != GapReason::FileNotIndexed
+    };
+    let is_whole = Completeness::from(&outcome) <= Completeness::Indexed
+        && !outcome.skipped.iter().any(lacks_history);
+    let Count { mut value, relation } = Count::from(outcome.counts.documents);
+    if Counting::for_query(&shown) == Counting::DocumentsOfRepositories {
+        value = found.iter().map(|one| one.results.len() as u64).sum();
+    }
+    let most = MAX_COUNTED as u64;
+    let relation = if is_whole && value < most { relation } else { Relation::Gte };
+    Ok(Count { value: value.min(most), relation })
+}
