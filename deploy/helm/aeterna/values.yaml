@@ -217,8 +217,8 @@ networkPolicy:
 podDisruptionBudget:
   enabled: true
   maxUnavailable: 1
-  # With IfHealthyBudget, pods that are not ready can block a drain.
-  unhealthyPodEvictionPolicy: AlwaysAllow
+  # With AlwaysAllow, pods that are not ready cannot block a drain.
+  unhealthyPodEvictionPolicy: IfHealthyBudget
 
 serviceAccount:
   # With false, the account must exist.

@@ -6,7 +6,9 @@ metadata:
   labels: {{- include "aeterna.labels" . | nindent 4 }}
 spec:
   maxUnavailable: {{ dig "podDisruptionBudget" "maxUnavailable" 1 .Values.AsMap }}
-  unhealthyPodEvictionPolicy: {{ (.Values.podDisruptionBudget).unhealthyPodEvictionPolicy | default "AlwaysAllow" }}
+  {{- with (.Values.podDisruptionBudget).unhealthyPodEvictionPolicy }}
+  unhealthyPodEvictionPolicy: {{ . }}
+  {{- end }}
   selector:
     matchLabels: {{- include "aeterna.selector" . | nindent 6 }}
 {{- end }}

@@ -28,7 +28,7 @@ const CASES: &[Case] = &[
             "name: COLD_STORAGE_KEYS_FOLDER\n",
             "secretName: search-bucket\n",
             "terminationMessagePolicy: FallbackToLogsOnError",
-            "unhealthyPodEvictionPolicy: AlwaysAllow",
+            "unhealthyPodEvictionPolicy: IfHealthyBudget",
         ],
         lacks: &["subPath", "PrometheusRule", "kind: ConfigMap", "kind: Job"],
     },
