@@ -13,6 +13,7 @@ use super::lex::{Form, Name, Term};
 use super::options::ParseOptions;
 use super::qualifiers::{self, Qualifier};
 use super::regex::syntax;
+use super::restate::whole_word;
 use super::structure::owner_in;
 use super::tree::{Case, Filter, Matcher, Node, Pattern, QueryOptions, Scope};
 
@@ -24,6 +25,7 @@ pub(super) struct Interpreter<'a> {
     pub regexp: bool,
     /// Whether the text of the query is a structural pattern.
     pub is_ast: bool,
+    pub whole_words: bool,
     pub about: About,
     pub history: Option<HistoryKind>,
     pub pull_requests: bool,
@@ -142,7 +144,7 @@ impl Interpreter<'_> {
                 Qualifier::Path | Qualifier::File => self.path(*qualifier, term, case).map(Some),
                 Qualifier::Content => {
                     let regex = self.regexp && term.value.form == Form::Bare;
-                    self.pattern(term, regex, Scope::Content, case).map(Some)
+                    self.text(term, regex, Scope::Content, case).map(Some)
                 }
                 Qualifier::Symbol => self.symbol(term, case).map(Some),
                 Qualifier::Type
@@ -162,7 +164,24 @@ impl Interpreter<'_> {
         if bare && !self.regexp {
             hints::word(term, self);
         }
-        self.pattern(term, bare && self.regexp, self.scope_of_words(), case)
+        self.text(term, bare && self.regexp, self.scope_of_words(), case)
+    }
+
+    /// Like [`Self::pattern`], for a term to which `patterntype:word` applies.
+    fn text(
+        &mut self,
+        term: &Term,
+        regex: bool,
+        scope: Scope,
+        case: Case,
+    ) -> Result<Node, QueryError> {
+        match self.pattern(term, regex, scope, case)? {
+            Node::Pattern(pattern) if self.whole_words => {
+                let matcher = Matcher::Regex(whole_word(&term.value, regex));
+                checked(Pattern { matcher, ..pattern })
+            }
+            node => Ok(node),
+        }
     }
 
     /// Interprets the value as a regular expression if it is in slashes or `regex` is set, and else as a literal.

@@ -19,6 +19,8 @@ pub enum PatternType {
     Phrase,
     Question,
     Ast,
+    /// Like `Literal`, but only whole words match.
+    Word,
 }
 
 impl PatternType {
@@ -30,6 +32,7 @@ impl PatternType {
             Self::Phrase => "phrase",
             Self::Question => "question",
             Self::Ast => "ast",
+            Self::Word => "word",
         }
     }
 }

@@ -204,7 +204,9 @@ impl<'a> Source<'a> {
             _ if words(input).any(|(_, word)| word.eq_ignore_ascii_case(dependencies::TERM)) => {
                 format!("{}; write a package as in `lodash@>=4,<4.17.23`", broken.reason)
             }
-            PatternType::Literal | PatternType::Phrase => return Ok(whole_literal(input, broken)),
+            PatternType::Literal | PatternType::Phrase | PatternType::Word => {
+                return Ok(whole_literal(input, broken));
+            }
         };
         Err(QueryError::new(ErrorCode::Unparseable, broken.position.clone(), message))
     }
@@ -220,6 +222,11 @@ pub(super) fn read(
         PatternType::Question => question::split(input).tokens,
         PatternType::Ast => super::structure::with_shape(input),
         PatternType::Literal | PatternType::Regexp => tokens(input, pattern_type)?,
+        // A text without the structure of a query must match as whole words too.
+        PatternType::Word => match read(input, PatternType::Literal, options) {
+            Err(Failure::Broken(_)) => phrase(input),
+            outcome => return outcome,
+        },
     };
     let raw = group(&tokens, options)?;
     Ok((tokens, raw))
@@ -243,6 +250,7 @@ fn interpret(
         options,
         regexp: pattern_type == PatternType::Regexp,
         is_ast: pattern_type == PatternType::Ast,
+        whole_words: pattern_type == PatternType::Word,
         about: About::asked_by(tokens),
         history: HistoryKind::asked_by(tokens),
         pull_requests,
@@ -301,16 +309,18 @@ pub(super) fn find_pattern_type(input: &str) -> Result<PatternType, QueryError> 
             "regexp" => Ok(PatternType::Regexp),
             "ast" => Ok(PatternType::Ast),
             "phrase" => Ok(PatternType::Phrase),
+            "word" => Ok(PatternType::Word),
             other => {
                 let at = start + name.len() + 1;
                 let error = QueryError::new(
                     ErrorCode::InvalidValue,
                     at..at + value.len(),
-                    "`patterntype:` is `question`, `exact`, `literal`, `regexp`, `phrase` or `ast`",
+                    "`patterntype:` is `question`, `exact`, `literal`, `word`, `regexp`, `phrase` or `ast`",
                 );
                 let instead = match other {
                     "regex" | "re" => "regexp",
                     "standard" => "literal",
+                    "words" => "word",
                     _ => return Err(error),
                 };
                 let (before, after) = (&input[..at], &input[at + value.len()..]);

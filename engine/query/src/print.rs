@@ -107,7 +107,7 @@ impl Tree {
         terms.extend(self.question.clone().filter(|words| !words.is_empty()));
         let text = terms.join(" ");
         let pattern_type = match self.mode.pattern_type {
-            PatternType::Regexp | PatternType::Phrase => PatternType::Literal,
+            PatternType::Regexp | PatternType::Phrase | PatternType::Word => PatternType::Literal,
             other => other,
         };
         // A text in the tree may look like a `patterntype:`.

@@ -3,7 +3,7 @@
 use super::dependencies::is_dependency_type;
 use super::foreign_syntax::with_slashes;
 use super::interpret::quote;
-use super::lex::{Form, Name, PatternType, Term, Token};
+use super::lex::{Form, Name, PatternType, Term, Token, Value};
 use super::options::ParseOptions;
 use super::parse::{find_pattern_type, quoted_phrase, read};
 use super::qualifiers::Qualifier;
@@ -51,15 +51,20 @@ pub fn with_whole_words(input: &str, options: &ParseOptions<'_>) -> String {
             Name::Known(Qualifier::Content) => "content:",
             Name::Known(_) | Name::Other(_) => continue,
         };
-        let source = match value.form {
-            Form::Slashes => with_slashes(&value.text),
-            Form::Bare if pattern_type == PatternType::Regexp => with_slashes(&value.text),
-            Form::Bare | Form::Quoted => escaped(&value.text),
-        };
-        let word = format!(r"{before}/\b{{start-half}}(?:{source})\b{{end-half}}/");
-        text.replace_range(position, &word);
+        let word = whole_word(&value, pattern_type == PatternType::Regexp);
+        text.replace_range(position, &format!("{before}/{word}/"));
     }
     text
+}
+
+/// Returns the regular expression for a value between word boundaries. With `regexp`, a bare value is an expression.
+pub(super) fn whole_word(value: &Value, regexp: bool) -> String {
+    let source = match value.form {
+        Form::Slashes => with_slashes(&value.text),
+        Form::Bare if regexp => with_slashes(&value.text),
+        Form::Bare | Form::Quoted => escaped(&value.text),
+    };
+    format!(r"\b{{start-half}}(?:{source})\b{{end-half}}")
 }
 
 #[cfg(test)]
@@ -74,11 +79,8 @@ mod tests {
     fn words_are_whole() {
         let options = ParseOptions::new(&RustAndGo);
         let matches = |query: &str, text: &str| {
-            let Node::Pattern(pattern) =
-                parse(&with_whole_words(query, &options), &options).unwrap().root
-            else {
-                panic!("{query}")
-            };
+            let root = crate::simplify(parse(query, &options).unwrap().root);
+            let Node::Pattern(pattern) = root else { panic!("{query}") };
             compile(&pattern).unwrap().is_match(text)
         };
         for (query, text, expected) in [
@@ -92,8 +94,11 @@ mod tests {
             ("a/b", "a/b", true),
             ("content:main", "mains", false),
             ("printf(\"x\")", "printf(\"x\")", true),
+            ("printf(\"x", "sprintf(\"x", false),
         ] {
-            assert_eq!(matches(query, text), expected, "{query} {text}");
+            for query in [with_whole_words(query, &options), format!("{query} patterntype:word")] {
+                assert_eq!(matches(&query, text), expected, "{query} {text}");
+            }
         }
         let kept = "lang:go -path:x (\\b)";
         assert!(with_whole_words(kept, &options).starts_with("lang:go -path:x (/"));
