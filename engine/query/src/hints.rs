@@ -76,7 +76,7 @@ pub(super) fn word(term: &Term, interpreter: &mut Interpreter<'_>) {
         interpreter.alert_with(
             AlertCode::LooksLikeQualifier,
             &term.position,
-            format!("`{name}:` is searched for as text: {hint}; quote it to hide this hint"),
+            format!("`{name}:` is searched for as text: {hint}"),
             Some(&quote(text)),
         );
     }

@@ -418,10 +418,7 @@ fn whole_literal(input: &str, broken: &Broken) -> Tree {
     Tree {
         alerts: vec![Alert {
             code: AlertCode::LiteralQuery,
-            message: format!(
-                "the whole query is searched for as text: {}; quote it to search for it",
-                broken.reason
-            ),
+            message: format!("the whole query is searched for as text: {}", broken.reason),
             position: broken.position.clone(),
             rewrite: Some(quoted_phrase(input)),
         }],

@@ -65,6 +65,8 @@ pub use running::execute::SearchRun;
 pub(crate) use running::execute::Searcher;
 pub use snapshots::pin::cursor_fits;
 #[doc(hidden)]
+pub use submodules::mounted::PIN_NOT_FETCHED;
+#[doc(hidden)]
 pub use submodules::{
     FoundSubmodule, Gitlinks, Mount, Parent, SELECTS_SUBMODULES, SubmoduleReport, SubmoduleScope,
     SubmoduleStep,

@@ -60,6 +60,7 @@ fn maintenance_adds_definitions() {
     assert!(shard.symbols_pending(repository.id));
     let early = all(&set, "sym:main");
     assert!(!early.complete && skips(&early, GapReason::IndexStale), "{:?}", early.skipped);
+    assert_eq!(Vec::from_iter(early.skipped[0].names()), ["a/b"]);
     assert_eq!(all(&set, "\"fn main\"").results.len(), 4, "text is searched already");
     assert_eq!(settle(&set).0, 1);
     assert!(!shard.symbols_pending(repository.id));

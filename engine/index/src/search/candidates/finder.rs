@@ -155,19 +155,20 @@ impl Finder<'_, '_> {
         }
     }
 
-    /// Counts the documents in `may` that lack definitions, if the query asks for definitions.
-    pub(super) async fn undefined(&self, may: &Bits) -> Vec<(OmitReason, u64)> {
+    /// Returns the documents in `may` that lack definitions, if the query asks for definitions.
+    pub(super) async fn undefined(&self, may: &Bits) -> Vec<(OmitReason, u32)> {
         let Some(symbols) = &self.loaded.symbols else { return Vec::new() };
         if !self.query.atoms.iter().any(|atom| atom.symbol.is_some()) {
             return Vec::new();
         }
         let blobs: Vec<u32> = symbols.gaps().iter().map(|(blob, _)| *blob).collect();
         self.view.fetch_documents_of(&blobs).await;
-        let counts = symbols.gaps().iter().map(|(blob, reason)| {
-            let documents = self.view.documents_of(*blob);
-            (*reason, documents.filter(|document| may.contains(*document)).count() as u64)
-        });
-        counts.filter(|(_, count)| *count > 0).collect()
+        let mut all = Vec::new();
+        for (blob, reason) in symbols.gaps() {
+            let documents = self.view.documents_of(*blob).filter(|one| may.contains(*one));
+            all.extend(documents.map(|document| (*reason, document)));
+        }
+        all
     }
 
     /// Like [`Self::texts`], but leaves out the documents that lack a definition which the atom asks for.

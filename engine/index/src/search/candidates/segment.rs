@@ -43,8 +43,10 @@ pub(crate) struct SegmentCandidates<'a> {
     pub(crate) paths: Vec<Bits>,
     /// Documents that pass, by filter.
     pub(crate) filters: Vec<Bits>,
-    /// Number of documents that may match but have no content in the index, by reason.
-    pub(crate) omitted: Vec<(OmitReason, u64)>,
+    /// The documents that may match but whose text is not in the index.
+    pub(crate) omitted: Vec<(OmitReason, u32)>,
+    /// Number of documents whose content may be another repository's. They are never named.
+    pub(crate) withheld: u32,
     /// Replaces `omitted` in a search of the history, whose answer names the documents.
     pub(crate) unsearched: Vec<(OmittedKind, Bits)>,
     pub(crate) left_out: FilesLeftOut,
@@ -71,8 +73,8 @@ pub(crate) struct Read {
     /// By atom; empty if there are no candidates.
     shortcuts: Vec<Shortcuts>,
     pub(super) deferred: Option<Deferred>,
-    /// Number of documents to verify that lack definitions, by reason, if the query asks for definitions.
-    pub(crate) undefined: Vec<(OmitReason, u64)>,
+    /// The documents to verify that lack definitions, if the query asks for definitions.
+    pub(crate) undefined: Vec<(OmitReason, u32)>,
     bytes: u64,
 }
 
@@ -267,19 +269,14 @@ pub(crate) async fn candidates<'a>(
     for (reason, documents) in finder.omitted(&left, &filters, &paths) {
         match query.history {
             None if query.dependencies => manifests.add_omitted(&finder, reason, &documents),
-            None => omitted.push((reason, u64::from(documents.count()))),
-            Some(_) if reason.may_hide_text() => {
-                unsearched.extend(OmittedKind::split(&view, documents)?);
-            }
-            Some(_) => {}
+            _ if !reason.may_hide_text() => {}
+            None => omitted.extend(documents.iter().map(|document| (reason, document))),
+            Some(_) => unsearched.extend(OmittedKind::split(&view, documents)?),
         }
     }
-    if let Some(withheld) = withheld
-        && query.searches_text()
-    {
-        let withheld = finder.left_by_filters(&query.expr, &filters, &withheld).count();
-        omitted.extend((withheld > 0).then(|| (OmitReason::Missing, u64::from(withheld))));
-    }
+    let withheld = withheld
+        .filter(|_| query.searches_text())
+        .map_or(0, |all| finder.left_by_filters(&query.expr, &filters, &all).count());
     let left_out = finder.files_left_out(&allowed, &left, &filters, &paths, pace)?;
     let seen = if left.is_empty() { None } else { visible_units(snapshot, loaded, &view, visible) };
     view.check()?;
@@ -293,6 +290,7 @@ pub(crate) async fn candidates<'a>(
         paths,
         filters,
         omitted,
+        withheld,
         unsearched,
         left_out,
         scanned: ScannedUnits::default(),

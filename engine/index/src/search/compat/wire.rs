@@ -156,17 +156,21 @@ struct GapDetails {
     cause: serde_json::Value,
     unlisted: u64,
     may_have_more: bool,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    files: Vec<String>,
 }
 
 impl GapDetails {
     fn of(gap: &Gap) -> Self {
         let cause = serde_json::to_value(gap.cause).unwrap_or_default();
-        Self { cause, unlisted: gap.unlisted, may_have_more: gap.may_have_more }
+        let files = gap.files.clone();
+        Self { cause, unlisted: gap.unlisted, may_have_more: gap.may_have_more, files }
     }
 
     fn add_to(self, gap: &mut Gap) {
         gap.cause = serde_json::from_value(self.cause).ok();
         (gap.unlisted, gap.may_have_more) = (self.unlisted, self.may_have_more);
+        gap.files = self.files;
     }
 }
 

@@ -15,6 +15,7 @@ use crate::document::{OmitReason, RepositoryId};
 use crate::search::candidates::finder::Finder;
 use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::compile::query::{Atom, CompiledFilter};
+use crate::search::gaps::examples::first_files;
 use crate::search::gaps::gap::{Gap, GapItem, GapReason};
 use crate::search::results::response::{Alert, SKIPPED_ITEMS};
 use crate::search::running::pace::Pace;
@@ -27,17 +28,17 @@ pub(crate) const SELECTED_ELSEWHERE: &str =
     "the query selects files whose text is not in their repository";
 pub(crate) const UNKNOWN_CHANGE: &str = "the last change of some files that may match is unknown";
 
-/// Numbers of files in one segment.
+/// The documents of one segment.
 #[derive(Default)]
 pub(crate) struct FilesLeftOut {
     /// Submodules and files in Git LFS that `path:` selects.
-    submodules: u64,
-    pointers: u64,
-    /// Other submodules and files in Git LFS that pass the filters.
+    submodules: Vec<u32>,
+    pointers: Vec<u32>,
+    /// Number of other submodules and files in Git LFS that pass the filters.
     others: u64,
     /// The repositories of `others`, each with whether these are submodules. Empty for a query without filters.
     holders: Vec<(RepositoryId, bool)>,
-    unknown_changes: u64,
+    unknown_changes: Vec<u32>,
 }
 
 impl Finder<'_, '_> {
@@ -104,8 +105,8 @@ impl Finder<'_, '_> {
             let open = self.matches_with_any_content(&self.query.expr, false, filters, &paths);
             named.and(&open);
             unnamed.and(&open);
-            let count = if is_submodule { &mut files.submodules } else { &mut files.pointers };
-            *count += u64::from(named.count());
+            let selected = if is_submodule { &mut files.submodules } else { &mut files.pointers };
+            selected.extend(named.iter());
             files.others += u64::from(unnamed.count());
             if !self.query.filters.is_empty() {
                 let holders = self.loaded.segment.meta.repositories.iter().filter(|id| {
@@ -117,7 +118,7 @@ impl Finder<'_, '_> {
         }
     }
 
-    /// Counts the documents that might match, and whose last change is in a commit that was not read. Repositories
+    /// Returns the documents that might match, and whose last change is in a commit that was not read. Repositories
     /// whose changes are still being read are reported as a whole.
     fn unknown_changes(
         &self,
@@ -125,7 +126,7 @@ impl Finder<'_, '_> {
         filters: &[Bits],
         paths: &[Bits],
         pace: &Pace,
-    ) -> Result<u64, IndexError> {
+    ) -> Result<Vec<u32>, IndexError> {
         let has_gaps = |id: &&RepositoryId| {
             let is_partial = self.snapshot.histories.get(id).is_some_and(|one| !one.is_complete());
             is_partial && !self.snapshot.history_pending(**id)
@@ -139,7 +140,7 @@ impl Finder<'_, '_> {
         }
         unknown.and(allowed);
         if unknown.is_empty() {
-            return Ok(0);
+            return Ok(Vec::new());
         }
         let mut filters = filters.to_vec();
         for (filter, passing) in self.query.filters.iter().zip(&mut filters) {
@@ -157,7 +158,7 @@ impl Finder<'_, '_> {
             }
         }
         unknown.and(&self.matches_with_any_content(&self.query.expr, false, &filters, &paths));
-        Ok(u64::from(unknown.count()))
+        Ok(unknown.iter().collect())
     }
 }
 
@@ -173,22 +174,26 @@ pub(crate) fn unsearched(segments: &[SegmentCandidates]) -> Vec<(String, bool)> 
 }
 
 pub(crate) fn reasons(segments: &[SegmentCandidates]) -> impl Iterator<Item = Gap> {
-    let item = |count: fn(&FilesLeftOut) -> u64, why: &str| {
-        let count: u64 = segments.iter().map(|segment| count(&segment.left_out)).sum();
+    let item = |count: fn(&FilesLeftOut) -> usize, why: &str| {
+        let count: u64 = segments.iter().map(|segment| count(&segment.left_out) as u64).sum();
         (count > 0).then(|| GapItem::Files { count, cause: why.to_owned() })
     };
     let elsewhere = vec![
-        item(|files| files.submodules, OmitReason::Submodule.explain()),
-        item(|files| files.pointers, OmitReason::LfsPointer.explain()),
+        item(|files| files.submodules.len(), OmitReason::Submodule.explain()),
+        item(|files| files.pointers.len(), OmitReason::LfsPointer.explain()),
     ];
     let too_old = "older than a shallow clone, or than `indexing.history_commits`";
-    let unknown = vec![item(|files| files.unknown_changes, too_old)];
+    let unknown = vec![item(|files| files.unknown_changes.len(), too_old)];
     let gap = |reason, message: &str, items: Vec<Option<GapItem>>| {
         Gap::new(reason, message).with_items(items.into_iter().flatten())
     };
+    let selected = first_files(segments, |segment| {
+        [segment.left_out.submodules.as_slice(), segment.left_out.pointers.as_slice()].concat()
+    });
+    let unchanged = first_files(segments, |segment| segment.left_out.unknown_changes.clone());
     let all = [
-        gap(GapReason::TextElsewhere, SELECTED_ELSEWHERE, elsewhere),
-        gap(GapReason::LastChangeUnknown, UNKNOWN_CHANGE, unknown),
+        gap(GapReason::TextElsewhere, SELECTED_ELSEWHERE, elsewhere).with_files(selected),
+        gap(GapReason::LastChangeUnknown, UNKNOWN_CHANGE, unknown).with_files(unchanged),
     ];
     all.into_iter().filter(|skipped| !skipped.items.is_empty())
 }

@@ -5,6 +5,9 @@ use std::fmt;
 use super::cause::GapCause;
 use crate::search::results::response::SKIPPED_ITEMS;
 
+/// Number of counted files that a gap also names.
+pub(crate) const NAMED_FILES: usize = 3;
+
 /// Reason why an answer may lack results.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
@@ -125,6 +128,9 @@ pub struct Gap {
     pub may_have_more: bool,
     #[doc(hidden)]
     pub cause: Option<GapCause>,
+    /// A few of the files that `items` counts, as `repository:path`.
+    #[doc(hidden)]
+    pub files: Vec<String>,
 }
 
 impl Gap {
@@ -137,6 +143,7 @@ impl Gap {
             unlisted: 0,
             may_have_more: false,
             cause: None,
+            files: Vec::new(),
         }
     }
 
@@ -172,6 +179,20 @@ impl Gap {
     pub(crate) fn with_items(mut self, items: impl IntoIterator<Item = GapItem>) -> Self {
         items.into_iter().for_each(|item| self.add(item));
         self
+    }
+
+    #[must_use]
+    pub(crate) fn with_files(mut self, files: Vec<String>) -> Self {
+        self.add_files(files);
+        self
+    }
+
+    /// The named files must not depend on which node answers first.
+    fn add_files(&mut self, files: Vec<String>) {
+        self.files.extend(files);
+        self.files.sort_unstable_by(|one, other| one.split(':').cmp(other.split(':')));
+        self.files.dedup();
+        self.files.truncate(NAMED_FILES);
     }
 
     /// Adds an item, or its number of files to the item with the same cause.
@@ -225,6 +246,7 @@ impl Gap {
         let (common, new): (Vec<_>, Vec<_>) = other.items.into_iter().partition(|item| {
             matches!(item, GapItem::Name(_) | GapItem::Shard(_)) && self.items.contains(item)
         });
+        self.add_files(other.files);
         self.unlisted = 0;
         let mut all = std::mem::take(&mut self.items);
         all.extend(new);

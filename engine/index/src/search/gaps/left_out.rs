@@ -1,11 +1,12 @@
 //! Collects the gaps that concern limits, revisions and single files. The [ledger](super::ledger) has those of repositories.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use aeterna_query::About;
 use aeterna_query::past::{is_dated, is_past};
 
 use super::cause::GapCause;
+use super::examples::first_files;
 use super::files_left_out;
 use crate::document::OmitReason;
 use crate::search::candidates::filters::unknown_revisions;
@@ -84,35 +85,16 @@ pub(crate) fn reasons(running: Running) -> Vec<Gap> {
             skip(reason, message.to_owned(), unknown.into_iter().map(GapItem::Name).collect());
         }
     }
-    let all = segments.iter().flat_map(|segment| &segment.omitted);
-    let omitted = counted(all.filter(|(reason, _)| reason.may_hide_text()));
-    if !omitted.is_empty() {
-        skip(
-            GapReason::FileNotIndexed,
-            "the text of some files is not in the index; `repo not-indexed` lists them".to_owned(),
-            omitted,
-        );
-    }
-    let read = segments.iter().filter_map(SegmentCandidates::read);
-    let undefined = counted(read.flat_map(|read| &read.undefined));
-    if !undefined.is_empty() {
-        skip(
-            GapReason::FileNotIndexed,
-            "the definitions of some files that may match are not in the index; `repo not-indexed` \
-             lists them"
-                .to_owned(),
-            undefined,
-        );
-    }
-    let wants_symbols = query.atoms.iter().any(|atom| atom.symbol.is_some());
-    let mut candidates =
-        segments.iter().filter(|segment| wants_symbols && segment.has_candidates());
-    if candidates.any(|segment| segment.loaded.symbols.is_none()) {
-        skip(
-            GapReason::IndexStale,
-            "symbols of some files are still being read; ask again in a moment".to_owned(),
-            Vec::new(),
-        );
+    let withheld = segments.iter().map(|segment| u64::from(segment.withheld)).sum();
+    let message = "the text of some files is not in the index; `repo not-indexed` lists them";
+    skipped.extend(of_files(running, message, withheld, |segment| segment.omitted.as_slice()));
+    let message = "the definitions of some files that may match are not in the index; \
+                   `repo not-indexed` lists them";
+    skipped.extend(of_files(running, message, 0, |segment| {
+        segment.read().map_or(&[][..], |read| read.undefined.as_slice())
+    }));
+    if query.atoms.iter().any(|atom| atom.symbol.is_some()) {
+        skipped.extend(unread_symbols(segments));
     }
     skipped.extend(files_left_out::reasons(segments));
     skipped.extend(structure::reason(segments));
@@ -144,13 +126,49 @@ pub(crate) fn outdated_symbols(running: Running) -> Option<Alert> {
     })
 }
 
-fn counted<'a>(all: impl Iterator<Item = &'a (OmitReason, u64)>) -> Vec<GapItem> {
-    let mut counts: BTreeMap<OmitReason, u64> = BTreeMap::new();
-    for (reason, count) in all {
-        *counts.entry(*reason).or_default() += count;
+/// Counts files by reason, and names the first ones. `withheld` further ones count as missing.
+fn of_files(
+    running: Running,
+    message: &str,
+    withheld: u64,
+    documents: impl for<'a, 'b> Fn(&'a SegmentCandidates<'b>) -> &'a [(OmitReason, u32)],
+) -> Option<Gap> {
+    let mut counts = BTreeMap::from_iter((withheld > 0).then_some((OmitReason::Missing, withheld)));
+    for segment in running.segments {
+        documents(segment).iter().for_each(|(reason, _)| *counts.entry(*reason).or_default() += 1);
     }
-    let counts = counts.into_iter();
-    counts
-        .map(|(reason, count)| GapItem::Files { count, cause: reason.explain().to_owned() })
-        .collect()
+    if counts.is_empty() {
+        return None;
+    }
+    let items = counts
+        .into_iter()
+        .map(|(reason, count)| GapItem::Files { count, cause: reason.explain().to_owned() });
+    let files = match running.query.about {
+        About::Code | About::Any => first_files(running.segments, |segment| {
+            documents(segment).iter().map(|(_, document)| *document).collect()
+        }),
+        // Their paths are internal.
+        About::Tickets(_) => Vec::new(),
+    };
+    Some(Gap::new(GapReason::FileNotIndexed, message).with_items(items).with_files(files))
+}
+
+/// Names the repositories with candidates whose definitions have not been extracted yet.
+fn unread_symbols(segments: &[SegmentCandidates]) -> Option<Gap> {
+    let (mut names, mut is_unread) = (BTreeSet::new(), false);
+    for segment in segments.iter().filter(|segment| segment.loaded.symbols.is_none()) {
+        let Some(read) = segment.read().filter(|read| !read.may.is_empty()) else { continue };
+        is_unread = true;
+        for id in &segment.loaded.segment.meta.repositories {
+            let documents = segment.view.documents_in(*id);
+            if read.may.any_in(documents.start, documents.end) {
+                names.extend(match segment.mount {
+                    Some(one) => Some(one.mount.parent.info.name.as_str()),
+                    None => segment.snapshot.infos.get(id).map(|info| info.name.as_str()),
+                });
+            }
+        }
+    }
+    let message = "symbols of some files are still being read; ask again in a moment";
+    is_unread.then(|| Gap::new(GapReason::IndexStale, message).with_names(names))
 }

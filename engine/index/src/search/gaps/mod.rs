@@ -3,6 +3,7 @@
 pub(super) mod cause;
 mod caveats;
 pub(super) mod definitions;
+pub(super) mod examples;
 pub(super) mod files_left_out;
 pub(super) mod gap;
 pub(super) mod ledger;

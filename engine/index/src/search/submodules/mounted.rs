@@ -20,7 +20,8 @@ use crate::shard::snapshot::Loaded;
 
 const NOT_IN_INDEX: &str = "the repositories of these submodules are not in the index now; `aeterna repo list` \
     shows their state";
-const NO_COMMIT: &str = "the pinned commits of these submodules are not on this server; `aeterna repo add \
+/// Message of the gap for submodules whose pinned commits the server lacks.
+pub const PIN_NOT_FETCHED: &str = "the pinned commits of these submodules are not on this server; `aeterna repo add \
     --submodules` with the parent's name fetches them";
 
 /// A mount, or one part of it, in a shard of this search.
@@ -81,7 +82,11 @@ pub(crate) fn open(
             revisions.extend(name.map(|name| (name.clone(), pinning.clone())));
         }
         if revisions.len() < mount.pins.len() && !refused.contains(&id) {
-            lookup.gaps.add(GapReason::RepositoryNotIndexed, NO_COMMIT.to_owned(), &mount.name());
+            lookup.gaps.add(
+                GapReason::RepositoryNotIndexed,
+                PIN_NOT_FETCHED.to_owned(),
+                &mount.name(),
+            );
         }
         let key = format!("\0{}", mount.name()).into_bytes();
         all.push(Mounted { mount: mount.clone(), id, place, snapshot, revisions, key });

@@ -19,6 +19,7 @@ use crate::languages::Language;
 use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::compile::query::{Atom, Compiled, CompiledFilter, Expr, compile};
 use crate::search::dependencies::Package;
+use crate::search::gaps::examples::first_files;
 use crate::search::gaps::gap::{Gap, GapItem, GapReason};
 use crate::search::results::finding::Finding;
 use crate::search::results::response::{FacetValue, SearchFailure};
@@ -485,8 +486,11 @@ pub(crate) fn reason(segments: &[SegmentCandidates]) -> Option<Gap> {
     };
     let message =
         "some files that may match could not be parsed; `lang:` or `-path:` leaves them out";
-    (!counts.is_empty())
-        .then(|| Gap::new(GapReason::FileNotIndexed, message).with_items(counts.iter().map(item)))
+    let files = first_files(segments, |segment| {
+        segment.unparsed.lock().iter().map(|(_, document)| *document).collect()
+    });
+    let gap = Gap::new(GapReason::FileNotIndexed, message).with_files(files);
+    (!counts.is_empty()).then(|| gap.with_items(counts.iter().map(item)))
 }
 
 #[cfg(test)]
