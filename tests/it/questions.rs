@@ -300,7 +300,7 @@ fn a_terminal_shows_related_results_and_prefers_the_phrase() {
     assert_eq!((exact.code, exact.stdout.as_str()), (1, ""));
 
     let phrase = on_terminal(&server, "return nil, ErrGone");
-    let expected = "owner/clock:lease.go\n2:\treturn nil, ErrGone\n\
+    let expected = "owner/clock:lease.go\n1-func find() {\n2:\treturn nil, ErrGone\n3-}\n\
         showing exact phrase matches; ";
     assert!(phrase.stdout.starts_with(expected), "{phrase:?}");
     assert!(

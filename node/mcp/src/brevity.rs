@@ -2,7 +2,7 @@
 //! files, or narrows the query. Cursors lead to everything that is left out.
 
 use aeterna_index::languages::{is_documentation, is_example, is_test, is_vendored};
-use aeterna_node_api::reading::phrase_of_words;
+use aeterna_node_api::worth::several_words;
 
 use super::query::lists_files;
 use super::results::Results;
@@ -31,7 +31,7 @@ impl Brevity {
         match results.lines {
             _ if !lists_files(&results.query) => Self::Full,
             Some(..=ALWAYS_SHOWN) => Self::Full,
-            _ if phrase_of_words(&results.query).is_some() => Self::Keywords,
+            _ if !several_words(&results.query).is_empty() => Self::Keywords,
             _ if results.few == Some(1) => Self::Full,
             // A rename needs every line, also those of tests.
             Some(..=FEW_LINES) => Self::Full,

@@ -84,7 +84,10 @@ impl Search<'_> {
             let text =
                 texts.iter().find(|text| text.object == file.object && text.path == file.path)?;
             let place = place_in(text, keys)?;
-            Some(((is_main(&file), place.is_whole), narrowed(file, place.line.0)?))
+            // The data of tests has keys of every name.
+            let fit =
+                Some((is_main(&file), place.is_whole)).filter(|fit| *fit != (false, false))?;
+            Some((fit, narrowed(file, place.line.0)?))
         });
         let found = Vec::from_iter(with_key);
         let best = found.iter().map(|(fit, _)| *fit).max();

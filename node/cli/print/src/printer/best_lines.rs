@@ -6,15 +6,18 @@ use aeterna_node_api::bytes_of;
 use aeterna_node_api::origin::FoundResult;
 use aeterna_node_api::search::Chunk;
 
-use super::{DIM, Line, Printer, SHORT, lines};
+use super::{DIM, Line, Printer, lines};
 use crate::text::paint;
+
+/// Number of matching lines to print from a shortened file.
+const BEST_LINES: usize = 6;
 
 impl<W: Write> Printer<W> {
     /// Returns the number of matches that were printed.
     pub(super) fn best_lines(&mut self, result: &FoundResult) -> io::Result<u64> {
         let worths = self.worths(result);
         let Some(best) = worths.ranked().first().copied() else { return Ok(0) };
-        let shown = self.lines.is_short.then(|| worths.best(SHORT as usize));
+        let shown = self.lines.is_short.then(|| worths.best(BEST_LINES));
         let is_around = |line: &Line| line.number.abs_diff(best) <= 1;
         let is_further = |line: &Line| {
             let is_shown = shown.as_ref().is_none_or(|shown| shown.contains(&line.number));
