@@ -33,6 +33,7 @@ from organisation_servers import (
     serve_zoekt,
     tool,
 )
+from organisation_words import Words, read_list
 from rows import TRAILING_SECONDS, api_path
 from servers import Deployment, request, require
 
@@ -272,6 +273,23 @@ class Measurement:
                 folded, whole = ([Side(server, queries, headers=headers) for server in servers] for headers in (FOLDED, {}))
                 yield f"{len(queries)} {kind}: folded ÷ whole", self.costs(folded, whole)
 
+    def words(self, half: str) -> Lines:
+        servers = self.serve(self.variant)
+        queries = [row["query"] for row in read_list("words.tsv") if row["half"] == half]
+        words = [Words(query, self.organisation, tool(self.ripgrep)) for query in queries]
+        places = sum(one.places for one in words)
+        shown = [sum(one.shown(server) for one in words) for server in servers]
+        yield f"{half}: first five results that show a line with all words", [ratio(count, places, "results") for count in shown]
+        definitions, right = read_list("definitions.tsv"), [0] * len(servers)
+        for row in definitions:
+            for number, server in enumerate(servers):
+                first = json.loads(server.fetch(api_path(row["query"])))["results"][:1]
+                right[number] += [(one["repository"], one["path"]) for one in first] == [(row["repository"], row["path"])]
+        yield "definitions in several words that come first", [f"{count} of {len(definitions)}" for count in right]
+        sides = [Side(server, queries) for server in servers]
+        self.take_turns(sides)
+        yield f"{half}: a page ÷ that of the last program", [ratio(side.cost(), sides[-1].cost()) for side in sides]
+
     def zoekt(self) -> Lines:
         zoekt = self.running.enter_context(serve_zoekt(self.organisation))
         servers, names = self.serve(self.variant), self.samples.names
@@ -362,6 +380,8 @@ ROWS: dict[str, Callable[[Measurement], Lines]] = {
     "evicted": Measurement.evicted,
     "mistyped": Measurement.mistyped,
     "folding": Measurement.folding,
+    "words": partial(Measurement.words, half="held-out"),
+    "words-practice": partial(Measurement.words, half="tuning"),
     "zoekt": Measurement.zoekt,
     "nodes": Measurement.nodes,
     "copies": Measurement.copies,
