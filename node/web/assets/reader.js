@@ -324,11 +324,18 @@ if (wrap) {
   wrap.addEventListener('click', () => show(setting('wrap', code.matches('.wrapped') ? 'off' : 'on')));
 }
 
-for (const line of $$('.last-commit')) {
-  fragment(address($('a', line).href, { part: 'line' })).then((body) => {
-    if (!body.isFailure && body.children.length) line.replaceChildren(...body.children);
-  });
-}
+/** Milliseconds after which a page asks for no further last commits. Each may take a long walk through the history. */
+const LAST_COMMITS_TIME = 3000;
+
+(async () => {
+  const until = performance.now() + LAST_COMMITS_TIME;
+  for (const line of $$('.last-commit')) {
+    const body = await fragment(address(line.dataset.entry ?? $('a', line).href, { part: 'line' }));
+    if (body.isFailure) return;
+    if (body.children.length) line.replaceChildren(...body.children);
+    if (performance.now() > until) return;
+  }
+})();
 
 if (code) {
   code.classList.add('scripted');

@@ -218,8 +218,12 @@ impl ChartPage {
         let rows = &table.rows;
         let ticks = axis(rows.iter().filter_map(|row| row.matches.number()).max().unwrap_or(0));
         let end = ticks.last().map_or(1.0, |last| *last as f64);
-        let every = rows.len().div_ceil(MAX_DATES).max(1);
         let is_weekly = self.given.step == "week";
+        // Ticks then fall on the same months in every year.
+        let is_regular = |every: &usize| {
+            is_weekly || 12_usize.is_multiple_of(*every) || every.is_multiple_of(12)
+        };
+        let every = (rows.len().div_ceil(MAX_DATES).max(1)..).find(is_regular).unwrap_or(1);
         let bar = |(at, row): (usize, &Row)| Bar {
             label: row.label().to_owned(),
             link: row.query.as_deref().map(links::search),

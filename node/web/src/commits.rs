@@ -1,9 +1,14 @@
 //! The pages of a commit, of the commits of a revision, and of the comparison of two revisions.
 
+use std::time::Duration;
+
+use aeterna_index::search::new_query;
 use aeterna_node_api::commits::{CommitDetails, CommitList, Divergence};
 use aeterna_node_api::repos::Repository;
+use aeterna_node_api::search::SearchParameters;
 use aeterna_node_request::problem::Problem;
-use aeterna_query::Qualifier;
+use aeterna_node_request::search::Purpose;
+use aeterna_query::{Qualifier, RepositoryNames, all_of};
 use askama::Template;
 use axum::http::{StatusCode, Uri};
 use axum::response::Response;
@@ -14,6 +19,7 @@ use super::commit_message::linked;
 use super::diff::{self, DiffPage};
 use super::frame::{Frame, Html, Pages, page, page_with_status};
 use super::history::{Row, person};
+use super::searches::{request, within_limits};
 use super::upstream::Site;
 use super::visitor::Visitor;
 use super::{filters, links, text};
@@ -23,6 +29,10 @@ const MAX_SUMMARY_BYTES: usize = 1_000;
 const MAX_MESSAGE_BYTES: usize = 24_000;
 const MAX_BRANCH_BYTES: usize = 3_000;
 const MAX_PARENTS: usize = 12;
+const MAX_CONTAINING: usize = 30;
+/// Limits of the search for a commit, which also finds the newer commits that mention its id.
+const LOOKUP_TIME: Duration = Duration::from_secs(1);
+const LOOKUP_COMMITS: usize = 50;
 const MAX_TITLE_CHARACTERS: usize = 100;
 /// Number of commits listed above the diff of a comparison.
 const COMPARED_COMMITS: usize = 20;
@@ -101,6 +111,8 @@ struct CommitPage<'a> {
     committed: Option<(Html, String)>,
     parents: Vec<Parent>,
     more_parents: usize,
+    /// The indexed branches and tags that contain the commit; none if it is not in the index of the history.
+    containing: Vec<String>,
     /// Titles and URLs of pages on the forge.
     upstream: Vec<(String, String)>,
     files: String,
@@ -108,6 +120,18 @@ struct CommitPage<'a> {
     compare: String,
     /// `None` if the server lacks the parent.
     diff: Option<DiffPage>,
+}
+
+async fn containing(visitor: &Visitor, name: &str, id: &str) -> Result<Vec<String>, Problem> {
+    let query = new_query(all_of([&*RepositoryNames::from_iter([name.to_owned()]).filter(), id]))
+        .with_option(Qualifier::Fork, "yes")
+        .with_option(Qualifier::Archived, "yes")
+        .with_type("commit");
+    let request = request(visitor, Purpose::Probe, &query, SearchParameters::default())?;
+    let request = request.with_page_size(LOOKUP_COMMITS).within(LOOKUP_TIME);
+    let (found, _) =
+        within_limits(visitor, request, |search| search.collect(search.request)).await?;
+    Ok(found.into_iter().find(|one| one.commit == id).map(|one| one.branches).unwrap_or_default())
 }
 
 async fn commit(
@@ -148,6 +172,7 @@ async fn commit(
         upstream: site.map(|site| site.commit(id, whole)).unwrap_or_default(),
         parents: parents.collect(),
         more_parents: commit.parents.len().saturating_sub(MAX_PARENTS),
+        containing: containing(visitor, name, id).await.unwrap_or_default(),
         files: links::path("tree", name, b"", id),
         history: link(name, "commits", ("", id)),
         compare: link(name, "compare", (text::commit(id), "HEAD")),

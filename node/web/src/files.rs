@@ -116,6 +116,7 @@ pub struct FolderEntry {
     /// Git object id; for a submodule, its commit.
     pub object: String,
     pub size: String,
+    pub last_change: String,
 }
 
 /// One page of a folder's entries.
@@ -190,6 +191,7 @@ pub async fn entries(
                 "submodule" => String::new(),
                 _ => links::path(page, name, &path, revision),
             },
+            last_change: links::path("last-change", name, &path, revision),
             path,
             kind: entry.kind,
             object: entry.object,

@@ -1,32 +1,31 @@
-//! Finds what the start page says about a repository: its language, its last change, and examples from its code.
+//! Finds the language and the last change of repositories, examples from their code, and the repositories that changed last.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use aeterna_index::RepositoryId;
 use aeterna_index::languages::{Language, LanguageType};
 use aeterna_index::search::{GapReason, new_query};
+use aeterna_node_api::repos::Repository;
 use aeterna_node_api::search::{SearchParameters, SearchResult, Symbol};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::Purpose;
 use aeterna_node_search::Search;
 use aeterna_query::{Qualifier, Query, RepositoryNames, in_slashes};
-use aeterna_repo::{Readiness, Repository, State};
 use axum::http::StatusCode;
-use time::OffsetDateTime;
 
 use super::searches::{request, within_limits};
 use super::visitor::Visitor;
 
 /// Maximum number of overviews in memory.
 const MAX_CACHED: usize = 1_024;
-/// Number of repositories of a page that are searched for examples.
-const WITH_EXAMPLES: usize = 3;
+/// Number of the newest commits that one search reads, and the maximum number of such searches.
+const NEWEST_COMMITS: usize = 50;
+const MAX_COMMIT_SEARCHES: usize = 3;
 /// Time limit for one search.
 const SEARCH_TIME: Duration = Duration::from_secs(2);
 /// Time after which a page goes without the remaining overviews. The next page continues with them.
-const PAGE_TIME: Duration = Duration::from_secs(3);
+const PAGE_TIME: Duration = Duration::from_secs(2);
 /// Number of results from which examples are taken.
 const CANDIDATES: usize = 16;
 /// Names of two or three capitalised words, which are mostly types.
@@ -37,7 +36,8 @@ const TYPES: [&str; 4] = ["class", "struct", "interface", "trait"];
 const JOINING_WORDS: [&str; 14] =
     ["a", "an", "and", "as", "at", "for", "from", "in", "of", "on", "or", "the", "to", "with"];
 /// The start of a string that reports a failure.
-const MESSAGE: &str = r"\x22(?:cannot|could not|failed to|unable to)(?: [a-z]{1,12}\b){2,6}";
+const MESSAGE: &str =
+    r"[\x22\x27](?:cannot|could not|failed to|unable to|invalid|unexpected)(?: [a-z]{1,12}\b){2,6}";
 
 #[derive(Clone, Default)]
 pub struct Overview {
@@ -55,9 +55,9 @@ pub struct Overview {
 /// The key of a cached overview. It lacks the visitor, because permissions apply to whole repositories.
 #[derive(PartialEq, Eq, Hash)]
 struct Key {
-    id: RepositoryId,
+    id: String,
     commit: String,
-    indexed_at: Option<OffsetDateTime>,
+    indexed_at: Option<String>,
     has_last_changes: bool,
     has_examples: bool,
 }
@@ -80,19 +80,24 @@ impl Overviews {
     }
 }
 
-/// Returns an overview of each repository. The visitor must be allowed to find them all. Missing facts stay empty.
-pub async fn describe(visitor: &Visitor, repositories: &[Repository]) -> Vec<Overview> {
+/// Returns an overview of each repository, with examples for the first `examples`. The visitor must be allowed to find them
+/// all. Missing facts stay empty.
+pub async fn describe(
+    visitor: &Visitor,
+    repositories: &[&Repository],
+    examples: usize,
+) -> Vec<Overview> {
     let mut all = vec![Overview::default(); repositories.len()];
     let (mut missing, mut with_examples) = (Vec::new(), 0);
     for (at, repository) in repositories.iter().enumerate() {
-        let revision = repository.revisions.first().filter(|_| repository.state != State::Archived);
+        let revision = repository.revisions.first().filter(|_| repository.state != "archived");
         let Some(revision) = revision else { continue };
         let key = Key {
-            id: repository.id,
+            id: repository.id.clone(),
             commit: revision.commit.clone(),
-            indexed_at: repository.indexed_at,
-            has_last_changes: repository.last_changes == Readiness::Ready,
-            has_examples: with_examples < WITH_EXAMPLES && repository.symbols == Readiness::Ready,
+            indexed_at: repository.indexed_at.clone(),
+            has_last_changes: repository.last_changes == "ready",
+            has_examples: with_examples < examples && repository.symbols == "ready",
         };
         with_examples += usize::from(key.has_examples);
         match visitor.overviews.get(&key) {
@@ -105,9 +110,36 @@ pub async fn describe(visitor: &Visitor, repositories: &[Repository]) -> Vec<Ove
     }
     match search(visitor, missing).await {
         Ok(found) => found.into_iter().for_each(|(at, overview)| all[at] = overview),
-        Err(problem) => tracing::debug!(detail = problem.detail(), "the start page lacks details"),
+        Err(problem) => tracing::debug!(detail = problem.detail(), "a page lacks overviews"),
     }
     all
+}
+
+/// Returns the ids of the repositories with the newest commits that the visitor may find; none without an indexed history.
+pub async fn lately_changed(visitor: &Visitor, wanted: usize) -> Result<Vec<String>, Problem> {
+    let all = new_query(Qualifier::Type.with("commit"));
+    let request = request(visitor, Purpose::Probe, &all, SearchParameters::default())?;
+    within_limits(visitor, request.within(SEARCH_TIME), move |search| {
+        let (mut query, mut ids) = (all.clone(), Vec::new());
+        let mut searches = Searches { search, all, is_final: true };
+        // One busy repository may have all commits of a search.
+        for _ in 0..MAX_COMMIT_SEARCHES {
+            let commits = searches.find(query.clone(), NEWEST_COMMITS, false).results;
+            let is_last = commits.len() < NEWEST_COMMITS;
+            for commit in commits {
+                if ids.len() < wanted && !ids.contains(&commit.repository_id) {
+                    query =
+                        query.excluding(&RepositoryNames::from_iter([commit.repository]).filter());
+                    ids.push(commit.repository_id);
+                }
+            }
+            if is_last || ids.len() == wanted {
+                break;
+            }
+        }
+        Ok(ids)
+    })
+    .await
 }
 
 async fn search(
@@ -194,7 +226,7 @@ impl Searches<'_> {
             Err(problem) => {
                 // A server that indexes no history refuses to search it.
                 self.is_final &= problem.status() == StatusCode::BAD_REQUEST;
-                tracing::debug!(detail = problem.detail(), "the start page lacks a detail");
+                tracing::debug!(detail = problem.detail(), "an overview lacks a detail");
                 return Found::default();
             }
         };
@@ -227,7 +259,7 @@ fn message_in(result: &SearchResult) -> Option<String> {
     let range = chunk.ranges.first()?;
     let place = |offset: u64| usize::try_from(offset.checked_sub(chunk.start.offset)?).ok();
     let text = chunk.content.get(place(range.start.offset)?..place(range.end.offset)?)?;
-    let mut text = text.strip_prefix('"')?;
+    let mut text = text.strip_prefix(['"', '\''])?;
     while let Some((start, _)) =
         text.rsplit_once(' ').filter(|(_, last)| JOINING_WORDS.contains(last))
     {

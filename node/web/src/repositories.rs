@@ -20,12 +20,19 @@ use super::draft::Draft;
 use super::files::listed;
 use super::frame::{Form, Pages, page_with_status};
 use super::links::{self, Target};
+use super::overview;
 use super::preview::{Location, Readme, readme};
 use super::visitor::Visitor;
 use super::{cluster, filters, text};
 
 /// Repositories, events or files per page.
 const LISTED: u32 = 100;
+/// The API lists repositories by name. For another order, a page reads up to this many of its pages of this size.
+const SORTED_PAGES: usize = 5;
+const SORTED_PAGE_SIZE: u32 = 1_000;
+/// The states that a filter offers. The others pass by themselves, or belong to requests.
+const STATES: [Stage; 5] =
+    [Stage::Ready, Stage::Approved, Stage::Indexing, Stage::Error, Stage::Archived];
 
 #[derive(Debug, Default, Deserialize)]
 pub struct ListParameters {
@@ -33,7 +40,18 @@ pub struct ListParameters {
     name: String,
     #[serde(default)]
     state: String,
+    #[serde(default)]
+    sort: Order,
     cursor: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Order {
+    #[default]
+    Name,
+    Indexed,
+    Files,
 }
 
 /// A repository, formatted for lists and for its own pages.
@@ -113,7 +131,9 @@ pub fn label_of(state: &str) -> &str {
 struct ListPage {
     wanted: ListParameters,
     states: Vec<&'static str>,
-    repositories: Vec<RepositoryView>,
+    repositories: Vec<(RepositoryView, overview::Overview)>,
+    /// Whether a sorted list has considered only some repositories.
+    is_partly_sorted: bool,
     pages: Pages,
     may_add: bool,
     may_connect: bool,
@@ -140,13 +160,31 @@ async fn list_page(
     if !wanted.state.is_empty() {
         filter.push_str(&format!("&state={}", links::value(&wanted.state)));
     }
-    let asked = format!("/api/v1/repos{filter}&limit={LISTED}");
-    let asked = links::page_of(&asked, wanted.cursor.as_deref());
-    let found: RepositoryReports = visitor.get(&asked).await?;
-    let list = format!("/repositories{filter}");
-    let pages = Pages::new(&list, wanted.cursor.as_deref(), found.next_cursor.as_deref());
-    let repositories: Vec<RepositoryView> =
-        found.repositories.into_iter().map(RepositoryView::new).collect();
+    let is_sorted = wanted.sort != Order::Name;
+    let (limit, requests) = if is_sorted { (SORTED_PAGE_SIZE, SORTED_PAGES) } else { (LISTED, 1) };
+    let asked = format!("/api/v1/repos{filter}&limit={limit}");
+    let (mut found, mut next) = (Vec::new(), wanted.cursor.clone());
+    for _ in 0..requests {
+        let page: RepositoryReports = visitor.get(&links::page_of(&asked, next.as_deref())).await?;
+        found.extend(page.repositories);
+        next = page.next_cursor;
+        if next.is_none() {
+            break;
+        }
+    }
+    match wanted.sort {
+        Order::Name => {}
+        Order::Indexed => found.sort_by(|a, b| b.indexed_at.cmp(&a.indexed_at)),
+        Order::Files => found.sort_by_key(|one| std::cmp::Reverse(one.document_count)),
+    }
+    found.truncate(LISTED as usize);
+    let is_partly_sorted = next.take_if(|_| is_sorted).is_some();
+    let pages =
+        Pages::new(&format!("/repositories{filter}"), wanted.cursor.as_deref(), next.as_deref());
+    let overviews =
+        overview::describe(visitor, &Vec::from_iter(found.iter().map(|one| &one.repository)), 0)
+            .await;
+    let repositories = Vec::from_iter(found.into_iter().map(RepositoryView::new).zip(overviews));
     // Visitors get no progress, and the list does not depend on it.
     let indexing: Option<IndexingStatus> =
         match visitor.caller.is_visitor() || repositories.is_empty() {
@@ -154,7 +192,7 @@ async fn list_page(
             false => visitor.get("/api/v1/indexing").await.ok(),
         };
     let is_busy = indexing.as_ref().is_some_and(IndexingStatus::is_pending)
-        || repositories.iter().any(RepositoryView::is_busy);
+        || repositories.iter().any(|(one, _)| one.is_busy());
     // Do not refresh a page with a refused form, as that would clear the entered values.
     let is_live = !draft.is_refused() && is_busy;
     let frame = visitor.frame("Repositories").at("/repositories").live(is_live);
@@ -162,8 +200,8 @@ async fn list_page(
     let may_connect = visitor.may(Action::ManageConnections);
     let may_see_disk = visitor.may(Action::ViewCluster);
     let refusal = visitor.state.access.search_refusal(&visitor.caller);
-    // The list omits repositories that are being removed.
-    let states = Stage::ALL.into_iter().filter(|stage| *stage != Stage::Removing);
+    let is_offered = |stage: &Stage| STATES.contains(stage) || stage.as_str() == wanted.state;
+    let states = Stage::ALL.into_iter().filter(is_offered);
     let states = states.map(Stage::as_str).collect();
     page_with_status(
         draft.status(),
@@ -172,6 +210,7 @@ async fn list_page(
             wanted,
             states,
             repositories,
+            is_partly_sorted,
             pages,
             may_add,
             may_connect,
@@ -320,7 +359,7 @@ struct Overview {
     may_sync: bool,
     may_archive: bool,
     /// When the repository is archived if nobody uses it.
-    idle_time: String,
+    idle_time: Option<String>,
     may_set: bool,
     may_remove: bool,
     /// Names and roles of the nodes that hold the repository.
@@ -408,9 +447,9 @@ impl Overview {
             may_sync: visitor.may_with(Action::SyncRepository, &repository),
             may_archive: visitor.may_with(Action::ArchiveRepository, &repository),
             idle_time: match visitor.state.config.idle_days().of(&visitor.caller.tenant) {
-                0 => "off".to_owned(),
-                1 => "after a day without use".to_owned(),
-                days => format!("after {days} days without use"),
+                0 => None,
+                1 => Some("after a day without use".to_owned()),
+                days => Some(format!("after {days} days without use")),
             },
             may_set: may_remove && visitor.may(Action::AddRepository),
             may_remove,

@@ -1,10 +1,11 @@
-//! The start page: examples from the indexed code, saved searches, and the first repositories.
+//! The start page: examples from the indexed code, saved searches, and the repositories that changed last.
 
 use aeterna_access::Action;
+use aeterna_node_api::repos;
 use aeterna_node_api::search::{Count, Relation};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::visible::visible_repositories;
-use aeterna_repo::{ListFilter, Repository, State};
+use aeterna_repo::{ListFilter, Repository};
 use askama::Template;
 use axum::response::Response;
 use futures_util::stream;
@@ -19,6 +20,8 @@ use super::{filters, links, text};
 
 const LISTED_REPOSITORIES: u32 = 12;
 const LISTED_SEARCHES: usize = 8;
+/// Number of repositories that are searched for examples.
+const WITH_EXAMPLES: usize = 6;
 /// Maximum number of examples of each kind.
 const EXAMPLES: usize = 2;
 
@@ -62,21 +65,21 @@ struct Card {
     name: String,
     description: String,
     /// The state, unless the repository can be searched.
-    state: Option<&'static str>,
+    state: Option<String>,
     language: Option<String>,
     size: String,
     changed: Option<String>,
 }
 
 impl Card {
-    fn new(repository: &Repository, overview: &Overview) -> Self {
-        let is_searched = !repository.revisions.is_empty() && repository.state != State::Archived;
+    fn new(repository: &repos::Repository, overview: &Overview) -> Self {
+        let is_searched = !repository.revisions.is_empty() && repository.state != "archived";
         let files = Count { value: repository.document_count, relation: Relation::Eq };
         Self {
             link: links::repository(&repository.name),
             name: repository.name.clone(),
-            description: repository.description.clone(),
-            state: (!is_searched).then(|| label_of(repository.state.as_str())),
+            description: repository.description.clone().unwrap_or_default(),
+            state: (!is_searched).then(|| label_of(&repository.state).to_owned()),
             language: overview.language.clone(),
             size: text::counted(files, "file", "files"),
             changed: overview.changed.as_deref().map(text::date),
@@ -100,11 +103,15 @@ fn invitations(overviews: &[Overview]) -> Vec<Invitation> {
     let names = overviews.iter().filter_map(|one| one.name.clone());
     let messages = overviews.iter().filter_map(|one| one.message.clone());
     let questions = overviews.iter().filter_map(|one| one.subject.as_deref().map(question));
-    vec![
+    let mut all = vec![
         invitation("Type a name", "Its definition comes first, then its uses.", names.collect()),
         invitation("Paste an error", "A log line or trace leads to its code.", messages.collect()),
         invitation("Ask a question", "Plain words find the best passage.", questions.collect()),
-    ]
+    ];
+    if all.iter().any(|one| !one.examples.is_empty()) {
+        all.retain(|one| !one.examples.is_empty());
+    }
+    all
 }
 
 /// Makes a question from a name such as `TimerWheel` or `timer_wheel`.
@@ -168,8 +175,18 @@ impl Home {
 
     /// Adds the cards and examples, which need searches.
     async fn completed(mut self, visitor: &Visitor) -> Self {
-        let repositories = &self.searched.repositories;
-        let overviews = overview::describe(visitor, repositories).await;
+        let most = LISTED_REPOSITORIES as usize;
+        let mut repositories: Vec<repos::Repository> = Vec::new();
+        for id in overview::lately_changed(visitor, most).await.unwrap_or_default() {
+            repositories.extend(visitor.get(&links::api(&id, "")).await.ok());
+        }
+        for first in self.searched.repositories.iter().cloned().map(repos::Repository::from) {
+            if repositories.len() < most && repositories.iter().all(|one| one.id != first.id) {
+                repositories.push(first);
+            }
+        }
+        let overviews =
+            overview::describe(visitor, &Vec::from_iter(&repositories), WITH_EXAMPLES).await;
         let cards = repositories.iter().zip(&overviews);
         self.cards = cards.map(|(repository, overview)| Card::new(repository, overview)).collect();
         self.tasks = attention::tasks(visitor).await;

@@ -43,3 +43,35 @@ fn the_start_page_describes_the_code_and_its_examples_find_it() {
     let traced = search("thread 'main' panicked↵\u{a0}  at ./src/wheel.rs:4:1");
     assert_has(&traced, &["Frames of this stack trace", "#L4\"", "panicked↵\u{a0}  at"]);
 }
+
+#[test]
+fn repositories_are_listed_by_their_changes_and_commits_name_their_branches() {
+    let server = Server::start();
+    let (old, new) = (Git::new("abacus"), Git::new("zither"));
+    old.write("a.py", b"x = 1\n");
+    old.git(&["add", "-A"]);
+    old.git(&["commit", "-qm", "first", "--date", "2020-01-01T00:00:00Z"]);
+    old.git(&["rebase", "-q", "--root", "--committer-date-is-author-date"]);
+    new.write("src/wheel.rs", WHEEL.as_bytes());
+    new.commit("first");
+    new.git(&["branch", "early"]);
+    new.write("b.rs", b"fn b() {}\n");
+    new.commit("second");
+    server.add_whole(&old.url());
+    let added = server.cli(&["repo", "add", &new.url(), "--branch", "*", "--wait"]);
+    assert_eq!(added.code, 0, "{added:?}");
+    let is_before = |target: &str, [first, second]: [&str; 2]| {
+        let text = page(server.address, target).text();
+        text.find(first).is_some_and(|at| text.find(second) > Some(at))
+    };
+    wait_until("ordered", || is_before("/", ["/r/owner/zither", "/r/owner/abacus"]));
+    assert!(is_before("/repositories", ["/r/owner/abacus", "/r/owner/zither"]));
+    assert!(is_before("/repositories?sort=files", ["/r/owner/zither", "/r/owner/abacus"]));
+    assert_has(&page(server.address, "/repositories"), &["<td>Python</td>", "<td>Rust</td>"]);
+    for (revision, is_in_early) in [("early", true), ("main", false)] {
+        wait_until("contained", || {
+            let text = page(server.address, &format!("/r/owner/zither/-/commit/{revision}")).text();
+            text.contains(">main</a>") && text.contains(">early</a>") == is_in_early
+        });
+    }
+}
