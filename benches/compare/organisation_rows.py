@@ -250,17 +250,19 @@ class Measurement:
 
     def mistyped(self) -> Lines:
         servers, names = self.serve(self.variant), {}
-        offered = [0] * len(servers)
+        offered: list[set[str]] = [set() for _ in servers]
         for typo, name in zip(self.samples.mistyped[:FEW_NAMES], self.samples.names, strict=False):
             pages = [json.loads(server.fetch(api_path(typo))) for server in servers]
             if not any(page["results"] for page in pages):
                 names[typo] = name
-                for number, page in enumerate(pages):
-                    offered[number] += any(alert.get("rewrite") == name for alert in page["alerts"])
+                for found, page in zip(offered, pages, strict=True):
+                    found.update(name for alert in page["alerts"] if alert.get("rewrite") == name)
         require(names, "all mistyped names have matches; use more --names")
         wrong, right = ([Side(server, list(queries)) for server in servers] for queries in (names, names.values()))
         yield "a mistyped name, with its advice ÷ a right one", self.costs(wrong, right)
-        yield "the advice offers the right name", [f"{count} of {len(names)}" for count in offered]
+        yield "the advice offers the right name", [f"{len(found)} of {len(names)}" for found in offered]
+        defined = {name for name in names.values() if json.loads(servers[0].fetch(api_path(f"case:yes sym:/^{name}$/")))["results"]}
+        yield "the same for names that have a definition", [f"{len(found & defined)} of {len(defined)}" for found in offered]
 
     def folding(self) -> Lines:
         servers, names = self.serve(self.variant), self.samples.names

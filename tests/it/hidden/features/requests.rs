@@ -53,6 +53,9 @@ const QUESTIONS: &[(Outsider, &str)] = &[
     (Empty, "patterntype:question where does the heron nest"),
 ];
 
+/// Only the hidden repository defines `heron`.
+const TYPOS: &[(Outsider, &str)] = &[(Empty, "herron"), (Empty, "sym:herno")];
+
 const SETS: &[(Outsider, &str)] = &[
     (Finds, "set:mixed needle"),
     (Finds, "set:mixed type:repo"),
@@ -118,6 +121,7 @@ pub fn all(old: &str, own: &str) -> Vec<(Outsider, String)> {
         (OLD_COMMITS, &[""]),
         (DEPENDENCIES, &[""]),
         (QUESTIONS, &[""]),
+        (TYPOS, &[""]),
         (SETS, &["", "&facets=true"]),
     ] {
         for (outsider, query) in queries {
