@@ -34,10 +34,28 @@ pub(super) fn of(policy: &Policy) -> Vec<ImpossibleValue> {
 
 /// Finds the impossible values in an expression, or returns `None` to continue with its subexpressions.
 fn in_expression(expression: &Expr) -> Option<Vec<ImpossibleValue>> {
-    let found: Vec<_> = match expression {
-        Expr::Literal(Literal::EntityUID(uid)) => {
-            return Some(entity(uid.ty.0.id.as_str(), &uid.eid).into_iter().collect());
-        }
+    if let Expr::Literal(Literal::EntityUID(uid)) = expression {
+        return Some(entity(uid.ty.0.id.as_str(), &uid.eid).into_iter().collect());
+    }
+    let compared = compared(expression).into_iter();
+    let found = Vec::from_iter(compared.filter_map(|(name, text)| of_text(name, text)));
+    (!found.is_empty()).then_some(found)
+}
+
+/// Returns the possible values that a policy compares with `resource.name`.
+pub(super) fn repository_names(policy: &Policy) -> Vec<String> {
+    let names = |expression: &Expr| {
+        let mut compared = compared(expression);
+        compared.retain(|&(name, text)| name == "name" && of_text(name, text).is_none());
+        let found = Vec::from_iter(compared.into_iter().map(|(_, text)| text.to_owned()));
+        (!found.is_empty()).then_some(found)
+    };
+    reduce(policy, &names, &|one, other| [one, other].concat(), Vec::new()).unwrap_or_default()
+}
+
+/// Returns the attribute and each string literal of a comparison.
+fn compared(expression: &Expr) -> Vec<(&str, &str)> {
+    match expression {
         Expr::BinaryOp {
             op:
                 BinaryOp::Eq
@@ -50,14 +68,10 @@ fn in_expression(expression: &Expr) -> Option<Vec<ImpossibleValue>> {
         } => {
             let pairs = [(attribute(left), texts(right)), (attribute(right), texts(left))];
             let each = pairs.into_iter().filter_map(|(name, texts)| Some((name?, texts)));
-            each.flat_map(|(name, texts)| {
-                texts.into_iter().filter_map(move |one| of_text(name, one))
-            })
-            .collect()
+            each.flat_map(|(name, texts)| texts.into_iter().map(move |one| (name, one))).collect()
         }
         _ => Vec::new(),
-    };
-    (!found.is_empty()).then_some(found)
+    }
 }
 
 /// Returns the attribute of the resource or context that an expression reads.

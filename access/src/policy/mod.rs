@@ -67,6 +67,7 @@ pub struct PolicyEvaluator {
     actions: BTreeMap<Action, ActionPolicies>,
     vocabulary: Vocabulary,
     names: BTreeSet<Name>,
+    repository_names: BTreeSet<String>,
     restricting: Restricting,
     known: VerdictCache,
     sets_revision: Option<u128>,
@@ -113,6 +114,7 @@ impl PolicyEvaluator {
             authorizer: Authorizer::new(),
             vocabulary: Vocabulary::of(&policies),
             names: folding.names,
+            repository_names: policies.iter().flat_map(impossible::repository_names).collect(),
             restricting: Restricting::find_in(&policies),
             known: VerdictCache::default(),
             sets_revision: None,
@@ -166,6 +168,12 @@ impl PolicyEvaluator {
     #[doc(hidden)]
     pub fn names(&self) -> &BTreeSet<Name> {
         &self.names
+    }
+
+    /// Returns the texts that the policies compare with the name of a repository.
+    #[doc(hidden)]
+    pub fn repository_names(&self) -> &BTreeSet<String> {
+        &self.repository_names
     }
 
     /// Rejects values that can never occur, because a `forbid` with such a value has no effect. Values that were

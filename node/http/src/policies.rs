@@ -19,7 +19,7 @@ use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::problem::{Problem, invalid_policies};
 use aeterna_node_request::tried::TriedRepository;
-use aeterna_node_search::saved::policy_warnings;
+use aeterna_node_search::saved::{policy_warnings, repository_warnings};
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::{PolicyChange, PolicyChangeError, Preview};
 use aeterna_repo::ManagerError;
@@ -103,6 +103,10 @@ pub async fn replace(
     let new = evaluator(&request.documents)?;
     state.access.check_values(&new).map_err(invalid_policies)?;
     let mut warnings = policy_warnings(&state, &caller, &new).await?;
+    if let Some(in_force) = state.access.policies_in_force() {
+        warnings
+            .extend(repository_warnings(&state, &caller, &new, in_force.repository_names()).await?);
+    }
     // This is no error, because a script may hand the policies over to another role.
     warnings.extend(state.access.lockout(&caller, &new).map(|reason| {
         format!(

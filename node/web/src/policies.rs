@@ -7,7 +7,7 @@ use aeterna_access::Action;
 use aeterna_node_api::access::{Policies, PolicyVersion, PolicyVersionList};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
-use aeterna_node_search::saved::policy_warnings;
+use aeterna_node_search::saved::{policy_warnings, repository_warnings};
 use askama::Template;
 use axum::response::Response;
 use serde::Deserialize;
@@ -60,16 +60,26 @@ impl PoliciesPage {
             true => Vec::new(),
             false => visitor.get::<PolicyVersionList>("/api/v1/policies/versions").await?.versions,
         };
-        let warnings = match access.policies_in_force() {
-            Some(in_force) => policy_warnings(&visitor.state, &visitor.caller, &in_force).await?,
-            None => Vec::new(),
-        };
+        let is_saved = wanted.saved == Some(policies.version.version);
+        let mut warnings = Vec::new();
+        if let Some(in_force) = access.policies_in_force() {
+            let (state, caller) = (&visitor.state, &visitor.caller);
+            let mut earlier = in_force.repository_names().clone();
+            if let Some(version) = policies.version.version.checked_sub(1).filter(|_| is_saved) {
+                let before = read(visitor, Some(version)).await?.documents;
+                earlier.retain(|name| {
+                    before.values().any(|text| text.contains(&format!("\"{name}\"")))
+                });
+            }
+            warnings.extend(policy_warnings(state, caller, &in_force).await?);
+            warnings.extend(repository_warnings(state, caller, &in_force, &earlier).await?);
+        }
         let read_only = access.policies_read_only().await?;
         Ok(Self {
             is_newest: versions
                 .first()
                 .is_none_or(|newest| newest.version == policies.version.version),
-            is_saved: wanted.saved == Some(policies.version.version),
+            is_saved,
             policies,
             versions,
             is_from_files,

@@ -73,6 +73,38 @@ fn a_dry_run_names_no_hidden_repository() {
 }
 
 #[test]
+fn a_repository_name_that_matches_nothing_gets_a_warning_that_reveals_nothing() {
+    let (shop, guarded, ada) = start();
+    let forbid = |name: &str| {
+        format!(
+            r#"forbid (principal == Aeterna::User::"ann", action, resource is CodeSearch::Repository)
+               when {{ resource.name == "{name}" }};"#
+        )
+    };
+    let warning = |token: &str, name: &str| {
+        let body = json!({"documents": {"a": forbid(name)}, "dryRun": true});
+        let request = signed("PUT", "/api/v1/policies", token).json(&body);
+        let answer = request.send(guarded.server.address).json();
+        assert!(answer["version"].is_u64(), "{answer}");
+        let all = answer["warnings"].as_array().into_iter().flatten();
+        all.map(Value::to_string).filter(|one| one.contains("no repository")).collect::<String>()
+    };
+    let names = ["owner/shop", "Owner/Shop", "owner/shop ", "owner/shop.git", "owner/shpo"];
+    let before = names.map(|name| warning(&ada, name));
+    assert!(before.iter().all(|one| one.contains("hidden from you")), "{before:?}");
+    guarded.add(ADMINISTRATOR, &shop.url());
+    assert_eq!(names.map(|name| warning(&ada, name)), before);
+
+    assert_eq!(warning(ADMINISTRATOR, names[0]), "");
+    for name in &names[1..] {
+        assert!(warning(ADMINISTRATOR, name).contains("did you mean `owner/shop`?"), "{name}");
+    }
+    guarded.with_policy(&forbid("acme/pay"));
+    assert_eq!(warning(&ada, "acme/pay"), "", "only new names are doubted");
+    assert!(warning(ADMINISTRATOR, "acme/pay").contains("is named `acme/pay`"));
+}
+
+#[test]
 fn policies_that_lock_their_author_out_are_stored_with_a_warning() {
     let (_, guarded, ada) = start();
     let built_in = guarded.output(&ada, &["policy", "show"]);
