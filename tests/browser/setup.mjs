@@ -105,6 +105,7 @@ async function hidePayroll(admin) {
   await press(admin, 'Save');
   await shows(admin, `line ${before.split('\n').length + 1}, column 8`);
   await admin.waitForSelector('.policy:focus');
+  assert.equal((await admin.textContent('.editor pre')).split('\n').at(-1), String((before + rule).split('\n').length));
   await inspect(admin, 'policy-error');
   // The caret is at the error.
   await admin.keyboard.type('re');

@@ -136,8 +136,15 @@ if (destination && !destination.value.includes('#')) {
   for (const link of $$('.sign-in a[href*="/auth/start?to="]')) link.href += encodeURIComponent(location.hash);
 }
 
-// After a check, the editor of policies shows the same lines again, or has its caret at the error.
+// The editor of policies numbers its lines. After a check, it shows the same lines again, or has its caret at the error.
 for (const field of $$('textarea.policy')) {
+  const numbers = make('pre', { ariaHidden: 'true' });
+  const follow = () => { numbers.style.translate = `0 ${-field.scrollTop}px`; };
+  const count = () => { numbers.textContent = field.value.split('\n').map((_, at) => at + 1).join('\n'); };
+  field.before(make('div', {}, numbers));
+  field.addEventListener('scroll', follow);
+  field.addEventListener('input', count);
+  count();
   if ($('#changes, #wrong')) field.scrollTop = Number(setting(field.id));
   field.form.addEventListener('submit', () => setting(field.id, field.scrollTop));
 }

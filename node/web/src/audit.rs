@@ -7,6 +7,7 @@ use aeterna_node_request::problem::Problem;
 use askama::Template;
 use axum::response::Response;
 use serde::Deserialize;
+use uuid::Uuid;
 
 use super::frame::page;
 use super::visitor::Visitor;
@@ -25,6 +26,8 @@ struct Row {
     at: String,
     /// The requested operation, such as `Archive repository`.
     change: String,
+    /// The record's resource, with short ids.
+    object: String,
     url: Option<String>,
 }
 
@@ -33,10 +36,23 @@ impl From<AuditEntry> for Row {
         let detail = serde_json::from_str::<Detail>(&record.detail).ok();
         let (operation, url) =
             detail.map(|detail| (detail.operation, detail.url)).unwrap_or_default();
-        let change = change(&record.action, operation.as_deref().unwrap_or_default());
+        let mut change = change(&record.action, operation.as_deref().unwrap_or_default());
+        let tried = record.resource.strip_prefix("dry run of ");
+        if tried.is_some() {
+            change = format!("Dry run: {}", change.to_lowercase());
+        }
+        let object = with_short_ids(tried.unwrap_or(&record.resource));
         let url = url.filter(|url| *url != record.resource);
-        Self { at: text::time(&record.at), change, url, record }
+        Self { at: text::time(&record.at), change, object, url, record }
     }
+}
+
+/// Cuts each UUID after its first group of digits.
+fn with_short_ids(text: &str) -> String {
+    let words = text.split(|c: char| !c.is_alphanumeric() && c != '-');
+    let ids = words.filter(|word| Uuid::try_parse(word).is_ok());
+    let ids = ids.filter_map(|id| Some((id, id.split_once('-')?.0)));
+    ids.fold(text.to_owned(), |text, (id, start)| text.replace(id, &format!("{start}…")))
 }
 
 /// Describes an operation. A noun is added only for repositories and requests, because the names of other objects

@@ -47,6 +47,9 @@ fn policies_are_saved_unless_invalid_outdated_or_locking_out() {
         &["is valid", "none → all"],
     );
 
+    let tried = edit(&guarded, &ada, "permit (nobody);", "replaces=0&do=try");
+    assert_has(&tried, &["<h2>The draft has an error<"]);
+
     assert_eq!(save(&ada, &format!("// mine\r\n{ALLOW_ALL}")).status, 303);
     let late = save(&ada, &format!("// late\n{ALLOW_ALL}"));
     assert_eq!(late.status, 409);
@@ -66,6 +69,23 @@ fn policies_are_saved_unless_invalid_outdated_or_locking_out() {
     assert_eq!(from_opal.send(guarded.server.address).status, 200);
     assert_has(&guarded.send("GET", "/policies", &ada, ""), &["You cannot edit them here: OPAL"]);
     assert_eq!(edit(&guarded, &ada, ALLOW_ALL, "replaces=2&do=save").status, 409);
+}
+
+#[test]
+fn a_saved_version_warns_of_its_new_names_and_the_log_is_readable() {
+    let guarded = Guarded::start();
+    let ada = session(&guarded, "ada", "administrator");
+    let draft = format!(
+        r#"{ALLOW_ALL} forbid (principal, action, resource is CodeSearch::Repository)
+           when {{ resource.name == "acme/pay" }};"#
+    );
+    let warning = "no repository named <code>acme/pay<";
+    assert_has(&edit(&guarded, &ada, &draft, "replaces=0&do=check"), &[warning]);
+    let saved = edit(&guarded, &ada, &draft, "replaces=0&do=save");
+    let get = |target: &str| guarded.send("GET", target, &ada, "");
+    assert_has(&get(saved.header("location").unwrap()), &[warning]);
+    assert!(!get("/policies").text().contains(warning));
+    assert_has(&get("/audit"), &["<b>Dry run: replace</b> policies default.cedar", "… of ada "]);
 }
 
 #[test]

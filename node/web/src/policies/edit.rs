@@ -29,6 +29,8 @@ struct Editor {
     comment: String,
     person: PersonForm,
     repository: String,
+    /// Whether the pressed button was `Save`.
+    saves: bool,
     refusal: Option<Problem>,
     /// The first error in the documents.
     finding: Option<Finding>,
@@ -80,6 +82,7 @@ impl Editor {
             comment: String::new(),
             person: PersonForm::new(visitor),
             repository: String::new(),
+            saves: false,
             refusal: None,
             finding: None,
             warnings: Vec::new(),
@@ -111,7 +114,7 @@ impl Editor {
 
     /// Saves the draft and returns its version, or else checks it.
     async fn apply(&mut self, visitor: &Visitor, button: &str) -> Result<Option<u64>, Problem> {
-        let saves = button == "save";
+        self.saves = button == "save";
         require_editable(visitor).await?;
         let policies = self.parse(visitor).await?;
         self.person.other_roles.extend(policies.roles().into_iter().map(str::to_owned));
@@ -123,10 +126,10 @@ impl Editor {
             documents: self.documents.clone(),
             comment: self.comment.clone(),
             replaces: Some(self.replaces),
-            dry_run: !saves,
+            dry_run: !self.saves,
         };
         let changed: PolicyChanged = visitor.put(POLICIES, &request).await?;
-        if saves {
+        if self.saves {
             return Ok(Some(changed.version));
         }
         if changed.version > self.replaces {
