@@ -50,6 +50,18 @@ impl Dependency {
         let direct = self.direct.map(|direct| if direct { "direct" } else { "indirect" });
         [range, lock, direct.map(str::to_owned)].into_iter().flatten().collect()
     }
+
+    /// Describes the dependency beside a line. If the line has the package and the version, only new notes remain.
+    pub(crate) fn beside(&self, line: &[u8]) -> Option<String> {
+        let has = |word: &str| {
+            line.split(|byte| b" \t\r\"',:=".contains(byte)).any(|one| one == word.as_bytes())
+        };
+        if !has(&self.package) || !has(&self.version) {
+            return Some(self.to_string());
+        }
+        let notes = Vec::from_iter(self.notes().into_iter().filter(|note| !has(note)));
+        (!notes.is_empty()).then(|| format!("({})", notes.join(", ")))
+    }
 }
 
 impl fmt::Display for Dependency {

@@ -113,10 +113,16 @@ impl FoundResult {
     /// Describes the matching dependencies of a line, if it has any.
     #[doc(hidden)]
     pub fn dependencies_in(&self, line: u64) -> Option<String> {
+        self.dependencies_beside(line, b"")
+    }
+
+    /// Like [`Self::dependencies_in`], but does not repeat the `text` of the line.
+    #[doc(hidden)]
+    pub fn dependencies_beside(&self, line: u64, text: &[u8]) -> Option<String> {
         let all = &self.origin.dependencies;
         let rest = all.iter().skip(all.partition_point(|one| u64::from(one.line) < line));
         let mut found = Vec::from_iter(
-            rest.take_while(|one| u64::from(one.line) == line).map(Dependency::to_string),
+            rest.take_while(|one| u64::from(one.line) == line).filter_map(|one| one.beside(text)),
         );
         found.dedup();
         (!found.is_empty()).then(|| found.join("; "))

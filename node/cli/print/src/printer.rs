@@ -430,8 +430,10 @@ impl<W: Write> Printer<W> {
         if cut && self.safe {
             paint(&mut self.out, DIM, self.colors, " […]".as_bytes())?;
         }
+        // Scripts get the whole description.
+        let seen: &[u8] = if self.safe { &line.text[..] } else { &[] };
         if let Some(found) =
-            result.dependencies_in(line.number).filter(|_| !self.lines.only_matching)
+            result.dependencies_beside(line.number, seen).filter(|_| !self.lines.only_matching)
         {
             self.out.write_all(b"\t")?;
             paint(&mut self.out, SOURCE, self.colors, printable(found.as_bytes()).as_bytes())?;
