@@ -163,7 +163,7 @@ const journeys = {
     await page.waitForSelector('#recent', { state: 'hidden' });
   },
 
-  /** The box has two options, and keeps the lines of a pasted stack trace. */
+  /** The box has three options, and keeps the lines of a pasted stack trace. */
   async box(page) {
     await openSearch(page);
     await page.click('[aria-label="Match case"]');
@@ -177,7 +177,13 @@ const journeys = {
     await page.fill('#q', '-Lang:go in:code in:x or OR /a b/ "x case:yes y" PatternType:regexp');
     assert.deepEqual(await page.locator('#colours span').evaluateAll((all) => all.map((one) => `${one.className} ${one.textContent}`)),
       ['f -Lang:', 'f in:', 'k OR', 'n /a b/', 's "x case:yes y"', 'f PatternType:']);
-    assert.deepEqual(await page.locator('[name=toggle]').evaluateAll((all) => all.map((one) => one.ariaPressed)), ['false', 'true']);
+    assert.deepEqual(await page.locator('[name=toggle]').evaluateAll((all) => all.map((one) => one.ariaPressed)), ['false', 'false', 'true']);
+    await page.fill('#q', 'ofte');
+    await page.waitForSelector('.hit mark:text-is("ofte")');
+    await page.click('[aria-label="Match whole words"]');
+    await page.waitForSelector('[aria-label="Match whole words"][aria-pressed="true"]');
+    await page.waitForSelector('.nothing');
+    assert.deepEqual(await barriersOf(page), []);
 
     const paste = async (text) => {
       await page.fill('#q', '');

@@ -292,7 +292,8 @@ async fn folder(
     let about = links::api(name, "");
     let (repository, folder) =
         tokio::try_join!(visitor.get(&about), listed_from(visitor, name, path, revision, cursor))?;
-    let place = Breadcrumbs::new(&repository, "tree", path, revision);
+    let mut place = Breadcrumbs::new(&repository, "tree", path, revision);
+    place.filters = aeterna_query::all_of([place.filters, scope::folder(path)]);
     let tree = tree::beside(visitor, name, path, revision, true).await;
     let readme =
         preview::readme(visitor, Location::new(name, path, revision), &folder.entries).await;

@@ -7,6 +7,7 @@ use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::search::{SearchAnswer, SearchParameters};
 use aeterna_node_request::problem::Problem;
+use aeterna_node_web_render::folders;
 use aeterna_query::{Qualifier, Query, all_of};
 
 use super::visitor::Visitor;
@@ -52,6 +53,15 @@ pub fn filters(repository: &Repository, revision: &str) -> String {
     let is_default = name == "HEAD" || name == Scope::new(repository, "").revision;
     let revision = (!is_default).then(|| Qualifier::Revision.with(name));
     all_of([Qualifier::Repository.with(&repository.name), revision.unwrap_or_default()])
+}
+
+/// Prints the filter for the files below a folder; empty for the root.
+pub fn folder(path: &[u8]) -> String {
+    match std::str::from_utf8(path).map(|path| path.trim_matches('/')) {
+        Ok("") => String::new(),
+        Ok(path) => folders::filter(&format!("{path}/")),
+        Err(_) => Qualifier::Path.matching(&format!("^{}/", literal(path))),
+    }
 }
 
 pub fn file(path: &[u8]) -> String {
@@ -127,6 +137,7 @@ mod tests {
     fn paths_are_escaped_in_queries() {
         assert_eq!(file(b"a b/\xe9.c"), r"path:/^a\x{20}b\x{2f}(?-u:\xe9)\x{2e}c$/");
         assert_eq!(neighbours(b"a/b.c"), r"path:/^a\x{2f}[^\/]*$/");
+        assert_eq!([folder(b""), folder(b"a/b.c")], ["", r"path:^a/b\.c/"]);
         assert_eq!(neighbours(b"b.c"), r"path:/^[^\/]*$/");
     }
 }

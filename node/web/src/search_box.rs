@@ -1,4 +1,4 @@
-//! The text of the search box, and the two options inside it.
+//! The text of the search box, and the options inside it.
 
 use aeterna_index::search::new_query;
 use aeterna_query::{PatternType, Qualifier, Query, TypingPatterns};
@@ -23,15 +23,17 @@ pub fn read(text: &str) -> String {
 #[serde(rename_all = "lowercase")]
 pub enum Toggle {
     Case,
+    Word,
     Regex,
 }
 
 impl Toggle {
-    pub const ALL: [Self; 2] = [Self::Case, Self::Regex];
+    pub const ALL: [Self; 3] = [Self::Case, Self::Word, Self::Regex];
 
     fn term(self) -> (Qualifier, &'static str) {
         match self {
             Self::Case => (Qualifier::Case, "yes"),
+            Self::Word => (Qualifier::PatternType, PatternType::Word.as_str()),
             Self::Regex => (Qualifier::PatternType, PatternType::Regexp.as_str()),
         }
     }
@@ -50,7 +52,7 @@ impl Toggle {
         self.off(query).unwrap_or_else(|| match self {
             Self::Case if !query.has(qualifier) => query.with_filter(&qualifier.with(value)),
             // This never quotes the text, which would then not be read as a regular expression.
-            Self::Case | Self::Regex => query.with_option(qualifier, value),
+            Self::Case | Self::Word | Self::Regex => query.with_option(qualifier, value),
         })
     }
 }
@@ -70,7 +72,7 @@ pub fn patterns() -> Value {
         "completable": patterns.completable,
         "qualified": patterns.qualified,
         "lacksValue": patterns.lacks_value,
-        "toggles": {"case": setting(Toggle::Case), "regex": setting(Toggle::Regex)},
+        "toggles": {"case": setting(Toggle::Case), "word": setting(Toggle::Word), "regex": setting(Toggle::Regex)},
     })
 }
 
@@ -91,6 +93,9 @@ mod tests {
             (Toggle::Case, "a case:yes", "a"),
             (Toggle::Case, "a case:no b", "a case:yes b"),
             (Toggle::Case, r#""use case:yes""#, r#""use case:yes" case:yes"#),
+            (Toggle::Word, "a OR b", "a OR b patterntype:word"),
+            (Toggle::Word, "a patterntype:regexp", "a patterntype:word"),
+            (Toggle::Word, "a patterntype:word", "a"),
             (Toggle::Regex, "a.*b", "a.*b patterntype:regexp"),
             (Toggle::Regex, "patterntype:regexp a", "a"),
         ] {

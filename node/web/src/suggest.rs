@@ -107,7 +107,7 @@ const VALUES: &[(Qualifier, &[&str])] = &[
     (Qualifier::Case, &["yes", "no", "auto"]),
     (Qualifier::Archived, &["yes", "no", "only"]),
     (Qualifier::Fork, &["yes", "no", "only"]),
-    (Qualifier::PatternType, &["literal", "regexp", "phrase", "question", "exact", "ast"]),
+    (Qualifier::PatternType, &["literal", "word", "regexp", "phrase", "question", "exact", "ast"]),
     (Qualifier::PullRequest, &["open"]),
     (Qualifier::Submodules, &["yes", "no"]),
     (Qualifier::In, &["code", "comment", "string"]),

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{AFFECTED, locked};
-use crate::harness::{Server, escape};
+use crate::harness::{Git, Server, escape};
 use crate::mcp::Agent;
 
 #[test]
@@ -17,6 +17,10 @@ fn every_interface_shows_the_version_and_a_plain_search_offers_it() {
         server.cli(&["search", &one]).stdout,
         format!("owner/new:package.json:2:  \"lodash\": \"^4.17.0\"\t{described}\n")
     );
+    let pinned = Git::with_files("pinned", &[("go.mod", b"module a\nrequire x.org/b v1.2.0\n")]);
+    server.add(&pinned.url());
+    let shown = server.cli(&["search", "--color=always", "type:dependency x.org/b"]).stdout;
+    assert!(shown.matches("v1.2.0").count() == 1 && shown.contains("(direct)"), "{shown}");
     let answer = Agent::over_http(&server, None).call("search", &json!({"query": one})).unwrap();
     assert!(answer.contains(described), "{answer}");
     let page = |path: &str, query: &str| server.get(&format!("{path}?q={}", escape(query))).text();
@@ -34,6 +38,7 @@ fn every_interface_shows_the_version_and_a_plain_search_offers_it() {
     server.cli(&["repo", "sync", "owner/old", "--wait"]);
     let html = page("/search", AFFECTED);
     assert_eq!(html.matches("<tr><td><code>").count(), 33, "{html}");
+    assert_eq!(html.matches("<td class=\"figure\">1</td>").count(), 33, "{html}");
     assert!(!html.contains("Count all versions"));
 
     let plain = server.search("lodash@4.17.21 repo:new", "").json();

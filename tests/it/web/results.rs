@@ -90,6 +90,9 @@ fn what_is_indexed_is_suggested_counted_and_filtered() {
     assert_has(&one, &["aria-label=\"Match case\" aria-pressed=\"true\""]);
     let toggled = server.get("/search?q=l:rust+needle+case:yes&toggle=case&part=query");
     assert_eq!(toggled.text(), "l:rust needle");
+    let whole = server.get("/search?q=needle+repo:garden&toggle=word&part=query").text();
+    assert_has(&search(&server, "needle repo:garden"), &[">4 files in "]);
+    assert_has(&search(&server, &whole), &[">2 files in ", "whole words\" aria-pressed=\"true\""]);
     let history = server.get("/search?repository=a/b&changed=x+%22y%22+OR+z");
     let expected = "/search?q=type%3Adiff%20case%3Ayes%20repo%3A%22a%2Fb%22%20%22x%20%5C%22y%5C%22%20OR%20z%22";
     assert_eq!(history.header("location"), Some(expected));
@@ -108,6 +111,19 @@ fn what_is_indexed_is_suggested_counted_and_filtered() {
     assert_has(&below, &[">4 files in "]);
     assert_eq!(query_of(&below, "<span>lib/c++/<"), r"acorn path:^lib/c\+\+/");
     assert_has(&search(&server, &query_of(&below, "<span>lib/a (b)/<")), &[">2 files in "]);
+
+    let folder = page(server.address, "/r/owner/folders/-/tree/lib");
+    let within = query_of(&folder, ">Search this folder<");
+    assert_has(&folder, &[&format!("value=\"{within}\"")]);
+    assert_has(&search(&server, &format!("{within}acorn")), &[">4 files in "]);
+
+    let other = Git::with_files("other", &[("lib/6.c", b"acorn\n")]);
+    let added = server.cli(&["repo", "add", &other.url(), "--name", "guest/other", "--wait"]);
+    assert_eq!(added.code, 0, "{added:?}");
+    let several = search(&server, "acorn OR pine_needle");
+    assert!(!several.text().contains("<h2>Folder<") && !top.text().contains("Repository owner"));
+    let owned = search(&server, &query_of(&several, "<span>owner</span> <b>6<"));
+    assert_has(&owned, &[">6 files in ", "<span>guest</span> <b>1<"]);
 
     let sentence = search(&server, "needle in the first line");
     assert_has(&sentence, &["No file has this sentence", "cart.rs"]);

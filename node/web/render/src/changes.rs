@@ -22,8 +22,9 @@ pub struct CommitHit {
     pub noun: &'static str,
     pub link: String,
     pub subject: Html,
-    /// Abbreviated id, author and day.
-    pub about: String,
+    pub author: String,
+    /// The day and the abbreviated id; `None` for a pull request.
+    pub stamp: Option<(String, String)>,
     /// Lines of the message with matches, without the subject.
     pub message: Vec<Vec<Line>>,
     pub files: Vec<ChangedFile>,
@@ -68,7 +69,8 @@ fn pull_request(PullRequest { number, title, author, url, .. }: &PullRequest) ->
         noun: "pull request",
         link: links::forge(url),
         subject: marked(format!("#{number} {title}").as_bytes(), &[]),
-        about: author.clone(),
+        author: author.clone(),
+        stamp: None,
         message: Vec::new(),
         files: Vec::new(),
     }
@@ -86,13 +88,13 @@ fn commit(result: &FoundResult, change: &Change, room: &mut Room) -> CommitHit {
         }
     };
     message.retain(|lines| lines.iter().any(|line| line.is_match));
-    let about = [short_commit(&result.commit), name_of(&change.author), change.day()].join(" · ");
     CommitHit {
         id: result.commit.clone(),
         noun: "commit",
         link,
         subject,
-        about,
+        author: name_of(&change.author).to_owned(),
+        stamp: Some((change.day().to_owned(), short_commit(&result.commit).to_owned())),
         message,
         files: Vec::new(),
     }

@@ -1,4 +1,7 @@
-//! Result counts by repository, language, folder, author and month, as links that choose or exclude values.
+//! Result counts by repository, language, folder, owner, author and month, as links that choose or exclude values.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use aeterna_index::languages::Language;
 use aeterna_index::search::FACET_VALUES;
@@ -24,9 +27,10 @@ const VALUE_MARKUP: usize = 110;
 /// Length of a name that fits on one line beside its count.
 const LINE_BYTES: usize = 17;
 /// The qualifiers that have a facet, in display order.
-const QUALIFIERS: [Qualifier; 5] = [
+const QUALIFIERS: [Qualifier; 6] = [
     Qualifier::Repository,
     Qualifier::Language,
+    Qualifier::Organisation,
     Qualifier::Topic,
     Qualifier::Author,
     Qualifier::Updated,
@@ -63,12 +67,14 @@ impl<'q> List<'q> {
             !matches!(qualifier, Qualifier::Author | Qualifier::Updated)
                 || narrowed.submodules() != Some(true)
         };
-        QUALIFIERS
-            .into_iter()
-            .filter(applies)
-            .map(list)
-            .filter(|list| !list.values.is_empty())
-            .collect()
+        // A single owner narrows nothing, and one for each repository repeats their list.
+        let is_useful = |list: &Self| match list.qualifier {
+            Qualifier::Organisation if list.choice.is_none() => {
+                (2..counts.facets.repository.len()).contains(&list.values.len())
+            }
+            _ => !list.values.is_empty(),
+        };
+        QUALIFIERS.into_iter().filter(applies).map(list).filter(is_useful).collect()
     }
 
     /// Returns the query that also counts the unselected values; `None` if no value is selected.
@@ -95,6 +101,7 @@ impl<'q> List<'q> {
         match (self.qualifier, self.about) {
             (Qualifier::Repository, _) => "Repository",
             (Qualifier::Language, _) => "Language",
+            (Qualifier::Organisation, _) => "Repository owner",
             (Qualifier::Topic, _) => "Topic",
             (Qualifier::Author, _) if is_of_history || self.narrowed.searches_pull_requests() => {
                 "Author"
@@ -174,6 +181,7 @@ pub fn values_of(
     let values = match qualifier {
         Qualifier::Repository => &facets.repository,
         Qualifier::Language => &facets.language,
+        Qualifier::Organisation => return owners(counts),
         Qualifier::Topic => &facets.topic,
         Qualifier::Author => &facets.author,
         _ => &facets.updated,
@@ -189,6 +197,22 @@ pub fn values_of(
     let amount =
         if qualifier == Qualifier::Repository { Amount::of_repository } else { Amount::within };
     values.into_iter().map(|(name, count)| (name.to_owned(), amount(counts, count))).collect()
+}
+
+/// Adds up the repositories of each owner, most frequent first.
+fn owners(counts: &FacetCounts) -> Vec<(String, Amount)> {
+    let (repositories, mut sums) = (&counts.facets.repository, BTreeMap::<&str, u64>::new());
+    for FacetValue { value, count } in repositories {
+        if let Some((owner, _)) = value.split_once('/') {
+            *sums.entry(owner).or_default() += count;
+        }
+    }
+    let mut sums = Vec::from_iter(sums);
+    sums.sort_by_key(|(_, sum)| Reverse(*sum));
+    let is_whole = repositories.len() < FACET_VALUES;
+    let relation = if is_whole { counts.facets.relation } else { Relation::Gte };
+    let amount = |value| Amount { count: Count { value, relation }, is_estimate: counts.estimated };
+    sums.into_iter().map(|(owner, sum)| (owner.to_owned(), amount(sum))).collect()
 }
 
 struct Facet {
@@ -231,16 +255,19 @@ impl Value {
         }
     }
 
-    /// Splits a long name of a repository after its owner. Only the names of folders end with a slash.
-    fn on_two_lines(&self) -> Option<(&str, &str)> {
-        self.name
-            .rsplit_once('/')
-            .filter(|(_, name)| self.name.len() > LINE_BYTES && !name.is_empty())
+    fn is_long(&self) -> bool {
+        self.name.len() > LINE_BYTES
+    }
+
+    /// Splits a long name of a repository or folder before its last part, which is shortened last.
+    fn parts(&self) -> Option<(&str, &str)> {
+        let slash = self.name.trim_end_matches('/').rfind('/').filter(|_| self.is_long())?;
+        Some(self.name.split_at(slash))
     }
 
     fn bytes(&self) -> usize {
         let exclude = self.exclude.as_ref().map_or(0, String::len);
-        VALUE_MARKUP + 2 * self.name.len() + self.link.len() + exclude
+        VALUE_MARKUP + 3 * self.name.len() + self.link.len() + exclude
     }
 }
 
@@ -300,7 +327,11 @@ impl Facets {
     }
 }
 
+/// Folders of the same name in different repositories are unrelated, so only the results of one repository have them.
 fn by_folder(query: &Query, counts: &FacetCounts) -> Option<Facet> {
+    if counts.facets.repository.len() > 1 {
+        return None;
+    }
     let (narrowed, mut facet) = (query.grouped(), Facet::new("Folder", Vec::new()));
     for FacetValue { value: folder, count } in &counts.folders {
         if facet.bytes >= FOLDER_BYTES {

@@ -14,7 +14,7 @@ pub mod code;
 mod copies;
 pub mod facets;
 pub mod filters;
-mod folders;
+pub mod folders;
 pub mod fuzzy;
 pub mod highlight;
 pub mod html;
