@@ -1,14 +1,16 @@
-//! Finds the repository that a mistyped name probably means, and has the codes of alerts that offer another query.
+//! Finds the name that a mistyped one probably means, and has the codes of alerts that offer another query.
 
 /// Alert code: the indexed code has the name in another spelling, which `rewrite` searches for.
 pub const OTHER_SPELLING: &str = "other-spelling";
 /// Alert code: the word is the id of a commit, which `rewrite` finds.
 pub const COMMIT_ID: &str = "commit-id";
 
+/// Only so many characters of a typed name are compared.
+const MAX_CHARS: usize = 256;
 /// Minimum similarity of a suggested name (Jaro-Winkler, 0 to 1).
 const MIN_SIMILARITY: f64 = 0.8;
 
-/// Returns the repository that was most likely meant. Prefers the same name under another owner,
+/// Returns the repository or set that was most likely meant. Prefers the same name under another owner,
 /// then a name that contains the typed one, then a similar one.
 pub fn nearest_repository<'a>(typed: &str, names: &'a [String]) -> Option<&'a str> {
     let last = |name: &str| name.rsplit('/').next().unwrap_or_default().to_lowercase();
@@ -30,22 +32,47 @@ pub fn nearest_repository<'a>(typed: &str, names: &'a [String]) -> Option<&'a st
 }
 
 pub fn nearest<'a>(typed: &str, names: &'a [String]) -> Option<&'a str> {
-    let typed = typed.to_lowercase();
-    let last = |name: &str| name.rsplit('/').next().unwrap_or_default().to_owned();
-    let score = |name: &String| {
-        let name = name.to_lowercase();
-        let part = strsim::jaro_winkler(&last(&typed), &last(&name));
-        strsim::jaro_winkler(&typed, &name).max(part)
-    };
-    let scored =
-        names.iter().map(|name| (score(name), name)).filter(|(score, _)| *score >= MIN_SIMILARITY);
-    let best = scored.max_by(|a, b| a.0.total_cmp(&b.0).then(b.1.cmp(a.1)));
-    best.map(|(_, name)| name.as_str())
+    ranked(typed, names.iter().map(String::as_str), '/', MIN_SIMILARITY).first().copied()
+}
+
+/// Returns the names that have a minimum similarity, as a whole or after their last separator, the most similar first.
+#[doc(hidden)]
+pub fn ranked<'a>(
+    typed: &str,
+    names: impl IntoIterator<Item = &'a str>,
+    separator: char,
+    minimum: f64,
+) -> Vec<&'a str> {
+    let typed = String::from_iter(typed.chars().take(MAX_CHARS)).to_lowercase();
+    let last = |name: &str| name.rsplit(separator).next().unwrap_or_default().to_owned();
+    let scored = names.into_iter().map(|name| {
+        let lower = name.to_lowercase();
+        let whole = strsim::jaro_winkler(&typed, &lower);
+        (strsim::jaro_winkler(&last(&typed), &last(&lower)).max(whole), whole, name)
+    });
+    let mut scored = Vec::from_iter(scored.filter(|(best, ..)| *best >= minimum));
+    scored.sort_by(|a, b| b.0.total_cmp(&a.0).then(b.1.total_cmp(&a.1)).then(a.2.cmp(b.2)));
+    scored.into_iter().map(|(.., name)| name).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_slip_in_the_name_or_the_owner_finds_the_set() {
+        let known = ["@ann/payments", "@ben/payments", "@ben/shop"].map(str::to_owned);
+        for (typed, expected) in [
+            ("@ben/paymnets", Some("@ben/payments")),
+            ("@Ben/payments", Some("@ben/payments")),
+            ("@ann/payments ", Some("@ann/payments")),
+            ("@/shop", Some("@ben/shop")),
+            ("@ann/shop", Some("@ben/shop")),
+            ("@ann/billing", None),
+        ] {
+            assert_eq!(nearest_repository(typed, &known), expected, "{typed}");
+        }
+    }
 
     #[test]
     fn the_most_similar_repository_is_suggested() {

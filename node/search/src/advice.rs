@@ -1,14 +1,12 @@
 //! Advice for searches without results: the results of the query as other search tools would interpret it, and alerts
 //! about qualifiers that match nothing. [`offers`] adds commits and other spellings, and [`flags`] the definition of a flag.
 
-mod branches;
 mod filters;
 mod flags;
-mod modules;
 mod offers;
 pub(crate) mod omitted;
-mod owners;
 mod unindexed;
+mod unknown;
 
 use std::time::{Duration, Instant};
 
@@ -19,36 +17,36 @@ use aeterna_node_request::search::{Purpose, Request};
 use aeterna_query::{About, Interpretations, Query};
 
 use crate::Search;
+use crate::named::Place;
 use crate::related::alert;
 
 /// Total time limit for the extra searches.
 const TIME_LIMIT: Duration = Duration::from_secs(3);
-/// Maximum number of repository names that are compared with a mistyped name.
-const MAX_NAMES: usize = 10_000;
+/// Alert code: a term selects nothing that the caller may see.
+const MATCHES_NOTHING: &str = "matches-nothing";
 
 pub fn advise(search: Search<'_>, answer: &mut SearchAnswer) {
     let request = search.request;
-    let stats = &answer.stats;
-    let is_empty = stats.document_count.value == 0 && stats.match_count.value == 0;
+    let is_empty = is_empty(answer);
     if request.cursor.is_some() {
         return;
     }
+    let advisor = Advisor::after(search);
+    advisor.report_unknown(&[Place::Alternative, Place::Negated], answer);
     if request.query().about() == About::Any {
         // Code is the first kind, unless a qualifier such as `state:` rules it out.
         if is_empty
+            && !advisor.report_unknown(&[Place::Required], answer)
             && let Ok([(About::Tickets(kind), _), ..]) = request.query().of_each_kind().as_deref()
         {
-            answer.alerts.extend(Advisor::after(search).unindexed_kind(*kind));
+            answer.alerts.extend(advisor.unindexed_kind(*kind));
         }
         return;
     }
     answer.alerts.extend(unindexed::alert(search));
-    let advisor = Advisor::after(search);
-    advisor.name_unknown_branches(answer);
     let typed = request.query();
-    // The results of one package can hide that another has none.
-    if typed.searches_dependencies() && (is_empty || typed.packages().len() > 1) {
-        advisor.offer_modules(answer);
+    if !is_empty {
+        answer.alerts.extend(filters::offer_repositories(&typed, answer));
     }
     let word = (is_empty || typed.may_have_commit_id()).then(|| typed.only_word()).flatten();
     if let Some(word) = &word {
@@ -68,10 +66,18 @@ pub fn advise(search: Search<'_>, answer: &mut SearchAnswer) {
     }
 }
 
+fn is_empty(SearchAnswer { stats, .. }: &SearchAnswer) -> bool {
+    stats.document_count.value == 0 && stats.match_count.value == 0
+}
+
 /// Adds an alert for each qualifier of a question without results that matches nothing on its own.
 pub(crate) fn explain_question(search: Search<'_>, answer: &mut SearchAnswer) {
-    if answer.related.is_empty() && search.request.is_first_page() {
-        Advisor::after(search).explain(answer);
+    if search.request.is_first_page() {
+        let advisor = Advisor::after(search);
+        advisor.report_unknown(&[Place::Alternative, Place::Negated], answer);
+        if answer.related.is_empty() {
+            advisor.explain(answer);
+        }
     }
 }
 
@@ -98,6 +104,17 @@ impl<'a> Advisor<'a> {
             .probe(query, results)
             .with_chunks(false)
             .with_purpose(Purpose::Correction)
+    }
+
+    /// Like [`Self::probe`], beyond the caller's default set. It may search code for a query about issues.
+    fn probe_everywhere(&self, query: Query, results: usize) -> Request {
+        let Search { state, caller, .. } = self.search;
+        let changes_kind = query.about() == About::Code && self.typed().about() != About::Code;
+        let probe = self.probe(query, results).everywhere();
+        match changes_kind {
+            true => probe.with_visible(state.access.visible(caller, About::Code), &state.manager),
+            false => probe,
+        }
     }
 
     /// Returns `None` if the search fails or no time is left.

@@ -1,13 +1,16 @@
-//! Acts on the repositories that a query names: they count as used, their archived histories are restored, and a
-//! complete answer needs them to exist.
+//! Lists the names in a query, and acts on its repositories: they count as used, their archived histories are restored, and
+//! a complete answer needs them to exist. `advice/unknown.rs` reports the names that resolve to nothing.
 
 use std::time::Duration;
 
 use aeterna_access::Actor;
 use aeterna_index::search::{Gap, GapCause, GapReason, SearchFailure, new_query};
 use aeterna_node_request::problem::Problem;
-use aeterna_query::tree::{Filter, Node};
-use aeterna_query::{About, NameMatch, Qualifier, Query};
+use aeterna_query::tree::{Filter, Node, Scope};
+use aeterna_query::{
+    About, ErrorCode, NameMatch, Predicate, Qualifier, Query, file_conditions, in_slashes,
+};
+use axum::http::StatusCode;
 use tokio::runtime::Handle;
 use tokio::time::timeout;
 
@@ -17,6 +20,78 @@ use crate::state::ServerState;
 
 const CATALOG_TIMEOUT: Duration = Duration::from_secs(2);
 const UNKNOWN: &str = "no repository that you may search has this name; `type:repo` lists them";
+
+/// The position of a name in the tree of its query.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Place {
+    /// Every result satisfies the term, so one result shows that the name resolves.
+    Required,
+    Alternative,
+    Negated,
+}
+
+/// Returns the terms that name a repository, an owner, a language, a revision or a package, and the predicates.
+pub(crate) fn names(query: &Query) -> Vec<(&Node, Place)> {
+    fn collect<'q>(node: &'q Node, place: Place, found: &mut Vec<(&'q Node, Place)>) {
+        match node {
+            Node::And(all) => all.iter().for_each(|one| collect(one, place, found)),
+            Node::Or(all) => {
+                let place = if place == Place::Negated { place } else { Place::Alternative };
+                all.iter().for_each(|one| collect(one, place, found));
+            }
+            Node::Not(one) => collect(one, Place::Negated, found),
+            Node::Filter(Filter::Language(_) | Filter::Predicate(_)) => found.push((node, place)),
+            Node::Filter(filter) if text_of(filter).is_some() => found.push((node, place)),
+            Node::Pattern(pattern) if matches!(pattern.scope, Scope::Owner | Scope::Dependency) => {
+                found.push((node, place));
+            }
+            _ => {}
+        }
+    }
+    let mut found = Vec::new();
+    if let (Ok(tree), false) = (query.tree(), query.about().is_of_accounts()) {
+        collect(&tree.root, Place::Required, &mut found);
+    }
+    found
+}
+
+/// Returns the value of a filter on repositories, organisations or revisions.
+pub(crate) fn text_of(filter: &Filter) -> Option<&str> {
+    use NameMatch::{Exact, Glob, Regex, Substring};
+    match filter {
+        Filter::Organisation(name)
+        | Filter::PastRevision(name)
+        | Filter::Revision(Exact(name) | Glob(name))
+        | Filter::Repository(Exact(name) | Substring(name) | Glob(name) | Regex(name)) => {
+            Some(name)
+        }
+        _ => None,
+    }
+}
+
+/// Returns a message and the intended query if a predicate seems to negate a condition. The parser reads the negation as a
+/// part of the regular expression before it.
+pub(crate) fn negation_in(predicate: &Predicate) -> Option<(String, String)> {
+    const NEGATED: char = '\0';
+    let written = predicate.to_string();
+    let mut marked = written.split_once('(')?.1.strip_suffix(')')?.to_owned();
+    for scope in ["path", "content"] {
+        for negation in ["-", "NOT "] {
+            marked =
+                marked.replace(&format!(" {negation}{scope}:"), &format!(" {scope}:{NEGATED}"));
+        }
+    }
+    marked.find(NEGATED)?;
+    let mut query = Qualifier::Select.with("repo");
+    for (scope, value) in file_conditions(&marked).ok()? {
+        let (sign, value) = value.strip_prefix(NEGATED).map_or(("", value), |rest| ("-", rest));
+        query.push_str(&format!(" {sign}{scope}:{}", in_slashes(value)));
+    }
+    let message = format!(
+        "`repo:has…` cannot negate one of its conditions; `{query}` lists these repositories"
+    );
+    Some((message, query))
+}
 
 /// Follows the first page of a caller's search. Blocks.
 pub(crate) fn check_repositories(
@@ -35,12 +110,21 @@ pub(crate) fn check_repositories(
         return Err(SearchFailure::Incomplete(found.caveats.clone()).into());
     }
     let (query, mut filters) = (request.query(), Vec::new());
-    if request.is_first_page()
-        && request.purpose().is_counted()
-        && query.about() == About::Code
-        && let Ok(tree) = query.tree()
-    {
-        collect_names(&tree.root, &mut filters);
+    let is_empty = outcome.as_ref().is_ok_and(|found| found.counts.documents.value == 0);
+    if request.is_first_page() && request.purpose().is_counted() {
+        for (node, place) in names(&query) {
+            match node {
+                Node::Filter(filter @ (Filter::Repository(_) | Filter::Organisation(_)))
+                    if place != Place::Negated && query.about() == About::Code =>
+                {
+                    filters.push(filter);
+                }
+                Node::Filter(Filter::Predicate(predicate)) if is_empty => {
+                    refuse_negation(predicate)?
+                }
+                _ => {}
+            }
+        }
     }
     if filters.is_empty() {
         return outcome;
@@ -67,7 +151,7 @@ pub(crate) fn check_repositories(
     };
     restore_histories(state, caller, &archived);
     let outcome = outcome?;
-    if request.require_complete && outcome.counts.documents.value == 0 {
+    if request.require_complete && is_empty {
         filters.into_iter().try_for_each(|filter| check_exists(search, filter))?;
     }
     Ok(outcome)
@@ -86,30 +170,18 @@ pub(crate) fn restore_histories(state: &ServerState, caller: &Actor, names: &[St
     }
 }
 
-/// Collects each `repo:` and `org:` that is not negated.
-fn collect_names<'q>(node: &'q Node, found: &mut Vec<&'q Filter>) {
-    match node {
-        Node::And(all) | Node::Or(all) => all.iter().for_each(|one| collect_names(one, found)),
-        Node::Filter(filter @ (Filter::Repository(_) | Filter::Organisation(_))) => {
-            found.push(filter)
-        }
-        _ => {}
-    }
+/// An empty answer would claim that no repository satisfies the negation.
+fn refuse_negation(predicate: &Predicate) -> Result<(), Problem> {
+    let Some((detail, query)) = negation_in(predicate) else { return Ok(()) };
+    let mut problem =
+        Problem::new(StatusCode::BAD_REQUEST, ErrorCode::NotSupportedHere.as_str(), detail);
+    problem.body_mut().rewrite = Some(query);
+    Err(problem)
 }
 
 /// Fails if a filter selects no repository, as nothing was searched for it.
 fn check_exists(search: Search<'_>, filter: &Filter) -> Result<(), Problem> {
-    let name = match filter {
-        Filter::Organisation(name)
-        | Filter::Repository(
-            NameMatch::Exact(name)
-            | NameMatch::Substring(name)
-            | NameMatch::Glob(name)
-            | NameMatch::Regex(name),
-        ) => name,
-        _ => return Ok(()),
-    };
-    let Some(listing) = listing(filter) else { return Ok(()) };
+    let Some((name, listing)) = text_of(filter).zip(listing(filter)) else { return Ok(()) };
     let request = search.request.probe(listing, 1).everywhere().with_chunks(false);
     let (found, mut outcome) = search.collect(&request)?;
     if !found.is_empty() || !outcome.archived.is_empty() {
@@ -121,7 +193,8 @@ fn check_exists(search: Search<'_>, filter: &Filter) -> Result<(), Problem> {
     Err(SearchFailure::Incomplete(outcome.skipped).into())
 }
 
-fn listing(filter: &Filter) -> Option<Query> {
+/// Returns the query for the repositories that a filter selects.
+pub(crate) fn listing(filter: &Filter) -> Option<Query> {
     let mut tree = new_query(Qualifier::Type.with("repo")).tree().ok()?.clone();
     tree.root = Node::Filter(filter.clone());
     Some(new_query(tree.print()?))

@@ -2,17 +2,17 @@
 //! document that is not indexed.
 
 use aeterna_index::search::{GapCause, GapReason};
-use aeterna_node_api::search::{SearchAnswer, SearchNotice, SearchResult, Span};
-use aeterna_node_api::similar::{nearest, nearest_repository};
+use aeterna_node_api::search::{Relation, SearchAnswer, SearchNotice, Span};
+use aeterna_query::tree::{Filter, Node, Select};
 use aeterna_query::{
     About, AlertCode, Condition, ConditionOn, Qualifier, Query, TicketKind, all_of,
 };
 
-use super::{Advisor, MAX_NAMES, unindexed};
+use super::{Advisor, MATCHES_NOTHING, unindexed};
+use crate::named::Place;
 use crate::related::alert;
 use crate::submodules::{first_listed, listing, may_lead_into_submodule};
 
-const MATCHES_NOTHING: &str = "matches-nothing";
 const MAX_CONDITIONS: usize = 8;
 /// Any file shows that a filter matches something. A search with this `share` ranks a hundred files instead of thousands.
 const SMALL_WINDOWS: u32 = 16;
@@ -21,6 +21,9 @@ impl Advisor<'_> {
     pub(super) fn explain(&self, answer: &mut SearchAnswer) {
         let typed = self.typed();
         if let About::Tickets(kind) = typed.about() {
+            if self.report_unknown(&[Place::Required], answer) {
+                return;
+            }
             let Some(notice) = self.unindexed_kind(kind) else { return };
             // It is said of all selected repositories, so their names add nothing.
             answer
@@ -40,18 +43,27 @@ impl Advisor<'_> {
         let all = Vec::from_iter(conditions.iter().filter(is_open).take(MAX_CONDITIONS));
         // Usually the filters select something, which one search shows.
         let together = (all.len() > 1).then(|| self.selects(&all)).flatten();
-        if together == Some(true) {
+        // A package is no condition.
+        if together == Some(true) && !typed.searches_dependencies() {
             return;
         }
-        let empty =
-            Vec::from_iter(all.iter().copied().filter(|one| self.selects(&[*one]) == Some(false)));
-        if empty.is_empty()
-            && together == Some(false)
-            && !has_alert(AlertCode::Unsatisfiable.as_str())
-        {
+        let may_conflict = together == Some(false) && !has_alert(AlertCode::Unsatisfiable.as_str());
+        let mut has_cause = self.report_unknown(&[Place::Required], answer);
+        for one in &all {
+            let is_path = one.on == ConditionOn::Path && Qualifier::owner_in(&one.value).is_none();
+            // An unknown revision is a gap, and has an alert only if another name is near.
+            let is_revision = one.on == ConditionOn::Revision && may_conflict;
+            let is_empty = (is_path || is_revision) && self.selects(&[*one]) == Some(false);
+            has_cause |= is_empty;
+            if is_empty && is_path {
+                let position = Some(Span::from((one.position.start, one.position.end)));
+                let message = format!("no path matches `{}`", one.value);
+                answer.alerts.push(SearchNotice { position, ..alert(MATCHES_NOTHING, message) });
+            }
+        }
+        if may_conflict && !has_cause {
             answer.alerts.push(self.conflict(&all));
         }
-        answer.alerts.extend(empty.into_iter().filter_map(|one| self.alert(one)));
     }
 
     fn without_history(&self) -> Option<SearchNotice> {
@@ -101,32 +113,42 @@ impl Advisor<'_> {
     }
 
     fn selects_with(&self, conditions: &[&Condition], submodules: Option<bool>) -> Option<bool> {
-        use ConditionOn::{Language, Organisation, Path, Repository};
+        use ConditionOn::{Organisation, Repository};
         let typed = self.typed();
         let query = match conditions {
             [one] => typed.only(one),
             _ => typed.for_text(&all_of(written(&typed, conditions))),
         };
-        let mut on = conditions.iter().map(|one| one.on);
-        self.finds(if on.clone().all(|on| matches!(on, Repository | Organisation)) {
-            query.with_type("repo")
-        } else if typed.searches_pull_requests() {
-            // Pull requests usually change few files, so it is no sign of a mistake if a filter selects none.
-            return None;
-        } else if typed.history_kind().is_some() && on.any(|on| matches!(on, Language | Path)) {
-            // The history also has the files that were deleted.
-            query.with_type("diff")
-        } else if submodules == Some(true) {
-            query.with_option(Qualifier::Submodules, "yes")
-        } else {
-            query
+        self.finds(match conditions.iter().all(|one| matches!(one.on, Repository | Organisation)) {
+            true => query.with_type("repo"),
+            false => self.of_files(query, submodules)?,
         })
     }
 
+    /// Returns the search for filters on files, among the files that the typed query searches.
+    pub(super) fn of_files(&self, filters: Query, submodules: Option<bool>) -> Option<Query> {
+        let typed = self.typed();
+        if typed.searches_pull_requests() {
+            // Pull requests usually change few files, so it is no sign of a mistake if a filter selects none.
+            None
+        } else if typed.history_kind().is_some()
+            && [Qualifier::Language, Qualifier::Path, Qualifier::File]
+                .into_iter()
+                .any(|one| filters.has(one))
+        {
+            // The history also has the files that were deleted.
+            Some(filters.with_type("diff"))
+        } else if submodules == Some(true) {
+            Some(filters.with_option(Qualifier::Submodules, "yes"))
+        } else {
+            Some(filters)
+        }
+    }
+
     /// Returns `None` if nothing is found, but the search did not cover everything that could match.
-    fn finds(&self, query: Query) -> Option<bool> {
+    pub(super) fn finds(&self, query: Query) -> Option<bool> {
         let (results, outcome) =
-            self.run(self.probe(query, 1).everywhere().with_share(SMALL_WINDOWS))?;
+            self.run(self.probe_everywhere(query, 1).with_share(SMALL_WINDOWS))?;
         let is_no_loss =
             |reason| matches!(reason, GapReason::FileNotIndexed | GapReason::RevisionNotIndexed);
         let is_certain = outcome.archived.is_empty()
@@ -172,71 +194,51 @@ impl Advisor<'_> {
         }
     }
 
-    fn if_found(&self, rewrite: Option<Query>) -> Option<String> {
+    pub(super) fn if_found(&self, rewrite: Option<Query>) -> Option<String> {
         let rewrite = rewrite?;
         let (results, _) = self.run(self.probe(rewrite.clone(), 1))?;
         (!results.is_empty()).then(|| rewrite.to_string())
     }
+}
 
-    fn alert(&self, condition: &Condition) -> Option<SearchNotice> {
-        let value = condition.value.as_str();
-        let name = condition.name();
-        let (message, instead) = match condition.on {
-            ConditionOn::Repository if self.typed().is_predicate(condition) => {
-                (format!("no repository has a file that satisfies `{value}`"), None)
-            }
-            ConditionOn::Repository => {
-                let names = self.repositories(|one| vec![one.repository]);
-                let near = nearest_repository(name, &names);
-                let hint = near.map_or_else(
-                    || "`type:repo` lists all repositories".to_owned(),
-                    |near| format!("did you mean `{near}`?"),
-                );
-                (
-                    format!("no repository `{name}`; {hint}"),
-                    near.map(|near| Qualifier::Repository.with(near)),
-                )
-            }
-            ConditionOn::Organisation => {
-                let owner = |one: SearchResult| {
-                    one.repository.split('/').next().map(str::to_owned).into_iter().collect()
-                };
-                let near = nearest(name, &self.repositories(owner)).map(str::to_owned);
-                let hint = near.as_ref().map(|near| format!("; did you mean `{near}`?"));
-                let message = format!("no organisation `{name}`{}", hint.unwrap_or_default());
-                (message, near.map(|near| Qualifier::Organisation.with(&near)))
-            }
-            // A revision that is not indexed is already reported as skipped.
-            ConditionOn::Revision => {
-                let names = self.repositories(|one| one.branches);
-                let near = nearest(value, &names)?;
-                let message = format!("no branch or tag `{value}`; did you mean `{near}`?");
-                (message, Some(Qualifier::Revision.with(near)))
-            }
-            ConditionOn::Language => (format!("no file is in the language `{value}`"), None),
-            ConditionOn::Path => self
-                .unknown_owner(value)
-                .unwrap_or_else(|| (format!("no path matches `{value}`"), None)),
-        };
-        let rewrite = instead.map(|term| self.typed().with_term(condition.position.clone(), &term));
-        let position = Some(Span::from((condition.position.start, condition.position.end)));
-        Some(SearchNotice {
-            rewrite: self.if_found(rewrite),
-            position,
-            ..alert(MATCHES_NOTHING, message)
-        })
+/// Offers the list of repositories for a query that has only predicates and other filters on repositories.
+pub(super) fn offer_repositories(typed: &Query, answer: &SearchAnswer) -> Option<SearchNotice> {
+    fn is_of_repositories(node: &Node) -> bool {
+        use Filter::{Archived, Fork, Organisation, Predicate, Repository, Set, Topic, Visibility};
+        match node {
+            Node::And(all) | Node::Or(all) => all.iter().all(is_of_repositories),
+            Node::Not(one) => is_of_repositories(one),
+            Node::Filter(filter) => matches!(
+                filter,
+                Predicate(_)
+                    | Repository(_)
+                    | Organisation(_)
+                    | Set(_)
+                    | Topic(_)
+                    | Archived(_)
+                    | Fork(_)
+                    | Visibility(_)
+            ),
+            Node::All => true,
+            Node::Nothing | Node::Pattern(_) => false,
+        }
     }
-
-    /// Lists the repositories that the caller may find, and returns the names that `names` extracts from them.
-    fn repositories(&self, names: impl Fn(SearchResult) -> Vec<String>) -> Vec<String> {
-        let all = self.typed().for_text(&Qualifier::Type.with("repo"));
-        let found = self.run(self.probe(all, MAX_NAMES).everywhere());
-        let results = found.map(|(results, _)| results).unwrap_or_default();
-        let mut names: Vec<String> = results.into_iter().flat_map(names).collect();
-        names.sort_unstable();
-        names.dedup();
-        names
-    }
+    let is_meant = is_of_repositories(&typed.tree().ok()?.root)
+        && !typed.has(Qualifier::Type)
+        && !typed.predicates().is_empty();
+    let is_bound = answer.stats.document_count.relation == Relation::Gte;
+    let message = match typed.options()?.select {
+        None if is_meant => {
+            "these are the files of the selected repositories; `type:repo` lists the repositories"
+        }
+        Some(Select::Repository) if is_meant && is_bound => {
+            "`type:repo` counts all of these repositories"
+        }
+        _ => return None,
+    };
+    let listing = typed.without_option(Qualifier::Select).with_type("repo");
+    let rewrite = Some(listing.text().trim_end().to_owned());
+    Some(SearchNotice { rewrite, ..alert("other-query", message.to_owned()) })
 }
 
 fn written<'q>(query: &'q Query, conditions: &[&Condition]) -> Vec<&'q str> {
