@@ -281,15 +281,18 @@ impl Reconciler {
 
     /// Returns whether a step is useful now. Handing over waits while the next owner is down; the leader will choose
     /// another. It also waits while the next owner lacks the database and could not write, unless this node is stopping.
+    /// Even then it waits for a next owner that expects a new password, since only this node answers completely until then.
     fn is_useful(&self, map: &ShardMap, shard: ShardId, step: Step) -> bool {
         match step {
             Step::HandOver(_) | Step::EndMove(_) => {
                 let to = map.shard(shard).and_then(|shard| shard.moving_to.as_ref());
                 let peers = self.membership.peers();
                 let holdings = self.membership.holdings();
+                let is_stopping = peers.get(self.router.me()).is_some_and(|me| me.draining);
                 let may_stop_writing = matches!(step, Step::EndMove(_))
-                    || to.and_then(|to| holdings.get(to)).is_none_or(|to| to.reaches_database)
-                    || peers.get(self.router.me()).is_some_and(|me| me.draining);
+                    || to
+                        .and_then(|to| holdings.get(to))
+                        .is_none_or(|to| to.reaches_database || is_stopping && !to.awaits_password);
                 may_stop_writing && to.and_then(|to| peers.get(to)).is_some_and(|peer| peer.alive())
             }
             Step::Activate(_)

@@ -365,6 +365,29 @@ async fn a_drain_ends_at_its_deadline() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_stopping_node_keeps_a_shard_while_its_next_owner_awaits_a_password() {
+    let fake = Fake::with_other_leader(2, 1);
+    fake.assign(0, 0);
+    let node = start(fake, |host| host);
+    node.until("it is served", |node| node.serves(&[(0, 1)])).await;
+    let report = |awaits_password: bool| {
+        let mut holdings = node.fake.holdings.lock().unwrap();
+        let next = Arc::make_mut(holdings.entry(name(1)).or_default());
+        (next.reaches_database, next.awaits_password) = (false, awaits_password);
+    };
+    report(true);
+    node.fake.see(0, |peer| peer.draining = true);
+    let (shard, seen) = (ShardId(0), Epoch(1));
+    node.fake.apply(Command::BeginMove { shard, seen, to: name(1) });
+    node.fake.apply(Command::Copied { shard, seen });
+    sleep(Duration::from_secs(60)).await;
+    assert!(!node.events().contains(&Event::HandedOver(shard)));
+    // Another failure of the database may last much longer than the shutdown.
+    report(false);
+    node.until("it is handed over", |node| node.events().contains(&Event::HandedOver(shard))).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn shards_without_a_next_owner_are_uploaded() {
     let fake = Fake::with_other_leader(2, 2);
     fake.assign(0, 0);
