@@ -142,7 +142,9 @@ fn judge(answer: &Value, expected: &Files) -> Result<Outcome> {
         return Ok(Outcome::OldCopy);
     }
     let missing = expected.difference(&found).count();
-    Ok(Outcome::Incomplete(format!("{missing} results are missing: {}", answer["skipped"])))
+    let reasons = BTreeSet::from_iter(skipped.iter().filter_map(|one| one["message"].as_str()));
+    let reasons = Vec::from_iter(reasons).join("; ");
+    Ok(Outcome::Incomplete(format!("{missing} results are missing: {reasons}")))
 }
 
 struct Row {
