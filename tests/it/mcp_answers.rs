@@ -275,7 +275,7 @@ fn an_omitted_file_is_named() {
     assert_eq!(
         shop.search("needle -path:data/"),
         "owner/shop:a.txt\n1:needle\n\
-         Note: incomplete: not searched: owner/shop:other/huge.txt (larger than the limit for one file)"
+         Note: incomplete: owner/shop:other/huge.txt is not searched, because it is too large"
     );
     assert_eq!(shop.search("needle path:a.txt"), "owner/shop:a.txt\n1:needle");
 }

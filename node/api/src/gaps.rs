@@ -3,6 +3,7 @@
 use aeterna_index::search as engine;
 
 use crate::compat::{rest_of, shard_of};
+use crate::notes::Note;
 use crate::search::{Count, LISTED_ITEMS, MissingRepositories, Relation, Skipped};
 
 impl Skipped {
@@ -82,15 +83,9 @@ impl Skipped {
         }
     }
 
-    /// Returns the message, followed by the [subjects](Self::subjects).
+    /// Describes the gap in one sentence, which names what is missing.
     pub fn sentence(&self) -> String {
-        match (self.subjects().as_str(), &self.repositories) {
-            ("", _) => self.message.clone(),
-            (subjects, Some(_)) if self.cause().is_none() => {
-                format!("{}; repositories: {subjects}", self.message)
-            }
-            (subjects, _) => format!("{}: {subjects}", self.message),
-        }
+        Note::of_gap(self, LISTED_ITEMS).to_string()
     }
 
     /// Converts a gap, with at most [`LISTED_ITEMS`] of its items.
@@ -118,9 +113,10 @@ impl From<engine::Gap> for Skipped {
             gap.unlisted = gap.unlisted.saturating_add(1);
         }
         let rest = gap.rest().filter(|_| !is_of_repositories);
+        let items = gap.items.iter().map(engine::GapItem::to_string);
         Self {
             reason: gap.reason.as_str().to_owned(),
-            items: gap.items.iter().map(engine::GapItem::to_string).chain(rest).collect(),
+            items: items.chain(gap.files).chain(rest).collect(),
             message: gap.message,
             repositories,
         }
@@ -144,9 +140,9 @@ mod tests {
                 )
             };
             let mut skipped = from(10);
-            assert!(skipped.sentence().ends_with(first), "{skipped:?}");
+            assert!(skipped.sentence().contains(first), "{skipped:?}");
             skipped.add_items(&from(30));
-            assert!(skipped.sentence().ends_with(both), "{skipped:?}");
+            assert!(skipped.sentence().contains(both), "{skipped:?}");
             assert_eq!(skipped.items.len(), LISTED_ITEMS);
         }
     }

@@ -58,6 +58,8 @@ pub mod links;
 pub mod names;
 pub mod navigation;
 #[doc(hidden)]
+pub mod notes;
+#[doc(hidden)]
 pub mod order;
 pub mod origin;
 pub mod pasted;

@@ -325,7 +325,7 @@ pub struct Skipped {
     /// Human-readable reason.
     pub message: String,
     /// Names of the affected items; at most ten. If there are more, `repositories` counts them, or the last item reads
-    /// like `and 4 more`.
+    /// like `and 4 more`. Items that count files, like `2: CAUSE`, are followed by a few of them as `REPOSITORY:PATH`.
     pub items: Vec<String>,
     /// If the items are shards: their repositories that the caller may find and the query selects. Missing if they are
     /// not known, and for searches of issues, pull requests, wikis and accounts. If the items are the first ten of more

@@ -1,5 +1,6 @@
 //! Replaces a query that has no results with a corrected query, and tells the agent about the correction.
 
+use aeterna_node_api::notes::{CHANGES_OMITTED, Note};
 use aeterna_node_api::order::Order;
 use aeterna_node_api::pasted::{PASTED_TEXT, PastedKind};
 use aeterna_node_api::saved::DEFAULT_SET;
@@ -10,7 +11,7 @@ use aeterna_query::{AlertCode, Query, as_phrase};
 
 use super::answer::Answer;
 use super::api::{Api, Failure};
-use super::gaps::{CHANGES_OMITTED, note_replaced};
+use super::gaps::note_replaced;
 use super::query::{refuse_count, tool_query};
 use super::results::{Content, Page, sample};
 
@@ -92,8 +93,8 @@ pub async fn note_alerts(api: &impl Api, page: &Page, answer: &mut Answer) -> Re
     };
     for (number, alert) in page.found.alerts.iter().filter(is_needed).enumerate() {
         let mut note = alert.message.clone();
-        let rewrite = alert.rewrite.as_deref().filter(|_| number < MAX_SUGGESTIONS);
-        if let Some(rewrite) = rewrite.map(tool_query)
+        let rewrite = Note::of_alert(alert).rewrite.filter(|_| number < MAX_SUGGESTIONS);
+        if let Some(rewrite) = rewrite.as_deref().map(tool_query)
             && refuse_count(&rewrite).is_ok()
             && !sample(api, &rewrite, 1).await?.results.is_empty()
         {

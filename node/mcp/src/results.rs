@@ -225,7 +225,7 @@ impl Results {
             lines: found.next_cursor.is_none().then_some(found.stats.line_count.value),
             queues: VecDeque::new(),
             deferred: HashSet::new(),
-            gaps: Gaps::of_first_page(api, &page, answer).await,
+            gaps: Gaps::of_first_page(&page.found, answer),
         };
         if !page.found.related.is_empty() {
             results.append_related(page, answer);

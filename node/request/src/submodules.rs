@@ -44,6 +44,17 @@ pub struct Located {
     pub path: Vec<u8>,
 }
 
+/// Where a path into a submodule leads.
+#[doc(hidden)]
+pub enum Entered {
+    Inside(Located),
+    /// The caller can read the pinned commit in no repository.
+    Unindexed {
+        parent: Located,
+        submodule: SubmoduleEntry,
+    },
+}
+
 impl InProcess {
     pub async fn submodules(
         &self,
@@ -64,11 +75,27 @@ impl InProcess {
     }
 
     /// Follows a path whose read has failed into the innermost submodule. Returns the `failure` if it leads into none.
-    pub async fn enter_submodule(
+    pub async fn enter_submodule(&self, at: Located, failure: Problem) -> Result<Located, Problem> {
+        match self.follow_submodules(at, failure).await? {
+            Entered::Inside(at) => Ok(at),
+            Entered::Unindexed { parent, submodule } => {
+                let detail = format!(
+                    "{} is a submodule at the commit {:.12}, which is in no repository that you may read; \
+                     `aeterna repo add --submodules {}` adds it",
+                    submodule.path, submodule.commit, parent.repository
+                );
+                Err(Problem::new(StatusCode::NOT_FOUND, "path-not-found", detail))
+            }
+        }
+    }
+
+    /// Like [`Self::enter_submodule`], but a submodule that is not indexed is no error.
+    #[doc(hidden)]
+    pub async fn follow_submodules(
         &self,
         mut at: Located,
         failure: Problem,
-    ) -> Result<Located, Problem> {
+    ) -> Result<Entered, Problem> {
         if !is_about_path(&failure) {
             return Err(failure);
         }
@@ -82,18 +109,13 @@ impl InProcess {
                 Some((rest.to_vec(), one))
             });
             let Some((path, one)) = found else { break };
-            let repository = one.repository.unwrap_or_default();
+            let repository = one.repository.clone().unwrap_or_default();
             if repository.is_empty() || !self.has_commit(&repository, &one.commit).await? {
-                let detail = format!(
-                    "{} is a submodule at the commit {:.12}, which is in no repository that you may read; \
-                     `aeterna repo add --submodules {}` adds it",
-                    one.path, one.commit, at.repository
-                );
-                return Err(Problem::new(StatusCode::NOT_FOUND, "path-not-found", detail));
+                return Ok(Entered::Unindexed { parent: at, submodule: one });
             }
             at = Located { repository, revision: one.commit, path };
         }
-        if at.path.len() < whole { Ok(at) } else { Err(failure) }
+        if at.path.len() < whole { Ok(Entered::Inside(at)) } else { Err(failure) }
     }
 }
 

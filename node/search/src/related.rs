@@ -212,7 +212,7 @@ pub(crate) fn incomplete(gaps: Vec<Skipped>, reported: &[Skipped]) -> Option<Sea
     let is_new = |gap: &Skipped| {
         !reported.iter().any(|other| other.reason == gap.reason && other.items == gap.items)
     };
-    let messages: Vec<String> = gaps.into_iter().filter(is_new).map(|gap| gap.message).collect();
+    let messages: Vec<String> = gaps.into_iter().filter(is_new).map(|gap| gap.sentence()).collect();
     let message = format!("related results may be missing: {}", messages.join("; "));
     (!messages.is_empty()).then(|| alert(RELATED_INCOMPLETE, message))
 }

@@ -137,7 +137,7 @@ function merge(page) {
     } else $('.certainties', panel).insertBefore(section, own ?? null);
   }
   const notes = $('.gaps', panel);
-  notes.append(...$$('.gaps p', page).filter((note) => !notes.textContent.includes(note.textContent)));
+  notes.append(...$$('.gaps > *', page).filter((note) => !notes.textContent.includes(note.textContent)));
 }
 
 /** Loads the implementations or the next page of uses. After a failure, the link stays for another attempt. */

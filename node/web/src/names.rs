@@ -11,6 +11,7 @@ use aeterna_node_api::navigation::{
     Confidence, DEFAULT_FILES, Lookup as Kind, MAX_FILES, Navigation, Place, PositionParameters,
     add_gap, gaps_of,
 };
+use aeterna_node_api::notes::Note;
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::search::{SearchResult, Skipped};
 use aeterna_node_navigation::{family, symbol, word};
@@ -18,8 +19,10 @@ use aeterna_node_request::problem::Problem;
 use aeterna_query::{Qualifier, Query, any_of};
 use axum::response::Response;
 
-use super::code::plain;
+use super::code::{note, plain};
 use super::files::{FileParameters, tool};
+use super::frame::Html;
+use super::notices::NAMED;
 use super::places::{self, Card, Definition, Group, Line, Origin, Panel, Uses};
 use super::scope::{self, Scope};
 use super::visitor::Visitor;
@@ -109,14 +112,12 @@ fn best(found: &Navigation) -> &[Place] {
     groups.next().unwrap_or_default()
 }
 
-fn notes(gaps: impl Iterator<Item = Skipped>) -> Vec<String> {
+fn notes(gaps: impl Iterator<Item = Skipped>) -> Vec<(bool, Html)> {
     let mut merged = Vec::new();
     gaps.for_each(|gap| add_gap(&mut merged, gap));
-    let note = |gap: &Skipped| match gap.subjects().as_str() {
-        "" => format!("Incomplete: {}.", gap.message),
-        subjects => format!("Incomplete: {}: {subjects}.", gap.message),
-    };
-    merged.iter().map(note).collect()
+    let shown =
+        |gap: &Skipped| (!gap.omitted_files().is_empty(), note(&Note::of_gap(gap, NAMED), false));
+    merged.iter().map(shown).collect()
 }
 
 impl Lookup<'_> {
@@ -203,7 +204,7 @@ impl Lookup<'_> {
         panel.groups.extend(origin.references(&references, self.used().text()));
         panel.next = references.next_cursor.as_deref().map(|next| self.link(wanted, Some(next)));
         let answers = [found, references, implementations];
-        panel.notes.extend(notes(answers.into_iter().flat_map(|one| one.skipped)));
+        panel.gaps.extend(notes(answers.into_iter().flat_map(|one| one.skipped)));
         Ok(())
     }
 
@@ -216,7 +217,7 @@ impl Lookup<'_> {
     ) -> Result<(), Problem> {
         let ((mut definitions, gaps), gaps_of_uses) =
             tokio::try_join!(self.definitions(MAX_DEFINITIONS + 1), self.uses(wanted, panel))?;
-        panel.notes.extend(notes(gaps.into_iter().chain(gaps_of_uses)));
+        panel.gaps.extend(notes(gaps.into_iter().chain(gaps_of_uses)));
         if self.scope.is_substitute {
             panel
                 .notes

@@ -115,6 +115,8 @@ pub struct Panel {
     pub implementations: Option<String>,
     /// The link to the next page of uses.
     pub next: Option<String>,
+    /// What the lookup lacks, each with whether that is only the files which are never indexed.
+    pub gaps: Vec<(bool, Html)>,
     pub notes: Vec<String>,
     /// Titles and links of searches for all uses.
     pub searches: Vec<(&'static str, String)>,

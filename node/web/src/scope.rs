@@ -126,7 +126,11 @@ pub async fn search_from(
 
 /// Returns the reason why an answer may lack results.
 pub fn gap(answer: &SearchAnswer) -> Option<String> {
-    answer.skipped.first().filter(|_| !answer.complete).map(|skipped| skipped.message.clone())
+    answer
+        .skipped
+        .first()
+        .filter(|_| !answer.complete)
+        .map(aeterna_node_api::search::Skipped::sentence)
 }
 
 #[cfg(test)]

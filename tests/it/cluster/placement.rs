@@ -145,7 +145,7 @@ fn a_cluster_answers_as_one_server_does_or_names_the_missing_repositories() {
         cluster.wait_until("named", || {
             let text = notice();
             assert!(!text.contains("tcp") && !text.contains("shard "), "{text}");
-            text.contains("not searched: owner/r0") || text.contains(": owner/r0</span>")
+            text.contains("not searched: owner/r0") || text.contains(">owner/r0</a>.</p>")
         });
     }
 }

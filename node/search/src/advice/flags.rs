@@ -6,6 +6,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use aeterna_index::languages::{Language, LanguageType, is_example, is_test, is_vendored};
+use aeterna_node_api::notes::{FLAG_DEFINED_IN, FLAG_DEFINITION};
 use aeterna_node_api::search::{SearchAnswer, SearchNotice, SearchResult};
 use aeterna_node_scoring::is_comment;
 use aeterna_query::regex::escaped;
@@ -14,7 +15,6 @@ use aeterna_query::{About, Qualifier, Query, TokenKind, any_of, quoted};
 use super::Advisor;
 use crate::related::alert;
 
-const FLAG_DEFINITION: &str = "flag-definition";
 const NAME_BYTES: Range<usize> = 3..80;
 /// Number of files that are searched for the definition, and of matches in each.
 const FILES: usize = 30;
@@ -109,7 +109,7 @@ impl Advisor<'_> {
         let shown = text[..text.floor_char_boundary(SHOWN_BYTES)].replace('`', "'");
         let rest = if text.len() > SHOWN_BYTES { "…" } else { "" };
         let message = format!(
-            "`--{name}` may be defined without its dashes in {}:{}:{number}: `{shown}{rest}`",
+            "`--{name}`{FLAG_DEFINED_IN}{}:{}:{number}: `{shown}{rest}`",
             result.repository, result.path
         );
         let rewrite = Some(typed.with_term(position, &term).to_string());

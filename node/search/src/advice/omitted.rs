@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use aeterna_index::languages::{is_generated, is_vendored};
 use aeterna_index::search::{Gap, OmittedKind};
 use aeterna_node_api::indexing::grouped;
+use aeterna_node_api::notes::CHANGES_OMITTED;
 use aeterna_node_api::search::SearchNotice;
 use aeterna_query::regex::escaped;
 use aeterna_query::{ConditionOn, Qualifier, Query};
@@ -46,7 +47,7 @@ pub(crate) fn offer(typed: &Query, gaps: &[Gap]) -> Option<SearchNotice> {
     let changes = if total == 1 { "change is" } else { "changes are" };
     let message =
         format!("{} {changes} not indexed, {}; {outcome}", grouped(total), kinds.join(" and "));
-    Some(SearchNotice { rewrite: Some(query.to_string()), ..alert("changes-omitted", message) })
+    Some(SearchNotice { rewrite: Some(query.to_string()), ..alert(CHANGES_OMITTED, message) })
 }
 
 /// Returns whether the query asks for the very files that would be excluded.

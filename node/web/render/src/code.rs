@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use super::highlight::{Style, Styles};
 use super::html::Html;
-pub use super::messages::{message, message_about};
+pub use super::messages::{clause, message, message_about, note};
 
 /// Lines per block. A browser lays out a block only when it comes near the viewport.
 const LINES_OF_BLOCK: usize = 200;
@@ -207,7 +207,7 @@ mod tests {
             ("`<b>` and `x", "<code>&lt;b&gt;</code> and `x"),
             ("nothing", "nothing"),
         ] {
-            assert_eq!(message(text).0, expected);
+            assert_eq!(clause(text).0, expected);
         }
     }
 

@@ -1,5 +1,7 @@
 //! Renders the API's messages. Their advice names commands; a command that has a page becomes a link to that page.
 
+use aeterna_node_api::notes::{Note, Subject};
+
 use super::code::escape;
 use super::html::Html;
 use super::links;
@@ -26,11 +28,11 @@ fn replacement(command: &str, repository: Option<&str>) -> Option<Replacement> {
         link: link.to_owned(),
     };
     let of_repository = |control: Option<&'static str>, part: &str, list: &str| {
-        let link = match value.or(repository) {
-            Some(name) => format!("{}{part}", links::repository(name)),
-            None => format!("/repositories{list}"),
+        let (title, link) = match value.or(repository) {
+            Some(name) => ("the repository’s page", format!("{}{part}", links::repository(name))),
+            None => ("each repository’s page", format!("/repositories{list}")),
         };
-        Replacement { control, title: "the repository’s page", link }
+        Replacement { control, title, link }
     };
     Some(match words.as_slice() {
         ["repo", "show", ..] => of_repository(None, "", ""),
@@ -41,7 +43,7 @@ fn replacement(command: &str, repository: Option<&str>) -> Option<Replacement> {
             of_repository(Some("Change"), "", "")
         }
         ["repo", "not-indexed"] => of_repository(Some("Not indexed"), "/-/not-indexed", ""),
-        ["repo", "list"] => page("the page Repositories", "/repositories"),
+        ["repo", "list" | "status"] => page("the page Repositories", "/repositories"),
         ["repo", "add"] => page("the page Repositories", "/repositories#add"),
         ["credential", "add", ..] => {
             let prefix = links::value(value.unwrap_or_default());
@@ -108,38 +110,63 @@ fn render(text: &str, repository: Option<&str>) -> Html {
     html
 }
 
-/// Renders a message, with backquoted parts as code or links.
+/// Starts rendered text with a capital, unless its first word looks like a name, and ends it with a full stop.
+fn as_sentence(Html(mut html): Html) -> Html {
+    let start =
+        if html.starts_with(LINK_START) { html.find('>').map_or(0, |at| at + 1) } else { 0 };
+    let word = html[start..].split([' ', ',']).next().unwrap_or_default();
+    if !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_lowercase()) {
+        html[start..=start].make_ascii_uppercase();
+    }
+    html.truncate(html.trim_end().len());
+    if !html.is_empty() && !html.ends_with(['.', '?', '!', '…', ':']) {
+        html.push('.');
+    }
+    Html(html)
+}
+
+/// Renders a message as a sentence, with backquoted parts as code or links.
 pub fn message(text: &str) -> Html {
-    render(text, None)
+    as_sentence(render(text, None))
 }
 
 /// Like [`message`]; commands without a name refer to this repository.
 pub fn message_about(text: &str, repository: &str) -> Html {
-    render(text, Some(repository))
+    as_sentence(render(text, Some(repository)))
 }
 
-/// A `summary` must not contain other controls, so a note shows the link of its message beside it.
-impl Html {
-    /// Returns a rendered message with its links as plain text.
-    pub fn without_links(&self) -> Self {
-        let mut parts = self.0.split(LINK_START);
-        let mut text = parts.next().unwrap_or_default().to_owned();
-        text.extend(parts.filter_map(|part| Some(part.split_once("\">")?.1)));
-        Self(text.replace("</a>", ""))
-    }
+/// Like [`message`], for a part of a longer sentence.
+pub fn clause(text: &str) -> Html {
+    render(text, None)
+}
 
-    /// Returns the first link of a rendered message; empty if it has none.
-    pub fn first_link(&self) -> Self {
-        let link = self
-            .0
-            .split(LINK_START)
-            .nth(1)
-            .and_then(|part| part.split_once("</a>")?.0.split_once("\">"));
-        Self(
-            link.map(|(to, title)| format!("<a href=\"{to}\">Open {title}</a>"))
-                .unwrap_or_default(),
-        )
+/// Renders a note as a sentence, with links to what it names. Unless `is_of_default_branches`, the revision of a file is
+/// not known, and its name leads to its repository.
+pub fn note(note: &Note, is_of_default_branches: bool) -> Html {
+    let mut html = Html::default();
+    for phrase in &note.phrases {
+        let link = match &phrase.subject {
+            None => {
+                html.0.push_str(&clause(&phrase.text).0);
+                continue;
+            }
+            Some(Subject::File { repository, path, line }) if is_of_default_branches => {
+                let page = links::path("file", repository, path.as_bytes(), "");
+                line.map_or_else(|| page.clone(), |line| format!("{page}#L{line}"))
+            }
+            Some(Subject::Repository(repository) | Subject::File { repository, .. }) => {
+                links::repository(repository)
+            }
+            Some(Subject::Unindexed(repository)) => links::part_of(repository, "not-indexed"),
+            Some(Subject::Commit { repository, id }) => links::commit(repository, id),
+        };
+        html.0.push_str("<a href=\"");
+        escape(&link, &mut html);
+        html.0.push_str("\">");
+        escape(&phrase.text, &mut html);
+        html.0.push_str("</a>");
     }
+    as_sentence(html)
 }
 
 #[cfg(test)]
@@ -161,11 +188,29 @@ mod tests {
             ("run `aeterna cluster recover`", "run <code>aeterna cluster recover</code>"),
             ("no file has `token list`", "no file has <code>token list</code>"),
         ] {
-            assert_eq!(message_about(text, "a/b").0.replace(" class=\"advice\"", ""), expected);
+            assert_eq!(render(text, Some("a/b")).0.replace(" class=\"advice\"", ""), expected);
         }
-        let note = message("`aeterna connect list` shows why");
-        assert_eq!(note.without_links().0, "the page Forges shows why");
-        assert_eq!(note.first_link().0, "<a href=\"/forges\">Open the page Forges</a>");
         assert!(!message("`aeterna repo show \"><b>`").0.contains("<b>"));
+    }
+
+    #[test]
+    fn a_message_becomes_a_sentence() {
+        for (text, expected) in [
+            ("no such token", "No such token."),
+            ("Done already.", "Done already."),
+            ("acme/shop is archived", "acme/shop is archived."),
+            (
+                "`x` is unknown; did you mean `y`?",
+                "<code>x</code> is unknown; did you mean <code>y</code>?",
+            ),
+            (
+                "`aeterna connect list` shows why",
+                "<a href=\"/forges\">The page Forges</a> shows why.",
+            ),
+            ("ärger", "ärger."),
+            ("", ""),
+        ] {
+            assert_eq!(message(text).0.replace(" class=\"advice\"", ""), expected);
+        }
     }
 }
