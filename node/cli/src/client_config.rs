@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use aeterna_access::without_secrets;
 use aeterna_files::write_durably;
 use aeterna_node_system::folders;
 use serde::{Deserialize, Serialize};
@@ -21,6 +22,15 @@ struct ClientConfig {
 pub struct ClientConfigError {
     path: PathBuf,
     reason: String,
+}
+
+/// Returns a command for a server that can be pasted into the same shell.
+#[doc(hidden)]
+pub fn command_for(words: &str, url: &str) -> String {
+    let is_usual =
+        server_of_environment().or_else(|| server().ok()).is_some_and(|usual| usual == url);
+    let flag = if is_usual { String::new() } else { format!(" --server {}", without_secrets(url)) };
+    format!("{} {words}{flag}", crate::program())
 }
 
 /// Returns the server that the file names, or the default.

@@ -8,7 +8,7 @@ mod paths;
 mod status;
 mod submodules;
 
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
 
 use aeterna_node_api::repos::{AddRequest, ChangeRequest, Repository, RepositoryReport};
 use reqwest::Method;
@@ -19,6 +19,7 @@ pub use self::paths::absolute;
 use self::paths::existing_repository;
 pub(crate) use self::status::note_pending;
 use super::client::Client;
+use super::client_config::command_for;
 use super::similar::with_similar;
 use super::terminal::printable;
 use super::{CommandError, Exit, clones};
@@ -29,6 +30,16 @@ pub async fn run(args: &RepoArgs) -> Result<Exit, CommandError> {
     let commands = RepoCommands { client, json: args.json };
     match (commands.run(&args.command).await, args.command.repository()) {
         (Err(error), Some(typed)) => Err(with_similar(&commands.client, typed, error).await),
+        (Ok(Exit::Success), _)
+            if matches!(args.command, RepoCommand::Add { wait: false, submodules: false, .. })
+                && !args.json
+                && io::stdout().is_terminal() =>
+        {
+            let command = |words| command_for(words, &args.server.server);
+            eprintln!("indexing runs in the background; wait for it, and then search:");
+            eprintln!("  {}\n  {} WORD", command("repo status --wait"), command("search"));
+            Ok(Exit::Success)
+        }
         (Ok(exit), None)
             if matches!(
                 args.command,

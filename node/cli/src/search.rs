@@ -40,6 +40,7 @@ use super::outcome::{Gaps, exit_status};
 use super::query::{count, index_needs, limited, narrowed, typed_query, wants_all};
 use super::saved::find_search;
 use super::search_args::{SearchArgs, SearchOptions};
+use super::similar::no_results;
 use super::terminal::{printable, use_colors};
 use super::{CommandError, Exit, local};
 
@@ -372,6 +373,9 @@ impl Search<'_> {
                         "showing exact phrase matches; {files} files contain all the words: {apart}"
                     );
                 }
+            }
+            if shown == 0 && related.is_empty() && io::stdout().is_terminal() {
+                eprintln!("{}", no_results(client, gaps.completeness).await);
             }
             self.related(typed, &related, shown > 0)?;
             // An empty answer must stay cheap for scripts.

@@ -79,8 +79,9 @@ pub struct SearchArgs {
     /// Fail if the answer is incomplete.
     #[arg(long)]
     pub require_complete: bool,
-    /// When to use colours.
-    #[arg(long, value_name = "WHEN", default_value = "auto")]
+    /// When to use colours: always, never, or auto (on a terminal, unless NO_COLOR is set).
+    // Described values would make `--help` put each description on lines of its own.
+    #[arg(long, value_name = "WHEN", default_value = "auto", hide_possible_values = true)]
     pub color: ColorChoice,
     /// Take the query as a question in plain English, and print the best files with their passages, also in a pipe.
     #[arg(long, help_heading = QUESTIONS, conflicts_with_all = [

@@ -23,14 +23,14 @@ const SERVER_HERE: &str =
     "Run it on the machine or in the container of the server, with the server's configuration.";
 
 /// Prefix of the long form of some commands: `aeterna code-search repo` is `aeterna repo`.
-const PREFIX: &str = "code-search";
+pub(super) const PREFIX: &str = "code-search";
 const PREFIXED_COMMANDS: [&str; 8] =
     ["search", "repo", "request", "usage", "shard", "node", "cluster", "storage"];
 
 /// The commands that the help describes.
 const MAIN_COMMANDS: [&str; 7] = ["serve", "cluster", "search", "repo", "connect", "grep", "docs"];
 
-/// The other commands by task. The help only names them.
+/// The other commands by task, apart from the long forms. The help only names them.
 const GROUPS: [(&str, &[&str]); 8] = [
     ("Searching", &["trend", "saved", "set", "alert", "mcp"]),
     ("Navigation", &["definitions", "references", "implementations", "scip"]),
@@ -39,7 +39,7 @@ const GROUPS: [(&str, &[&str]); 8] = [
     ("Server", &["stop", "healthcheck", "config"]),
     ("Cluster", &["node", "shard", "storage", "backup"]),
     ("Local folders", &["open", "folders"]),
-    ("Reference", &["man", "completions", PREFIX]),
+    ("Reference", &["man", "completions"]),
 ];
 
 /// clap has only one heading for commands.
@@ -282,6 +282,7 @@ mod tests {
         assert!(Cli::try_parse_from(["aeterna", PREFIX, "serve"]).is_err());
         let mut commands = Vec::from_iter(program.get_subcommands().map(clap::Command::get_name));
         let mut listed = Vec::from(MAIN_COMMANDS);
+        listed.push(PREFIX);
         listed.extend(GROUPS.iter().flat_map(|(_, names)| names.iter().copied()));
         commands.sort_unstable();
         listed.sort_unstable();

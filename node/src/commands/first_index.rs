@@ -9,19 +9,23 @@ use aeterna_index::search::{Limits, SearchRequest};
 use aeterna_node_api::indexing::IndexingStatus;
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::time_of;
+use aeterna_node_cli::client_config::command_for;
 use aeterna_node_cli::progress::{Outcome, ProgressDisplay, outcome};
 use aeterna_node_cli::repos::ready_line;
 use aeterna_node_cli::terminal::printable;
-use aeterna_node_cli::{client_config, clones, program, shell_quoted};
+use aeterna_node_cli::{clones, shell_quoted};
 use aeterna_query::Qualifier;
 use aeterna_repo::git::GitError;
-use aeterna_repo::{ManagerError, NewUrl, RepoManager, mask_password};
+use aeterna_repo::{ListFilter, ManagerError, NewUrl, RepoManager, mask_password};
 use tokio::sync::watch::Receiver;
 use tracing::Level;
 
 use crate::serve::output;
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Maximum number of repositories in which a first search is tried.
+const MAX_TRIED: usize = 8;
 
 /// For each language, a query that matches in most of its repositories.
 const EXAMPLES: &[(&str, &str)] = &[
@@ -54,17 +58,35 @@ pub async fn run(manager: Arc<RepoManager>, urls: Vec<String>, server: String) {
     for job in jobs.collect::<Vec<_>>() {
         ready.extend(job.await.ok().flatten());
     }
-    let next = match ready.first() {
-        Some(name) => {
-            let query = example(&manager, name).await;
-            format!("{} {}", command("search", &server), shell_quoted(&query))
-        }
-        None => command("repo list", &server),
-    };
-    output::print(&next);
+    output::print(&next_step(&manager, &ready, &server).await);
     if io::stderr().is_terminal() && !output::is_json() {
         follow_background(&manager).await;
     }
+}
+
+/// Returns a command to try. Scripts read it from a pipe, so only a terminal gets further lines.
+async fn next_step(manager: &Arc<RepoManager>, ready: &[String], server: &str) -> String {
+    let is_for_person = io::stdout().is_terminal() && !output::is_json();
+    for name in ready.iter().take(MAX_TRIED) {
+        if let Some(query) = example(manager, name).await {
+            return format!("{} {}", command_for("search", server), shell_quoted(&query));
+        }
+    }
+    let lacks_files = (1..=MAX_TRIED).contains(&ready.len());
+    if !is_for_person || !(lacks_files || has_no_repository(manager).await) {
+        return command_for("repo list", server);
+    }
+    let reason = if lacks_files { "`--index` found no files" } else { "no repositories yet" };
+    let add = command_for("repo add", server);
+    format!(
+        "{reason}; add a repository in the browser at {server}/repositories, or with:\n  {add} URL-or-path"
+    )
+}
+
+async fn has_no_repository(manager: &RepoManager) -> bool {
+    let tenant = Actor::local().tenant.clone();
+    let filter = ListFilter { tenant, name: None, state: None, after: None, limit: 1 };
+    manager.catalog().list(&filter).await.is_ok_and(|all| all.is_empty())
 }
 
 /// Shows the progress of definitions and history, unless they are searchable at once.
@@ -166,8 +188,8 @@ async fn start(
     Ok((repositories.watch(id).await?, before))
 }
 
-/// Returns a query that has results in this repository.
-async fn example(manager: &Arc<RepoManager>, name: &str) -> String {
+/// Returns a query that has results in this repository, or `None` if it has no files.
+async fn example(manager: &Arc<RepoManager>, name: &str) -> Option<String> {
     let everything = Qualifier::Repository.with(name);
     let visible = manager.for_caller(&Actor::local()).visible();
     let index = Arc::clone(manager.index());
@@ -180,25 +202,19 @@ async fn example(manager: &Arc<RepoManager>, name: &str) -> String {
     };
     let all = everything.clone();
     let found = tokio::task::spawn_blocking(move || {
-        let languages = index.find(&request(all, true)).ok()?.facets?.language;
-        let examples = languages.iter().take(3).filter_map(|language| {
+        let Ok(files) = index.find(&request(all.clone(), true)) else { return Some(all) };
+        if files.results.is_empty() && files.complete {
+            return None;
+        }
+        let languages = files.facets.map(|facets| facets.language).unwrap_or_default();
+        let mut examples = languages.iter().take(3).filter_map(|language| {
             EXAMPLES.iter().find(|(name, _)| *name == language.value).map(|(_, query)| *query)
         });
-        examples
-            .into_iter()
-            .find(|query| {
-                let search = index.find(&request((*query).to_owned(), false));
-                search.is_ok_and(|response| !response.results.is_empty())
-            })
-            .map(str::to_owned)
+        let example = examples.find(|query| {
+            let search = index.find(&request((*query).to_owned(), false));
+            search.is_ok_and(|response| !response.results.is_empty())
+        });
+        Some(example.map_or(all, str::to_owned))
     });
-    found.await.ok().flatten().unwrap_or(everything)
-}
-
-/// Returns a command that can be pasted into the shell that started the server.
-fn command(name: &str, server: &str) -> String {
-    let usual = client_config::server_of_environment().is_none()
-        && client_config::server().is_ok_and(|usual| usual == server);
-    let server = if usual { String::new() } else { format!(" --server {server}") };
-    format!("{} {name}{server}", program())
+    found.await.unwrap_or(Some(everything))
 }

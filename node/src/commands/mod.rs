@@ -8,6 +8,7 @@ mod data_folder;
 mod dev;
 mod docs;
 mod first_index;
+mod hints;
 mod import;
 mod progress;
 mod query_words;
@@ -36,8 +37,9 @@ pub fn main() -> ExitCode {
     if let Some(flags) = of_grep(&arguments) {
         return aeterna_node_grep::run(flags.to_vec()).into();
     }
-    let arguments = query_words::separate(arguments);
-    let cli = Cli::parse_from(arguments.unwrap_or_else(|error| error.exit()));
+    let arguments = query_words::separate(arguments).unwrap_or_else(|error| error.exit());
+    let cli = Cli::try_parse_from(&arguments)
+        .unwrap_or_else(|error| hints::improved(error, &arguments).exit());
     aeterna_node_cli::finish(run(cli))
 }
 
