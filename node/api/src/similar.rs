@@ -10,7 +10,7 @@ const MAX_CHARS: usize = 256;
 /// Minimum similarity of a suggested name (Jaro-Winkler, 0 to 1).
 const MIN_SIMILARITY: f64 = 0.8;
 
-/// Returns the repository or set that was most likely meant. Prefers the same name under another owner,
+/// Returns the repository that was most likely meant. Prefers the same name under another owner,
 /// then a name that contains the typed one, then a similar one.
 pub fn nearest_repository<'a>(typed: &str, names: &'a [String]) -> Option<&'a str> {
     let last = |name: &str| name.rsplit('/').next().unwrap_or_default().to_lowercase();
@@ -32,7 +32,14 @@ pub fn nearest_repository<'a>(typed: &str, names: &'a [String]) -> Option<&'a st
 }
 
 pub fn nearest<'a>(typed: &str, names: &'a [String]) -> Option<&'a str> {
-    ranked(typed, names.iter().map(String::as_str), '/', MIN_SIMILARITY).first().copied()
+    // A common owner alone would make two names similar.
+    let is_unrelated = |name: &str| {
+        typed.rsplit_once('/').zip(name.rsplit_once('/')).is_some_and(|(typed, other)| {
+            typed.0 == other.0 && ranked(typed.1, [other.1], '/', MIN_SIMILARITY).is_empty()
+        })
+    };
+    let similar = ranked(typed, names.iter().map(String::as_str), '/', MIN_SIMILARITY);
+    similar.into_iter().find(|name| !is_unrelated(name))
 }
 
 /// Returns the names that have a minimum similarity, as a whole or after their last separator, the most similar first.
@@ -70,7 +77,7 @@ mod tests {
             ("@ann/shop", Some("@ben/shop")),
             ("@ann/billing", None),
         ] {
-            assert_eq!(nearest_repository(typed, &known), expected, "{typed}");
+            assert_eq!(nearest(typed, &known), expected, "{typed}");
         }
     }
 
@@ -86,6 +93,7 @@ mod tests {
             ("palets/flask", Some("pallets/flask")),
             ("^src/clickk$", Some("src/click")),
             ("zookeeper", None),
+            ("pallets/jinja", None),
             ("/", None),
         ] {
             assert_eq!(nearest_repository(typed, &names), expected, "{typed}");

@@ -7,10 +7,11 @@ use std::collections::BTreeSet;
 
 use aeterna_access::policy::PolicyEvaluator;
 use aeterna_access::{Actor, Scope, any_actor};
+use aeterna_node_api::similar::nearest;
 use aeterna_node_request::access::check_scope;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::tried::TriedRepository;
-use aeterna_node_service::sets::names::{MAX_NAME_BYTES, full_name};
+use aeterna_node_service::sets::names::full_name;
 use aeterna_repo::catalog::saved::SavedKind;
 
 use super::items::{SavedItems, candidates};
@@ -18,8 +19,6 @@ use crate::state::ServerState;
 
 /// Maximum number of missing sets for which a similar name is looked for.
 const MAX_SUGGESTIONS: usize = 8;
-/// Maximum edit distance between a name and its suggestion, without their owners.
-const MAX_EDITS: usize = 2;
 /// Maximum number of repository names that are looked up.
 const MAX_NAMES: usize = 200;
 /// Maximum number of repositories with which a name is compared.
@@ -114,38 +113,4 @@ async fn names_with(
 ) -> Result<Vec<String>, Problem> {
     let found = TriedRepository::list(state, caller, text, MAX_CANDIDATES).await?;
     Ok(found.iter().map(|one| one.name().to_owned()).collect())
-}
-
-/// Returns the full name that was most likely meant. Among equally similar names, prefers the same
-/// owner.
-fn nearest<'a>(typed: &str, known: &'a [String]) -> Option<&'a str> {
-    let (owner, name) = typed.rsplit_once('/')?;
-    let name: String = name.chars().take(MAX_NAME_BYTES).collect();
-    let ranked = known.iter().filter_map(|full| {
-        let (other_owner, other) = full.rsplit_once('/')?;
-        let edits = strsim::osa_distance(&name, other);
-        let rank = (edits, !owner.eq_ignore_ascii_case(other_owner), full.as_str());
-        (edits <= MAX_EDITS).then_some(rank)
-    });
-    ranked.min().map(|(.., full)| full)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::nearest;
-
-    #[test]
-    fn a_slip_in_the_name_or_the_owner_finds_the_set() {
-        let known = ["@ann/payments", "@ben/payments", "@ben/shop"].map(str::to_owned);
-        for (typed, expected) in [
-            ("@ben/paymnets", Some("@ben/payments")),
-            ("@Ben/payments", Some("@ben/payments")),
-            ("@ann/payments ", Some("@ann/payments")),
-            ("@/shop", Some("@ben/shop")),
-            ("@ann/shop", Some("@ben/shop")),
-            ("@ann/billing", None),
-        ] {
-            assert_eq!(nearest(typed, &known), expected, "{typed}");
-        }
-    }
 }
