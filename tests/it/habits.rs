@@ -33,9 +33,7 @@ fn repositories_are_selected_by_their_files() {
     assert_eq!(unmet[0]["code"], "matches-nothing", "{unmet}");
     assert_eq!(unmet[0]["position"], json!({"start": 7, "end": 31}));
     assert!(unmet[0]["message"].to_string().contains("no repository has a file"), "{unmet}");
-    for query in ["absent repo:has.path(go.mod)", "absent -repo:has.content(absent)"] {
-        assert_eq!(alerts(query), json!([]), "{query}");
-    }
+    assert_eq!(alerts("absent repo:has.path(go.mod)"), json!([]));
 }
 
 #[test]

@@ -26,7 +26,7 @@ const POLICY: &str = "forbid (principal, action, resource is CodeSearch::Reposit
     when { resource.owner == \"secret\" } unless { principal.name == \"ina\" };";
 
 /// Only the hidden repository contains `qzxvv`, and `/qzx.*wvk/` needs some of its trigrams.
-const QUERIES: [&str; 20] = [
+const QUERIES: [&str; 23] = [
     "needle",
     "bulk",
     "needle count:all",
@@ -38,6 +38,9 @@ const QUERIES: [&str; 20] = [
     "type:repo plans",
     "type:any needle",
     "repo:secret/plans needle",
+    "needle -repo:secret/plans -repo:plns -org:secret",
+    "needle -repo:secret/ -lang:go",
+    "needle OR rev:falcn OR repo:has.content(qzxvv)",
     "set:mixed needle",
     "rev:falcon needle",
     "lang:go needle",

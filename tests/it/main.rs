@@ -98,6 +98,7 @@ mod submodules;
 mod tokens;
 mod topics;
 mod traces;
+mod unknown_names;
 mod visitors;
 mod web;
 mod webhooks;
