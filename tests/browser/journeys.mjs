@@ -253,13 +253,32 @@ const journeys = {
     await page.waitForSelector('#total:has-text("31 files in")');
   },
 
+  /** The counts of kinds follow the results, and a kind changes them in place. */
+  async kinds(page) {
+    await openSearch(page);
+    await page.keyboard.type('till', TYPING);
+    await page.waitForURL('**/search?q=till');
+    await page.keyboard.press('Enter');
+    await page.waitForSelector('.kinds a:has-text("Files") b:not(:empty)');
+    await page.focus('.kinds a:has-text("Files")');
+    await page.keyboard.press('Enter');
+    await page.waitForSelector('.kinds a[aria-current]:focus:has-text("Files")');
+    assert.equal(await page.inputValue('#q'), 'type:path till');
+    await page.reload();
+    await page.waitForSelector('.results > .kinds a:has-text("Code") b:not(:empty)');
+    assert.equal(await page.locator('.kinds').count(), 1);
+    assert.deepEqual(await barriersOf(page), []);
+    await page.click('.kinds a:has-text("Code")');
+    await page.waitForURL('**/search?q=till');
+  },
+
   /** The filters of many results are estimates, which a click replaces until the query changes. */
   async estimates(page) {
     await page.goto(`${url}/search?q=needle`);
     await page.waitForSelector('#total:has-text("about 2,400 files in")');
     assert.deepEqual(await barriersOf(page), []);
     await page.click('#facets a:text-is("Count exactly")');
-    await page.waitForSelector('#facets:focus .total:text-is("4,799 matches in 2,400 files")');
+    await page.waitForSelector('#facets:focus .total:has-text("4,799 matches")');
     assert.match(await page.textContent('#total'), /^2,400 files in/);
     assert.equal(new URL(page.url()).search, '?q=needle');
     await page.click('#facets a:has-text("Python")');

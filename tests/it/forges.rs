@@ -280,6 +280,10 @@ fn issues_are_found_by_text_and_metadata() {
     assert_eq!(server.paths("type:pr is:merged panic"), ["acme/app:pulls/8"]);
     let shown = on_terminal(&server, "panic").stdout;
     assert!(shown.contains("also 1 issue: ") && shown.contains("also 1 pull request: "), "{shown}");
+    soon("the row has the kinds with results", || {
+        let row = server.get("/search?part=kinds&q=panic").text();
+        row.contains("Issues <b>1<") && row.contains("Pull requests <b>1<") && !row.contains("Wiki")
+    });
     let facets = server.get("/search?part=facets&q=type%3Apr+panic").text();
     assert!(facets.contains("state%3Amerged") && !facets.contains("state%3Aopen"), "{facets}");
     let found = server.search("type:issue panic", "").json();

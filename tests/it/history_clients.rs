@@ -47,17 +47,9 @@ fn every_client_shows_the_commit_that_removed_a_function() {
     assert_has(&told(removal), &[&title, " a: Add prices\n-11:fn cart_10() {}"]);
     assert_has(&told("type:commit taxes"), &[short, " a: Add prices\n4:So do taxes."]);
 
-    // The search page falls back to the history for a name that the code no longer has.
     let page = |query: &str| server.get(&format!("/search?q={}", escape(query))).text();
     let old_line = format!("/r/owner/shop/-/file/cart.rs?rev={commit}~1#L11");
     let shown = [&link, "Add prices", "class=\"del\"", "<mark>cart_10</mark>", &old_line];
-    // The page goes without these commits if a busy machine takes two seconds to find them.
-    let mut suggested = String::new();
-    crate::forges::soon("the history is suggested", || {
-        suggested = page("cart_10");
-        suggested.contains("the history does")
-    });
-    assert_has(&suggested, &shown);
     assert_has(&page(removal), &[&shown[..], &["1 changed file in "]].concat());
     assert_has(&server.get(&old_line.replace("#L11", "")).text(), &["cart_10"]);
     assert_has(&page("type:commit taxes"), &[&link, "<mark>taxes</mark>", "1 commit in "]);

@@ -41,8 +41,8 @@ fn every_interface_shows_the_version_and_a_plain_search_offers_it() {
     assert_eq!(html.matches("<td class=\"figure\">1</td>").count(), 33, "{html}");
     assert!(!html.contains("Count all versions"));
 
-    let plain = server.search("lodash@4.17.21 repo:new", "").json();
-    assert_eq!(plain["results"][0]["path"], "README.md");
-    let offered = plain["alerts"][0]["rewrite"].as_str().unwrap();
-    assert_eq!(super::listed(&server.search(offered, "")).len(), 2, "{offered}");
+    let plain = server.cli(&["search", "lodash@4.17.21 repo:new"]);
+    assert!(plain.stdout.contains("README.md"), "{plain:?}");
+    let offer = "manifests and lock files: type:dependency lodash@4.17.21 repo:new";
+    assert!(plain.stderr.contains(offer), "{plain:?}");
 }

@@ -109,6 +109,9 @@ impl World {
             true => without_index_times(&text),
             false => text,
         };
+        // The counts of kinds, which end the search page, are left unknown on a busy machine.
+        let text = text.split_once("</aside>\n<nav class=\"tabs kinds\"").map_or(&*text, |it| it.0);
+        let text = text.split_once("</aside>\n\n</div>").map_or(text, |it| it.0);
         // The search page ends its total with ` in 3 ms`.
         let lines = text.lines().map(|line| match line.rsplit_once(" in ") {
             Some((total, _)) if total.contains("id=\"total\"") => total,

@@ -60,7 +60,7 @@ fn many_results_are_estimated_and_counted_on_request() {
         &[">about 2,400 files", "<b>~1,200</b>", link],
     );
     let exact = page(server.address, "/search?q=needle&counts=exact");
-    assert_has(&exact, &["4,799 matches in 2,400 files</p>", "<b>1,199</b>"]);
+    assert_has(&exact, &["4,799 matches<noscript> in 2,400 files</noscript></p>", "<b>1,199</b>"]);
     run_script("journeys.mjs", &["estimates", &server.url()]);
 }
 

@@ -84,8 +84,6 @@ const TARGETS: &[(Outsider, &str)] = &[
     (Finds, "/search?q=needle"),
     (Finds, "/search?q=needle&part=results"),
     (Empty, "/search?q=needle&part=facets"),
-    // A page without results suggests commits.
-    (Finds, "/search?q=retired"),
     (Empty, "/search?q=qzxvv"),
     (Finds, "/search.csv?q=needle"),
     (Finds, "/search.csv?q=type:diff+retired"),
