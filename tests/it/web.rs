@@ -7,6 +7,7 @@ mod commits;
 mod estimates;
 mod forms;
 pub mod journeys;
+mod notes;
 mod origins;
 mod previews;
 mod proxy;

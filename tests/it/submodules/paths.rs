@@ -97,3 +97,21 @@ fn names_and_pages_lead_to_the_pinned_commit() {
     }
     assert_eq!(page(server.address, "/r/acme/one/-/file/src/thirds").status, 404);
 }
+
+#[test]
+fn a_submodule_that_is_not_indexed_has_a_page() {
+    let (family, server) = (Family::new(), Server::start());
+    let pinned = family.commit("lib", &[("README.md", "lib\n")]);
+    family.commit("app", &[("README.md", "See [the library](third/lib).\n")]);
+    family.pin("app", "third/lib", "https://forge.invalid/acme/lib.git", &pinned);
+    server.add_whole(&family.path("app"));
+    for path in ["file/third/lib", "tree/third/lib", "file/third/lib/README.md"] {
+        let reply = page(server.address, &format!("/r/acme/app/-/{path}"));
+        let text = reply.text();
+        assert!(reply.status == 200 && text.contains("third/lib is a submodule"), "{text}");
+        assert!(text.contains("href=\"https://forge.invalid/acme/lib"), "{text}");
+    }
+    assert_eq!(page(server.address, "/r/acme/app/-/raw/third/lib/README.md").status, 404);
+    let note = server.cli(&["search", "repo:acme/app submodules:yes lib"]).stderr;
+    assert!(note.contains("`aeterna repo add --submodules acme/app` adds it"), "{note}");
+}
