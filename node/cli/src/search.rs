@@ -14,13 +14,15 @@ use aeterna_node_api::copies::FOLD_COPIES;
 use aeterna_node_api::json as api_json;
 use aeterna_node_api::lines::{FILE_ORDER, LINES_TYPE};
 use aeterna_node_api::names::{Name, take_definitions};
+use aeterna_node_api::notes::{ABOVE_RESULTS, Note};
 use aeterna_node_api::order::{Order as TimeOrder, OrderedSearch};
 use aeterna_node_api::pasted::{Certainty, PastedText, may_be_pasted};
 use aeterna_node_api::question::{SearchMode, remove_repeated};
 use aeterna_node_api::reading::{SENTENCE_RANGES, shown_phrase};
 use aeterna_node_api::report::{Completeness, Report, total};
 use aeterna_node_api::search::{
-    Corrected, Count, MAX_LINE_BYTES, MAX_RANGES_PER_FILE, SearchAnswer, SearchParameters, Skipped,
+    Corrected, Count, LISTED_ITEMS, MAX_LINE_BYTES, MAX_RANGES_PER_FILE, SearchAnswer,
+    SearchParameters, Skipped,
 };
 use aeterna_node_api::worth::several_words;
 use aeterna_node_cli_print::listing::PAGE;
@@ -282,7 +284,7 @@ impl Search<'_> {
         let (query, apart) = phrase.unzip();
         let mut query = query.unwrap_or_else(|| typed.clone());
         let (mut is_first, mut gaps, mut related) = (true, Gaps::default(), Vec::new());
-        let mut first_count = None;
+        let (mut first_count, mut later_notes) = (None, Vec::new());
         let (mut pipe, mut fetched) = (Pipe::new(self), None);
         let start_others = |query: &Query| {
             if is_for_people { OtherKinds::start(client, query) } else { OtherKinds::default() }
@@ -314,7 +316,9 @@ impl Search<'_> {
                     self.passages("Definition:", typed, &definitions)?;
                     writeln!(io::stdout())?;
                 }
-                print_notices(&found.rest);
+                let is_watched = is_for_people && io::stderr().is_terminal();
+                let most = if is_watched { ABOVE_RESULTS } else { usize::MAX };
+                later_notes = print_first_notices(&found.rest, most);
                 related = std::mem::take(&mut found.rest.related);
                 let mut corrected = found.rest.corrected.take().filter(|_| !args.explain);
                 // A script that searches files for an id must not get a commit.
@@ -358,6 +362,7 @@ impl Search<'_> {
                 && self.wants_every_line(typed)
                 && args.grep.max_count.is_none();
             listing.end(&query, count, has_more)?;
+            later_notes.iter().for_each(|note| eprintln!("{note}"));
             if lacks_lines {
                 eprintln!("aeterna: some matching lines are missing; narrow the query");
                 return Ok(exit_status(true, Completeness::Truncated));
@@ -472,23 +477,37 @@ fn print_facets_or_plan(
     Ok(exit_status(has_results, found.completeness))
 }
 
-/// Prints alerts and skipped items to standard error, so that they do not end up in a pipe.
+/// Prints the notes to standard error, so that they do not end up in a pipe.
 fn print_notices(answer: &SearchAnswer) {
-    for (index, alert) in answer.alerts.iter().enumerate() {
-        eprintln!("note: {}", printable(alert.message.as_bytes()));
-        // A rewrite that several alerts share is printed after the last of them.
-        let later = &answer.alerts[index + 1..];
-        if let Some(rewrite) = &alert.rewrite
-            && answer.corrected.is_none()
-            && later.iter().all(|later| later.rewrite.as_ref() != Some(rewrite))
-        {
-            eprintln!("  try: {}", printable(rewrite.as_bytes()));
-        }
-    }
-    for skipped in &answer.skipped {
-        eprintln!("{}", skipped_line(skipped));
-    }
+    print_first_notices(answer, usize::MAX).iter().for_each(|note| eprintln!("{note}"));
+}
+
+/// Prints `most` notes, and returns the others.
+fn print_first_notices(answer: &SearchAnswer, most: usize) -> Vec<String> {
     print_unexplained_gap(answer);
+    let mut notes = printed_notes(answer);
+    notes.drain(..most.min(notes.len())).for_each(|note| eprintln!("{note}"));
+    notes
+}
+
+fn printed_notes(answer: &SearchAnswer) -> Vec<String> {
+    let (of_shards, others): (Vec<_>, Vec<_>) =
+        answer.skipped.iter().cloned().partition(is_of_failed_shards);
+    let mut notes = Note::all(&answer.alerts, &others, LISTED_ITEMS);
+    Note::put_first(&mut notes);
+    let printed = notes.iter().enumerate().map(|(index, note)| {
+        let label = if note.is_gap { "incomplete" } else { "note" };
+        let mut text = format!("{label}: {}", printable(note.to_string().as_bytes()));
+        // A rewrite that several notes share is printed after the last of them.
+        if let Some(rewrite) = &note.rewrite
+            && answer.corrected.is_none()
+            && notes[index + 1..].iter().all(|later| later.rewrite != note.rewrite)
+        {
+            text.extend(["\n  try: ", printable(rewrite.as_bytes()).as_str()]);
+        }
+        text
+    });
+    of_shards.iter().map(skipped_line).chain(printed).collect()
 }
 
 fn print_unexplained_gap(answer: &SearchAnswer) {
@@ -497,19 +516,20 @@ fn print_unexplained_gap(answer: &SearchAnswer) {
     }
 }
 
-pub fn skipped_line(skipped: &Skipped) -> String {
-    let (message, subjects) = (&skipped.message, skipped.subjects());
-    let line = if subjects.is_empty() {
-        format!("incomplete: {message}")
-    } else if skipped.repositories.is_some()
+fn is_of_failed_shards(skipped: &Skipped) -> bool {
+    skipped.repositories.is_some()
         && skipped.cause().is_none()
         && skipped.reason != GapReason::IndexStale.as_str()
-    {
+        && !skipped.subjects().is_empty()
+}
+
+pub fn skipped_line(skipped: &Skipped) -> String {
+    let line = if is_of_failed_shards(skipped) {
         // Only the JSON output has the full reason.
-        let reason = message.split(": ").next().unwrap_or_default();
-        format!("not searched: {subjects} ({reason})")
+        let reason = skipped.message.split(": ").next().unwrap_or_default();
+        format!("not searched: {} ({reason})", skipped.subjects())
     } else {
-        format!("incomplete: {message}: {subjects}")
+        format!("incomplete: {}", skipped.sentence())
     };
     printable(line.as_bytes())
 }
