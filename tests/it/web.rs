@@ -7,6 +7,7 @@ mod commits;
 mod estimates;
 mod forms;
 pub mod journeys;
+mod kinds;
 mod notes;
 mod origins;
 mod previews;
@@ -73,7 +74,7 @@ fn results_are_marked_counted_and_linked() {
             "<mark class=\"def\">needle</mark>",
             // Counts are links that narrow the query.
             "href=\"/search?q=needle%20lang%3APython\"",
-            "4 matches in 3 files",
+            "4 matches<noscript> in 3 files",
         ],
     );
     let policy = reply.header("content-security-policy").unwrap();
@@ -85,7 +86,7 @@ fn results_are_marked_counted_and_linked() {
         &["1 file in ", "aria-label=\"Remove lang:Python\"", "href=\"/search?q=needle\""],
     );
     let nothing = page(server.address, "/search?q=needle+lang%3Ago");
-    assert_has(&nothing, &["Nothing was found", "What was searched", "owner/shop"]);
+    assert_has(&nothing, &["Nothing was found", "fewer filters"]);
 }
 
 #[test]
@@ -249,7 +250,7 @@ fn every_node_shows_every_file() {
         let missing = page(node.http, "/r/owner/shop/-/file/none");
         assert_eq!(missing.status, 404);
         assert_has(&missing, &["none"]);
-        assert_has(&page(node.http, "/search?q=needle"), &["4 matches in 3 files"]);
+        assert_has(&page(node.http, "/search?q=needle"), &["4 matches<noscript> in 3 files"]);
         assert_has(&page(node.http, "/cluster"), &["node-1", "node-2", "node-3", "leader"]);
     }
 }
