@@ -12,7 +12,7 @@ const ALWAYS_SHOWN: u64 = 20;
 /// Up to this many matching lines fit into an answer of the default size.
 pub const FEW_LINES: u64 = 100;
 /// A preview starts no further file after this many bytes.
-const PREVIEW_BYTES: usize = 1_400;
+const PREVIEW_BYTES: usize = 1_000;
 /// Numbers of matching lines that are shown of a file in a preview, and of a secondary file.
 const PREVIEW_MATCHES: usize = 3;
 const SECONDARY_MATCHES: usize = 2;

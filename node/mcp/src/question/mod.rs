@@ -30,10 +30,9 @@ const WORTH_NAMING: f32 = 0.5;
 const WORTH_NAMING_SECONDARY: f32 = 0.9;
 /// A further definition of several lines needs this share to be printed, and must be in the file of the best.
 const WORTH_PRINTING: f32 = 0.7;
-/// One further function is printed if all code then has at most this many bytes.
-const CODE_BYTES: usize = 800;
-/// A function with more bytes is cut to [`CODE_BYTES`] around its best line.
-const LONG_FUNCTION: usize = 1_400;
+/// Maximum size of the printed code. A longer function is cut to [`EXCERPT_BYTES`] around its best line.
+const CODE_BYTES: usize = 1_100;
+const EXCERPT_BYTES: usize = 700;
 /// A file with a longer line keeps its passage, in which the server cuts such lines.
 const LONG_LINE: usize = 2_000;
 
@@ -100,11 +99,11 @@ fn print(ranked: &[Candidate<'_>], is_whole: bool) -> Vec<(usize, Vec<Row>)> {
         });
         let (_, printer, named) = &mut files[index];
         let (numbers, note) = printer.body(&file.result.path, definition);
-        let bytes: usize = numbers.iter().map(|line| file.bytes(*line)).sum();
+        let bytes: usize = numbers.iter().map(|line| one.bytes(*line)).sum();
         let is_close = one.score >= WORTH_PRINTING * best;
         let is_main = spent == 0 || is_close && one.is_function && functions == 0;
         let has_room = index == 0 && functions < 2 && spent + bytes <= CODE_BYTES;
-        if is_main && bytes > LONG_FUNCTION && !is_whole {
+        if is_main && bytes > CODE_BYTES && !is_whole {
             let heading = format!("in {} (excerpt)", file.source.place(definition));
             printer.add(best_part(one, &numbers), None, Some(heading));
         } else if is_main || numbers.len() == 1 || is_close && has_room {
@@ -132,13 +131,13 @@ fn best_part(candidate: &Candidate<'_>, numbers: &BTreeSet<u32>) -> BTreeSet<u32
     let mut spent = 0;
     let mut fits = |line: u32, most: usize| {
         let before = spent;
-        spent += candidate.file.bytes(line);
+        spent += candidate.bytes(line);
         before < most
     };
     let above = numbers.range(..=candidate.best_line).rev().copied();
-    let mut part = BTreeSet::from_iter(above.take_while(|line| fits(*line, CODE_BYTES / 4)));
+    let mut part = BTreeSet::from_iter(above.take_while(|line| fits(*line, EXCERPT_BYTES / 4)));
     let below = numbers.range(candidate.best_line + 1..).copied();
-    part.extend(below.take_while(|line| fits(*line, CODE_BYTES)));
+    part.extend(below.take_while(|line| fits(*line, EXCERPT_BYTES)));
     // A last comment is about code that is not shown.
     while part
         .last()

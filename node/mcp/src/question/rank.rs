@@ -12,6 +12,8 @@ use crate::query::is_word_character;
 use crate::source::{Definition, Source};
 
 const MAX_TERMS: usize = 24;
+/// Usual length of a line's number, colon and line break.
+const NUMBER_BYTES: usize = 5;
 /// A longer constant is a table or an object with methods.
 const MAX_VALUE_LINES: usize = 20;
 const BM25: Bm25 = Bm25 { saturation: 1.2, length: 0.75, comment: 0.5 };
@@ -49,6 +51,7 @@ fn occurrences(text: &str, terms: &[String]) -> Vec<usize> {
 struct Line<'a> {
     number: u32,
     text: &'a str,
+    indentation: usize,
     is_comment: bool,
     terms: Vec<usize>,
 }
@@ -69,11 +72,18 @@ impl<'a> File<'a> {
         source: &'a Source,
         terms: &[String],
     ) -> Self {
-        let (mut lines, texts) = (Vec::new(), source.text.lines().map(str::trim));
-        for ((number, text), is_comment) in (1..).zip(texts.clone()).zip(comments(texts)) {
+        let (mut lines, texts) = (Vec::new(), source.text.lines());
+        for ((number, whole), is_comment) in (1..).zip(texts.clone()).zip(comments(texts)) {
+            let (text, indentation) = (whole.trim(), whole.len() - whole.trim_start().len());
             // Annotations stand between a definition and its comment.
             let is_comment = is_comment || text.starts_with('@') || text.starts_with("#[");
-            lines.push(Line { number, text, is_comment, terms: occurrences(text, terms) });
+            lines.push(Line {
+                number,
+                text,
+                indentation,
+                is_comment,
+                terms: occurrences(text, terms),
+            });
         }
         let first = result.chunks.first().map_or(1, |chunk| chunk.start.line);
         let count = result.chunks.first().map_or(0, |chunk| chunk.content.lines().skip(1).count());
@@ -82,11 +92,6 @@ impl<'a> File<'a> {
 
     fn line(&self, number: u32) -> Option<&Line<'a>> {
         self.lines.get((number as usize).checked_sub(1)?)
-    }
-
-    /// Returns the length of a line without its indentation.
-    pub fn bytes(&self, number: u32) -> usize {
-        self.line(number).map_or(0, |line| line.text.len())
     }
 
     pub fn is_comment(&self, number: u32) -> bool {
@@ -153,6 +158,15 @@ pub struct Candidate<'a> {
 }
 
 impl Candidate<'_> {
+    /// Returns the length of a line as it is printed: with its number, and without the definition's indentation.
+    pub fn bytes(&self, number: u32) -> usize {
+        let outer = self.file.line(self.definition.line).map_or(0, |line| line.indentation);
+        let line = self.file.line(number).filter(|line| !line.text.is_empty());
+        line.map_or(0, |line| {
+            NUMBER_BYTES + line.indentation.saturating_sub(outer) + line.text.len()
+        })
+    }
+
     fn weigh(&mut self, terms: &[String], rarities: &[f32]) {
         let Definition { name, kind, line: head, .. } = self.definition;
         let mut most = 0f32;
