@@ -63,7 +63,9 @@ impl Name {
         let text = if whole.contains(['.', '#']) { whole } else { whole.trim_end_matches('!') };
         let mut outer = components(text.trim_matches('@'));
         let name = outer.pop()?;
-        let before = &text[..text.rfind(&name)?];
+        // `components` drops the end of `operator->`.
+        let before =
+            text.rsplit_once(&name).filter(|_| name != "operator" || text.ends_with(&name))?.0;
         // `Outer$Inner` is qualified, but `$` is a letter in `on$click` and `vm.$emit`.
         let is_qualified = [".", "::", "#", "->", "\\"].iter().any(|end| before.ends_with(end))
             || before.ends_with('$') && outer.last()?.starts_with(char::is_uppercase);
