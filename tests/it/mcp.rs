@@ -212,7 +212,8 @@ fn a_cut_answer_is_continued_to_its_end() {
 fn a_file_with_many_matches_hides_no_others() {
     let many: String = (1..=40).map(|line| format!("needle {line}\n")).collect();
     let mut files = vec![("needle.txt", many.as_bytes())];
-    files.extend(["a.txt", "b.txt", "c.txt"].map(|path| (path, &b"needle\n"[..])));
+    let others = [("a.txt", "needle\na"), ("b.txt", "needle\nb"), ("c.txt", "needle\nc")];
+    files.extend(others.map(|(path, text)| (path, text.as_bytes())));
     let git = Git::with_files("shop", &files);
     let server = Server::start();
     server.add(&git.url());
