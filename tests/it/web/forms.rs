@@ -39,11 +39,11 @@ fn a_wrong_value_is_marked_and_changes_are_named() {
     assert_wrong(&post("/r/owner/shop/-/set", "name=owner%2Fshop&branches=-x"), "branches", "dash");
 
     let reply = post("/requests", &format!("url={url}&reason=+"));
-    assert_wrong(&reply, "reason", "this value is empty");
+    assert_wrong(&reply, "reason", "This value is empty");
     assert_has(&reply, &[&format!("value=\"{}\"", git.url())]);
 
     let reply = post("/tokens", "description=a+laptop&days=soon");
-    assert_wrong(&reply, "days", "this value must be from 1 to");
+    assert_wrong(&reply, "days", "This value must be from 1 to");
     assert_has(&reply, &["value=\"a laptop\"", "value=\"soon\""]);
     let long = format!("description={}&days=1", "x".repeat(2_000));
     assert_wrong(&post("/tokens", &long), "description", "longer than");
