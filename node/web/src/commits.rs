@@ -87,6 +87,10 @@ fn link(name: &str, part: &str, (base, revision): (&str, &str)) -> String {
     format!("{}{}", links::part_of(name, part), revision_parameters(base, revision))
 }
 
+fn commits_of(name: &str, revision: &str) -> String {
+    link(name, "commits", ("", revision))
+}
+
 fn counted(number: usize, one: &str, several: &str) -> String {
     format!("{} {}", text::number(number as u64), if number == 1 { one } else { several })
 }
