@@ -47,12 +47,12 @@ impl From<AuditEntry> for Row {
     }
 }
 
-/// Cuts each UUID after its first group of digits.
+/// Keeps the last group of digits of each UUID. The first ones are a time, which several ids share.
 fn with_short_ids(text: &str) -> String {
     let words = text.split(|c: char| !c.is_alphanumeric() && c != '-');
     let ids = words.filter(|word| Uuid::try_parse(word).is_ok());
-    let ids = ids.filter_map(|id| Some((id, id.split_once('-')?.0)));
-    ids.fold(text.to_owned(), |text, (id, start)| text.replace(id, &format!("{start}…")))
+    let ids = ids.filter_map(|id| Some((id, id.rsplit_once('-')?.1)));
+    ids.fold(text.to_owned(), |text, (id, end)| text.replace(id, &format!("…{end}")))
 }
 
 /// Describes an operation. A noun is added only for repositories and requests, because the names of other objects
