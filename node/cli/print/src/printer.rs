@@ -431,7 +431,7 @@ impl<W: Write> Printer<W> {
             paint(&mut self.out, DIM, self.colors, " […]".as_bytes())?;
         }
         // Scripts get the whole description.
-        let seen: &[u8] = if self.safe { &line.text[..] } else { &[] };
+        let seen: &[u8] = if self.safe { line.text } else { &[] };
         if let Some(found) =
             result.dependencies_beside(line.number, seen).filter(|_| !self.lines.only_matching)
         {
