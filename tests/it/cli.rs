@@ -4,7 +4,7 @@ use std::process::Stdio;
 
 use serde_json::Value;
 
-use crate::harness::{Git, Server, aeterna, run};
+use crate::harness::{Git, Server, aeterna, free_address, run};
 
 const MAIN: &[u8] = b"use std::env;\n\nfn main() {\n    println!(\"needle\");\n}\n";
 
@@ -254,6 +254,10 @@ fn without_a_server_commands_say_how_to_start_one() {
         assert!(ran.stderr.contains("serve --index ."), "{ran:?}");
         assert!(ran.stderr.contains("http://127.0.0.1:1"), "{ran:?}");
     }
+    // This address leads to this machine, but counts as that of another one, where starting a server would not help.
+    let remote = format!("http://0.0.0.0:{}/", free_address().port());
+    let ran = run(aeterna(&["search", "x"]).env("AETERNA_SERVER", &remote));
+    assert!(ran.stderr.contains(&format!("the connection to {remote} failed: ")), "{ran:?}");
     let ran = run(aeterna(&["search", "x"]).env("AETERNA_SERVER", "nonsense"));
     assert_eq!(ran.code, 2);
     assert!(ran.stderr.contains("nonsense"), "{ran:?}");

@@ -304,7 +304,7 @@ impl Client {
         if let Some(error) = tls_error(error) {
             return ClientError::Tls { server, reason: error.to_string(), advice: advice(error) };
         }
-        if error.is_connect() && self.socket.is_none() {
+        if error.is_connect() && self.socket.is_none() && is_loopback(&self.base) {
             return ClientError::NotRunning { server, program: super::program() };
         }
         let mut detail = error.to_string();
