@@ -18,6 +18,8 @@ use super::rules::Rules;
 use super::{ConsensusApi, MembershipApi, ProposeFailure};
 use crate::shard_map::Command;
 
+/// Maximum number of assignments that a line of the log lists.
+const LOGGED_ASSIGNMENTS: usize = 16;
 /// Time after which the leader drops its remaining commands and decides again. On slow disks, a long list of moves
 /// would otherwise delay more urgent commands.
 const ROUND: Duration = Duration::from_secs(1);
@@ -117,7 +119,14 @@ impl Leader {
                 }
                 continue;
             };
-            tracing::info!(?command, "proposing");
+            match &command {
+                // Container runtimes split a line that lists hundreds of shards.
+                Command::Assign { assignments } if assignments.len() > LOGGED_ASSIGNMENTS => {
+                    tracing::info!(assignments = assignments.len(), "proposing");
+                    tracing::debug!(?command, "the proposed assignments");
+                }
+                _ => tracing::info!(?command, "proposing"),
+            }
             match self.consensus.propose(command).await {
                 Ok(outcome) => {
                     for refusal in outcome.iter().filter_map(|result| result.as_ref().err()) {
