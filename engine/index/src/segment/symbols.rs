@@ -278,6 +278,13 @@ pub(crate) struct Defining {
     pub(crate) longer: Vec<u32>,
 }
 
+/// Folded names that are similar to a typed one, and the blobs that define them; both unsorted and with duplicates.
+#[derive(Default)]
+pub(crate) struct Spellings {
+    pub(crate) names: Vec<Vec<u8>>,
+    pub(crate) blobs: Vec<u32>,
+}
+
 impl SymbolFile {
     pub(crate) fn open(path: &Path) -> Result<Self, IndexError> {
         Self::from_file(SectionFile::open(path)?)
@@ -455,14 +462,20 @@ impl SymbolFile {
         Ok(Some(all))
     }
 
-    /// Returns the blobs that define one of the names, unsorted and with duplicates. A file in cold storage has none: its
-    /// dictionaries would have to be fetched as a whole.
-    pub(crate) fn defining_similar(&self, names: &SimilarNames) -> Result<Vec<u32>, IndexError> {
-        let mut all = Vec::new();
+    /// A file in cold storage has no spellings, as its dictionaries would have to be fetched as a whole.
+    pub(crate) fn spellings(&self, similar: &SimilarNames) -> Result<Spellings, IndexError> {
+        let mut all = Spellings::default();
         for (first, part) in self.parts.iter().filter(|_| !self.file.is_remote()) {
-            all.extend(part.dictionary.defining_similar(names)?.iter().map(|blob| first + blob));
+            let Spellings { names, blobs } = part.dictionary.spellings(similar)?;
+            all.names.extend(names);
+            all.blobs.extend(blobs.iter().map(|blob| first + blob));
         }
         Ok(all)
+    }
+
+    /// Returns whether the file is known to have none of the names, without opening a dictionary.
+    pub(crate) fn lacks(&self, similar: &SimilarNames) -> bool {
+        self.parts.iter().all(|(_, part)| part.dictionary.lacks(similar))
     }
 
     pub(crate) async fn defining_prefix(&self, prefix: &str) -> Result<Defining, IndexError> {

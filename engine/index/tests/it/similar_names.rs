@@ -8,7 +8,7 @@ use aeterna_index::search::{Finding, SearchEvent, SearchRequest, Visible};
 use tempfile::TempDir;
 
 use crate::bucket::Bucket;
-use crate::support::{Memory, index, info, open, repository_id, request, settle};
+use crate::support::{Memory, index, indexed, info, open, repository_id, request, settle};
 
 fn prepared() -> (TempDir, ShardSet) {
     let folder = tempfile::tempdir().unwrap();
@@ -46,6 +46,17 @@ fn only_visible_definitions_that_pass_the_filters_are_found() {
     assert_eq!(similar(&set, &request("type:symbol sym:drainWrokers lang:go")), ["DrainWorkers"]);
     let visible = Visible::Only(Arc::new(HashSet::from([repository_id(2)])));
     assert_eq!(similar(&set, &SearchRequest { visible, ..typo }), ["DRAIN_WORKERS"]);
+}
+
+#[test]
+fn a_name_is_found_in_any_case_far_into_a_long_file() {
+    let padding = "// nothing of interest\n".repeat(4_000);
+    let text = format!("{padding}fn GrößeÄndern() {{}}\n{padding}fn Resize() {{}}\n{padding}");
+    let (_folder, set) = indexed(&[("a.rs", text.as_bytes())]);
+    settle(&set);
+    for (typed, right) in [("größe_ädnern", "GrößeÄndern"), ("rseize", "Resize")] {
+        assert_eq!(similar(&set, &request(&format!("type:symbol sym:{typed}"))), [right]);
+    }
 }
 
 #[test]

@@ -7,20 +7,22 @@ use std::ops::Range;
 
 use aeterna_query::Field;
 use aeterna_query::tree::{Filter, Scope};
+use regex_syntax::hir::Hir;
 
 use super::deferred::is_common;
-use super::units::{AtomUnits, blocks_of_paths, units_of};
+use super::units::{AtomUnits, blocks_of_paths, units_of, units_of_text};
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::OmitReason;
 use crate::languages::Language;
+use crate::plan::plan_syntax;
 use crate::rounds::{self, Pause};
 use crate::search::compile::query::{Atom, Compiled, CompiledFilter, Expr};
 use crate::search::gaps::definitions::languages_of;
 use crate::search::running::pace::{Pace, Stopped};
 use crate::search::submodules::mounted::Mounted;
 use crate::segment::View;
-use crate::segment::symbols::folded_name;
+use crate::segment::symbols::{SimilarNames, Spellings, folded_name};
 use crate::segment::tables::{PATH_BLOCK, section};
 use crate::shard::Snapshot;
 use crate::shard::snapshot::Loaded;
@@ -178,13 +180,8 @@ impl Finder<'_, '_> {
         seen: Option<&Bits>,
         may_defer: bool,
     ) -> Result<(AtomUnits, Option<Bits>, u64), IndexError> {
-        if let Some(names) = atom.similar_names() {
-            let blobs = match &self.loaded.symbols {
-                Some(symbols) => symbols.defining_similar(names)?,
-                None => Vec::new(),
-            };
-            let units = seen.cloned().unwrap_or_else(|| Bits::all(self.view.units.len()));
-            let documents = self.view.documents_of_blobs(&blobs).await;
+        if let Some(similar) = atom.similar_names() {
+            let (units, documents) = self.defining_similar(similar, seen).await?;
             return Ok((AtomUnits { units, anchors: 0 }, Some(documents), 0));
         }
         // Only a cold segment looks up the names before it knows that any text may match, which saves it rounds.
@@ -197,6 +194,23 @@ impl Finder<'_, '_> {
             defining.iter().for_each(|defining| documents.and(defining));
         }
         Ok((units, documents, bytes))
+    }
+
+    /// Returns the units that may have one of the names, and the documents that define one.
+    async fn defining_similar(
+        &self,
+        similar: &SimilarNames,
+        seen: Option<&Bits>,
+    ) -> Result<(Bits, Bits), IndexError> {
+        let spellings = self.loaded.symbols.as_ref().map(|symbols| symbols.spellings(similar));
+        let Spellings { names, blobs } = spellings.transpose()?.unwrap_or_default();
+        if names.is_empty() {
+            return Ok((Bits::none(self.view.units.len()), Bits::none(self.documents())));
+        }
+        // The grams of a folded name select it in any case.
+        let plan = plan_syntax(&Hir::alternation(names.into_iter().map(Hir::literal).collect()));
+        let units = units_of_text(self.loaded, self.view, &plan, seen).await?;
+        Ok((units, self.view.documents_of_blobs(&blobs).await))
     }
 
     /// Returns the units to search for an atom, the documents whose text may match, and the bytes read from lists. The

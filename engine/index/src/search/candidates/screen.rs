@@ -39,16 +39,17 @@ pub(super) fn rules_out(query: &Compiled, snapshot: &Snapshot, loaded: &Loaded) 
         || query.dependencies
         || loaded.is_unchecked
         || query.asks_for_definitions() && loaded.has_outdated_symbols();
-    !may_report && !segment.file().may_be_cold() && !may_match(query, segment, outline)
+    !may_report && !segment.file().may_be_cold() && !may_match(query, loaded, outline)
 }
 
 /// Returns false if the sieves or the grams of a segment exclude a match. A page that cannot be read excludes nothing.
-pub(crate) fn may_match(query: &Compiled, segment: &Segment, outline: &Outline) -> bool {
-    Screen { query, segment, outline }.passes(&query.expr)
+pub(crate) fn may_match(query: &Compiled, loaded: &Loaded, outline: &Outline) -> bool {
+    Screen { query, loaded, segment: &loaded.segment, outline }.passes(&query.expr)
 }
 
 struct Screen<'a> {
     query: &'a Compiled,
+    loaded: &'a Loaded,
     segment: &'a Segment,
     outline: &'a Outline,
 }
@@ -64,6 +65,9 @@ impl Screen<'_> {
     }
 
     fn has_atom(&self, atom: &Atom) -> bool {
+        if let Some(similar) = atom.similar_names() {
+            return self.loaded.symbols.as_ref().is_some_and(|symbols| !symbols.lacks(similar));
+        }
         // The former path of a renamed file is in the content of its change.
         let in_former_path = atom.in_path && self.query.history.is_some();
         atom.field.is_some_and(Field::is_person)

@@ -85,9 +85,7 @@ impl PreparedQuery {
         let budget = Budget::start(&Limits::default(), None, Cancel::default());
         for loaded in &snapshot.segments {
             let outline = loaded.segment.paged_view()?.outline;
-            if !self.compiled.dependencies
-                && !screen::may_match(&self.compiled, &loaded.segment, outline)
-            {
+            if !self.compiled.dependencies && !screen::may_match(&self.compiled, loaded, outline) {
                 continue;
             }
             let pace = Pace::alone(&budget);

@@ -6,7 +6,8 @@
 //!
 //! The states of the nondeterministic automaton are bits: bit `n` means that `n` letters of the typed name are used up.
 
-use tantivy_fst::Automaton;
+use tantivy::directory::OwnedBytes;
+use tantivy_fst::raw::{Fst, Node};
 
 use crate::trigram::fold_text;
 
@@ -27,7 +28,7 @@ pub(crate) struct SimilarNames {
 }
 
 #[derive(Clone, Copy, Default)]
-pub(crate) struct State {
+struct State {
     /// The states without a typo.
     exact: u64,
     /// The states directly after a typo, if another may follow.
@@ -38,6 +39,12 @@ pub(crate) struct State {
     swapping: u64,
     /// The first bytes of an incomplete character, and their number.
     partial: ([u8; 4], u8),
+}
+
+impl State {
+    fn can_match(&self) -> bool {
+        (self.exact | self.mistyped | self.swapping) != 0
+    }
 }
 
 fn places(letters: &[char], test: impl Fn(char) -> bool) -> u64 {
@@ -64,9 +71,39 @@ impl SimilarNames {
         }
         let bytes = if folded.is_empty() { name } else { folded.as_slice() };
         let end = bytes.iter().try_fold(self.start(), |state, byte| {
-            Some(self.accept(&state, byte.to_ascii_lowercase())).filter(|next| self.can_match(next))
+            Some(self.accept(&state, byte.to_ascii_lowercase())).filter(State::can_match)
         });
         end.is_some_and(|state| self.is_match(&state))
+    }
+
+    /// Returns the similar names of a dictionary. Tantivy's own search takes several times as long, as it also decodes
+    /// the nodes behind the rejected transitions.
+    pub(super) fn find_in(&self, fst: &Fst<OwnedBytes>) -> Vec<Vec<u8>> {
+        let mut found = Vec::new();
+        self.walk(fst, (&fst.root(), &self.start()), &mut Vec::new(), &mut found);
+        found
+    }
+
+    /// The depth is that of the longest indexed name.
+    fn walk(
+        &self,
+        fst: &Fst<OwnedBytes>,
+        (node, state): (&Node<'_>, &State),
+        name: &mut Vec<u8>,
+        found: &mut Vec<Vec<u8>>,
+    ) {
+        if node.is_final() && self.is_match(state) {
+            found.push(name.clone());
+        }
+        for number in 0..node.len() {
+            let transition = node.transition(number);
+            let next = self.accept(state, transition.inp);
+            if next.can_match() {
+                name.push(transition.inp);
+                self.walk(fst, (&fst.node(transition.addr), &next), name, found);
+                name.pop();
+            }
+        }
     }
 
     /// Returns the states after the next typed letter is skipped or replaced.
@@ -75,7 +112,7 @@ impl SimilarNames {
     }
 
     /// Reads a letter that the typed name has at the places `same`.
-    #[inline]
+    #[inline(always)]
     fn step(&self, state: &State, same: u64, is_digit: bool) -> State {
         let as_typo = |states: u64| if is_digit { 0 } else { states | self.past_letter(states) };
         let exact = (state.exact & same) << 1;
@@ -108,10 +145,6 @@ impl SimilarNames {
             _ => State::default(),
         }
     }
-}
-
-impl Automaton for SimilarNames {
-    type State = State;
 
     fn start(&self) -> State {
         State { exact: 1, mistyped: self.past_letter(1), ..State::default() }
@@ -121,11 +154,7 @@ impl Automaton for SimilarNames {
         ((state.exact | state.mistyped) >> self.letters.len()) & 1 == 1 && state.partial.1 == 0
     }
 
-    fn can_match(&self, state: &State) -> bool {
-        (state.exact | state.mistyped | state.swapping) != 0
-    }
-
-    #[inline]
+    #[inline(always)]
     fn accept(&self, state: &State, byte: u8) -> State {
         if !byte.is_ascii() || state.partial.1 > 0 {
             self.accept_beyond_ascii(state, byte)

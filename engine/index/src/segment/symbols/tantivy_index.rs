@@ -14,7 +14,7 @@ use std::sync::{Arc, OnceLock};
 use stable_deref_trait::StableDeref;
 use tantivy::directory::error::{DeleteError, OpenReadError, OpenWriteError};
 use tantivy::directory::{
-    FileHandle, OwnedBytes, RamDirectory, WatchCallback, WatchHandle, WritePtr,
+    CompositeFile, FileHandle, OwnedBytes, RamDirectory, WatchCallback, WatchHandle, WritePtr,
 };
 use tantivy::index::SegmentComponent::{Positions, Postings, Terms};
 use tantivy::postings::{InvertedIndexSerializer, TermInfo};
@@ -22,7 +22,9 @@ use tantivy::schema::{Field, IndexRecordOption, Schema, TextFieldIndexing, TextO
 use tantivy::{
     Directory, DocSet, Index, InvertedIndexReader, SegmentReader, TERMINATED, TantivyDocument,
 };
+use tantivy_fst::raw::Fst;
 
+use super::Spellings;
 use super::name_list::NameList;
 use super::names::{MAX_PREFIX_NAMES, Named, TableWriter};
 use super::similar::SimilarNames;
@@ -33,6 +35,9 @@ use crate::segment::file::SectionFile;
 /// Memory for tantivy's writer, which gets no names.
 const WRITER_MEMORY: usize = 256 << 10;
 const FIELD: &str = "name";
+/// A stored dictionary has its FST, the places of its postings, and then a trailer: the length of these places in 8
+/// bytes, a version and a type.
+const TRAILER_BYTES: usize = 16;
 
 /// Builds the index of a part in memory, and adds the same names to `table`.
 ///
@@ -87,11 +92,30 @@ pub(super) fn read_files(index: &Index) -> tantivy::Result<Vec<(PathBuf, Vec<u8>
     Ok(files)
 }
 
+struct Dictionary {
+    terms: Arc<InvertedIndexReader>,
+    /// The FST of `terms`, to which tantivy gives no access.
+    fst: Fst<OwnedBytes>,
+}
+
 /// Returns the names in the only segment of an index.
-fn names_of(index: &Index) -> tantivy::Result<Option<Arc<InvertedIndexReader>>> {
+fn names_of(index: &Index) -> tantivy::Result<Option<Dictionary>> {
     let field = index.schema().get_field(FIELD)?;
     let segments = index.searchable_segments()?;
-    segments.first().map(|segment| SegmentReader::open(segment)?.inverted_index(field)).transpose()
+    let Some(segment) = segments.first() else { return Ok(None) };
+    // This checks the version and the type.
+    let terms = SegmentReader::open(segment)?.inverted_index(field)?;
+    let stored = CompositeFile::open(&segment.open_read(Terms)?)?.open_read(field);
+    let Some(bytes) = stored.map(|file| file.read_bytes()).transpose()? else { return Ok(None) };
+    let length = fst_length(&bytes).ok_or_else(|| io::Error::other("a dictionary is cut"))?;
+    let fst =
+        Fst::new(bytes.slice(0..length)).map_err(|error| io::Error::other(error.to_string()))?;
+    Ok(Some(Dictionary { terms, fst }))
+}
+
+fn fst_length(dictionary: &[u8]) -> Option<usize> {
+    let (before, trailer) = dictionary.split_last_chunk::<TRAILER_BYTES>()?;
+    before.len().checked_sub(usize::try_from(u64::from_le_bytes(*trailer.first_chunk()?)).ok()?)
 }
 
 fn add_blobs(names: &InvertedIndexReader, term: &TermInfo, blobs: &mut Vec<u32>) -> io::Result<()> {
@@ -107,7 +131,7 @@ fn add_blobs(names: &InvertedIndexReader, term: &TermInfo, blobs: &mut Vec<u32>)
 /// A part that is opened by its first lookup.
 pub(super) struct TantivyNames {
     bundle: Bundle,
-    names: OnceLock<Option<Arc<InvertedIndexReader>>>,
+    names: OnceLock<Option<Dictionary>>,
 }
 
 impl TantivyNames {
@@ -125,23 +149,30 @@ impl TantivyNames {
             fetch(file, files.values().cloned()).await;
         }
         let Some(names) = self.names()? else { return Ok(Named::default()) };
-        find(names, name.as_bytes(), wants_longer).map_err(|error| file.damaged(error.to_string()))
+        find(&names.terms, name.as_bytes(), wants_longer)
+            .map_err(|error| file.damaged(error.to_string()))
     }
 
-    pub(super) fn defining_similar(&self, similar: &SimilarNames) -> Result<Vec<u32>, IndexError> {
-        let Some(names) = self.names()? else { return Ok(Vec::new()) };
+    pub(super) fn spellings(&self, similar: &SimilarNames) -> Result<Spellings, IndexError> {
+        let Some(names) = self.names()? else { return Ok(Spellings::default()) };
         find_similar(names, similar).map_err(|error| self.bundle.file.damaged(error.to_string()))
     }
 
-    fn names(&self) -> Result<Option<&InvertedIndexReader>, IndexError> {
-        if let Some(names) = self.names.get() {
-            return Ok(names.as_deref());
-        }
-        let opened = self.open()?;
-        Ok(self.names.get_or_init(|| opened).as_deref())
+    /// Returns whether the part is open and has none of the names.
+    pub(super) fn lacks(&self, similar: &SimilarNames) -> bool {
+        let lacks = |names: &Dictionary| similar.find_in(&names.fst).is_empty();
+        self.names.get().is_some_and(|names| names.as_ref().is_none_or(lacks))
     }
 
-    fn open(&self) -> Result<Option<Arc<InvertedIndexReader>>, IndexError> {
+    fn names(&self) -> Result<Option<&Dictionary>, IndexError> {
+        if let Some(names) = self.names.get() {
+            return Ok(names.as_ref());
+        }
+        let opened = self.open()?;
+        Ok(self.names.get_or_init(|| opened).as_ref())
+    }
+
+    fn open(&self) -> Result<Option<Dictionary>, IndexError> {
         let Bundle { file, files } = &self.bundle;
         // A page that cannot be fetched must fail here: in an error of tantivy, it would count as damage.
         for range in files.values() {
@@ -171,12 +202,14 @@ fn find(names: &InvertedIndexReader, name: &[u8], wants_longer: bool) -> io::Res
     Ok(named)
 }
 
-fn find_similar(names: &InvertedIndexReader, similar: &SimilarNames) -> io::Result<Vec<u32>> {
-    let (mut terms, mut blobs) = (names.terms().search(similar).into_stream()?, Vec::new());
-    while terms.advance() {
-        add_blobs(names, terms.value(), &mut blobs)?;
+fn find_similar(dictionary: &Dictionary, similar: &SimilarNames) -> io::Result<Spellings> {
+    let (names, mut blobs) = (similar.find_in(&dictionary.fst), Vec::new());
+    for name in &names {
+        if let Some(term) = dictionary.terms.terms().get(name)? {
+            add_blobs(&dictionary.terms, &term, &mut blobs)?;
+        }
     }
-    Ok(blobs)
+    Ok(Spellings { names, blobs })
 }
 
 /// A read-only tantivy directory over the sections of a file.
@@ -301,7 +334,10 @@ mod tests {
         }
         let index = build(list, &mut TableWriter::default()).unwrap();
         assert!(index.validate_checksum().unwrap().is_empty());
-        let names = names_of(&index).unwrap().unwrap();
+        let dictionary = names_of(&index).unwrap().unwrap();
+        let similar = find_similar(&dictionary, &SimilarNames::new("porbe14").unwrap()).unwrap();
+        assert_eq!((similar.names, similar.blobs), (vec![b"probe_14".to_vec()], vec![28, 29]));
+        let names = dictionary.terms;
         let look_up = |name: &str| find(&names, name.as_bytes(), true).unwrap();
         assert_eq!(look_up("init").exact, Vec::from_iter(0..300));
         let Named { exact, longer, .. } = look_up("probe_14");
@@ -312,7 +348,7 @@ mod tests {
     #[test]
     fn a_part_may_have_no_blobs() {
         let index = build(NameList::default(), &mut TableWriter::default()).unwrap();
-        let names = names_of(&index).unwrap().unwrap();
+        let names = names_of(&index).unwrap().unwrap().terms;
         assert_eq!(find(&names, b"a", true).unwrap(), Named::default());
     }
 }
