@@ -143,6 +143,9 @@ fn count(search: Search<'_>, query: &Query) -> Result<Count, Problem> {
     let query = query.without_option(Qualifier::Count);
     let probe = search.probe(query.clone(), MAX_COUNTED).within(TIME_LIMIT);
     let probe = probe.with_chunks(false).with_ranges(1).with_bytes(MAX_BYTES);
+    // Issues are stored apart from code.
+    let visible = search.state.access.visible_for(search.caller, &query);
+    let probe = probe.with_visible(visible, &search.state.manager);
     let search = search.with(&probe);
     let shown = phrase::shown(search).map_or(query, |(together, _)| together);
     let (probe, mut found) = (search.probe(shown.clone(), MAX_COUNTED), Vec::<Ranked>::new());
