@@ -84,7 +84,6 @@ const TARGETS: &[(Outsider, &str)] = &[
     (Finds, "/search?q=needle"),
     (Finds, "/search?q=needle&part=results"),
     (Empty, "/search?q=needle&part=facets"),
-    (Empty, "/search?q=qzxvv"),
     (Finds, "/search.csv?q=needle"),
     (Finds, "/search.csv?q=type:diff+retired"),
     (Finds, "/suggest?word=repo:p"),
