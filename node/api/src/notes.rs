@@ -121,12 +121,13 @@ impl Note {
 
 /// Returns whether a rewrite only quotes what was already searched for as text.
 fn only_quotes(alert: &SearchNotice, rewrite: &str) -> bool {
-    let start =
-        alert.position.and_then(|span| rewrite.as_bytes().get(usize::try_from(span.start).ok()?));
-    alert.code == AlertCode::LiteralQuery.as_str()
-        && rewrite.starts_with('"')
-        && rewrite.ends_with('"')
-        || alert.code == AlertCode::LooksLikeQualifier.as_str() && start == Some(&b'"')
+    if alert.code == AlertCode::LiteralQuery.as_str() {
+        return rewrite.starts_with('"') && rewrite.ends_with('"');
+    }
+    // The message begins with the word, and the rewrite may also serve other alerts.
+    let word = alert.message.split('`').nth(1);
+    alert.code == AlertCode::LooksLikeQualifier.as_str()
+        && word.is_some_and(|word| rewrite.contains(&format!("\"{word}")))
 }
 
 fn with_flag_line(alert: &SearchNotice) -> Option<Vec<Phrase>> {

@@ -14,7 +14,7 @@ use aeterna_node_api::copies::FOLD_COPIES;
 use aeterna_node_api::json as api_json;
 use aeterna_node_api::lines::{FILE_ORDER, LINES_TYPE};
 use aeterna_node_api::names::{Name, take_definitions};
-use aeterna_node_api::notes::{ABOVE_RESULTS, Note};
+use aeterna_node_api::notes::{ABOVE_RESULTS, FLAG_DEFINITION, Note};
 use aeterna_node_api::order::{Order as TimeOrder, OrderedSearch};
 use aeterna_node_api::pasted::{Certainty, PastedText, may_be_pasted};
 use aeterna_node_api::question::{SearchMode, remove_repeated};
@@ -501,6 +501,8 @@ fn printed_notes(answer: &SearchAnswer) -> Vec<String> {
         // A rewrite that several notes share is printed after the last of them.
         if let Some(rewrite) = &note.rewrite
             && answer.corrected.is_none()
+            // That note already shows the line which its rewrite would find.
+            && note.code != FLAG_DEFINITION
             && notes[index + 1..].iter().all(|later| later.rewrite != note.rewrite)
         {
             text.extend(["\n  try: ", printable(rewrite.as_bytes()).as_str()]);

@@ -82,7 +82,7 @@ fn a_deleted_set_is_reported_on_the_page_and_in_the_log() {
     let page_warns = || {
         let page = guarded.send("GET", "/policies", &cookie, "");
         assert_eq!(page.status, 200, "{}", page.text());
-        page.text().contains("no set <code>@ann/payments</code>")
+        page.text().contains("No set <code>@ann/payments</code>")
     };
     let delete = |token: &str| {
         signed("DELETE", "/api/v1/sets/%40ann%2Fpayments", token).send(guarded.server.address)

@@ -32,7 +32,7 @@ fn notes_name_and_link_their_files_and_only_two_stand_above_the_results() {
     let flag = search("--log.level");
     assert_has(&flag, &["<a href=\"/r/owner/shop/-/file/main.go#L3\">owner/shop:main.go:3</a>"]);
     for reply in [flag, search("String("), search(HINTED)] {
-        assert!(!reply.text().contains("Search for <code>&#34;"), "{}", reply.text());
+        assert!(!reply.text().contains("Search for <code>"), "{}", reply.text());
     }
 
     let printed = on_terminal(&server, HINTED).stdout;

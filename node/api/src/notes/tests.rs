@@ -1,7 +1,6 @@
 use serde_json::json;
 
 use super::*;
-use crate::search::Span;
 
 fn gap(reason: &str, message: &str, items: &[&str]) -> Skipped {
     serde_json::from_value(json!({"reason": reason, "message": message, "items": items})).unwrap()
@@ -9,7 +8,7 @@ fn gap(reason: &str, message: &str, items: &[&str]) -> Skipped {
 
 fn alert(code: &str, message: &str, rewrite: &str) -> SearchNotice {
     let (code, message, rewrite) = (code.to_owned(), message.to_owned(), Some(rewrite.to_owned()));
-    SearchNotice { code, message, rewrite, position: Some(Span { start: 0, end: 1 }) }
+    SearchNotice { code, message, rewrite, position: None }
 }
 
 fn subjects(note: &Note) -> Vec<Subject> {
@@ -82,10 +81,10 @@ fn a_gap_and_an_alert_come_first() {
 #[test]
 fn quotes_are_not_offered_for_text() {
     let offers = |code: AlertCode, rewrite: &str| {
-        Note::of_alert(&alert(code.as_str(), "", rewrite)).rewrite.is_some()
+        Note::of_alert(&alert(code.as_str(), "`Key:` is text", rewrite)).rewrite.is_some()
     };
     assert!(!offers(AlertCode::LiteralQuery, "\"name(\""));
     assert!(offers(AlertCode::LiteralQuery, "\"name(\" lang:go"));
-    assert!(!offers(AlertCode::LooksLikeQualifier, "\"Key:\" value"));
-    assert!(offers(AlertCode::LooksLikeQualifier, "type:diff added:x"));
+    assert!(!offers(AlertCode::LooksLikeQualifier, "\"Other:\" \"Key:\" value"));
+    assert!(offers(AlertCode::LooksLikeQualifier, "type:diff Key:x"));
 }
