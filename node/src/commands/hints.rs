@@ -45,7 +45,9 @@ pub fn improved(mut error: Error, arguments: &[OsString]) -> Error {
 
 /// Names the groups that have a subcommand with this name, `repo` first.
 fn commands_named(parent: &Command, word: &str) -> Option<String> {
-    let word = if word == "index" { "add" } else { word };
+    if word == "index" && parent.find_subcommand("repo").is_some() {
+        return Some("did you mean `aeterna repo add`?".to_owned());
+    }
     let groups = parent.get_subcommands().filter(|group| group.find_subcommand(word).is_some());
     let mut names = Vec::from_iter(
         groups.map(Command::get_name).filter(|name| ![PREFIX, "help"].contains(name)),
