@@ -446,8 +446,8 @@ fn a_file_is_listed_as_its_outline() {
 
 #[test]
 fn a_broad_search_is_brief_and_its_cursors_lose_nothing() {
-    let text = format!("{}room for a needle and a thread\n", numbered(12));
-    let files = Vec::from_iter((0..12).map(|at| (format!("{at}.txt"), format!("{text}{at}\n"))));
+    let text = format!("{}room for a needle and a thread", numbered(12));
+    let files = Vec::from_iter((0..12).map(|at| (format!("{at}.txt"), format!("{text} {at}\n"))));
     let shop = Shop::with(&Vec::from_iter(files.iter().map(|(path, text)| (&**path, &**text))));
     for query in ["needle", "thread needle"] {
         let mut answers = shop.agent.call_to_the_end("search", &json!({"query": query}));
