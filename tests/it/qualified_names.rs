@@ -98,7 +98,7 @@ fn a_name_means_the_same_in_every_interface() {
         ("Bill#pay(a, b)", true, ("bills.py", 3), ("till.py", 5)),
         ("meter.NewTally", true, ("meter/tally.go", 2), ("meter/tally.go", 3)),
         ("NewTally", false, ("meter/tally.go", 2), ("meter/tally.go", 3)),
-        ("settle()", false, ("bills.py", 1), ("till.py", 4)),
+        ("settle()", true, ("bills.py", 1), ("till.py", 4)),
         ("self.settle", false, ("bills.py", 1), ("till.py", 4)),
         ("on$click", false, ("page.js", 1), ("page.js", 2)),
     ] {

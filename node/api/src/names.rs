@@ -36,18 +36,22 @@ impl Name {
         Self { outer: Vec::new(), name: name.to_owned(), keys: Vec::new(), whole: name.to_owned() }
     }
 
-    /// Returns the name and its byte range if a query is one qualified name, apart from filters.
+    /// Returns the name and its byte range if a query is one qualified name or a call such as `settle()`, apart from filters.
     pub fn in_query(query: &Query) -> Option<(Self, Range<usize>)> {
         let text = query.text();
         if text.len() > MAX_BYTES || query.has(Qualifier::Type) || query.has(Qualifier::Select) {
             return None;
         }
+        let read = |text: &str| {
+            let called = text.strip_suffix("()").filter(|name| is_name(name));
+            Self::qualified(text).or(called.map(Self::bare))
+        };
         // `(*Pool).Get` and `Map.put(K, V)` are malformed as queries.
         if query.is_literal() {
-            return Some((Self::qualified(text)?, 0..text.len()));
+            return Some((read(text)?, 0..text.len()));
         }
         let word = query.only_word().filter(|word| !word.is_symbol)?;
-        Some((Self::qualified(&word.text)?, word.term))
+        Some((read(&word.text)?, word.term))
     }
 
     fn qualified(typed: &str) -> Option<Self> {
@@ -148,10 +152,10 @@ mod tests {
             assert_eq!(read(text).as_deref(), Some("A b"), "{text}");
         }
         assert_eq!(read("github.com/a/b-c.D").as_deref(), Some("a.b-c D"));
+        assert_eq!(read("b()").as_deref(), Some(" b"));
         assert_eq!(read("A::B#c?").as_deref(), Some("A.B c?"));
         for text in [
             "b",
-            "b()",
             "a/b",
             "1.5",
             "A.",

@@ -28,6 +28,10 @@ impl Search<'_> {
         let Some((name, position)) = is_wanted.then(|| Name::in_query(&query)).flatten() else {
             return;
         };
+        // A call such as `settle()` is mostly typed for its matches.
+        if name.outer.is_empty() && answer.stats.document_count.value > 0 {
+            return;
+        }
         let limited = self.request.clone().within(self.time_left().min(TIME_LIMIT));
         let search = self.with(&limited);
         match search.definitions_of(name, &position) {
