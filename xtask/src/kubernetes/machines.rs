@@ -14,6 +14,9 @@ use crate::children;
 const GRACE: Duration = Duration::from_secs(30);
 /// Time for which the machine stays dead after that.
 const ABSENCE: Duration = Duration::from_secs(30);
+/// A kubelet that starts may report its former pods as ready for a moment, and the Service then sends them requests. Those
+/// have failed by this time after the machine's return.
+const OUTDATED_STATUS: Duration = Duration::from_secs(15);
 
 fn machine_of(namespace: &Namespace, pod: &str) -> Result<String> {
     let name = namespace.get("pod", pod)?["spec"]["nodeName"].as_str().map(str::to_owned);
@@ -66,17 +69,11 @@ pub(super) fn share(namespace: &Namespace, release: &Release, machine: &str) -> 
     Ok(())
 }
 
-/// Kills a machine, and starts it again after searches have had time to recover without it.
-pub(super) fn lose(
-    namespace: &Namespace,
-    release: &Release,
-    machine: &str,
-    kill: &str,
-    start: &str,
-) -> Result<Limit> {
+/// Kills a machine, and waits until searches have had time to recover without it.
+pub(super) fn kill(namespace: &Namespace, machine: &str, command: &str) -> Result<Limit> {
     let pods = placement(namespace)?.iter().filter(|other| *other == machine).count();
     let killed = Instant::now();
-    children::run(shell(kill).env("NODE", machine))?;
+    children::run(shell(command).env("NODE", machine))?;
     eventually(|| is_dropped(namespace, machine))?;
     let dropped = Instant::now();
     let delay = children::seconds(dropped - killed);
@@ -84,11 +81,23 @@ pub(super) fn lose(
     while dropped.elapsed() < GRACE + ABSENCE && children::interrupted().is_none() {
         std::thread::sleep(POLL_INTERVAL);
     }
-    println!("starting {machine} after {}", children::seconds(killed.elapsed()));
-    children::run(shell(start).env("NODE", machine))?;
-    namespace.wait_for("condition=Ready", &format!("node/{machine}"))?;
-    release.wait_until_ready(NODES)?;
     Ok(Limit::Until(dropped + GRACE))
+}
+
+/// Starts a machine again, and waits until its nodes are back.
+pub(super) fn start(
+    namespace: &Namespace,
+    release: &Release,
+    machine: &str,
+    command: &str,
+) -> Result<Limit> {
+    let started = Instant::now();
+    children::run(shell(command).env("NODE", machine))?;
+    namespace.wait_for("condition=Ready", &format!("node/{machine}"))?;
+    let ready = Instant::now();
+    println!("{machine} is ready after {}", children::seconds(ready - started));
+    release.wait_until_ready(NODES)?;
+    Ok(Limit::FailuresUntil(ready + OUTDATED_STATUS))
 }
 
 /// Fails while the Service sends requests to a pod on `machine`.

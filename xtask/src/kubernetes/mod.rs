@@ -202,9 +202,8 @@ fn change(
         }
         (Step::Machine, _, Some((kill, start))) => {
             let machine = machines::with_fewest_pods(namespace)?;
-            searches.during("a machine dies and returns", || {
-                machines::lose(namespace, release, &machine, kill, start)
-            })
+            searches.during("a machine dies", || machines::kill(namespace, &machine, kill))?;
+            searches.during("it returns", || machines::start(namespace, release, &machine, start))
         }
         (Step::SharedMachine, _, Some((kill, start))) => {
             let machine = machines::with_most_pods(namespace)?;
@@ -212,9 +211,10 @@ fn change(
                 machines::share(namespace, release, &machine)?;
                 release.wait_until_ready(NODES).map(|()| Limit::Unlimited)
             })?;
-            searches.during("a machine with two of three pods dies and returns", || {
-                machines::lose(namespace, release, &machine, kill, start)
-            })
+            searches.during("a machine with two of three pods dies", || {
+                machines::kill(namespace, &machine, kill)
+            })?;
+            searches.during("it returns", || machines::start(namespace, release, &machine, start))
         }
         (Step::Reinstall, ..) => reinstall(release, searches),
         _ => bail!("the step `{}` cannot run on the cluster", name(step)),
@@ -224,6 +224,8 @@ fn change(
 fn scale(release: &Release, searches: &mut Searches) -> Result<()> {
     searches.during("three nodes become five", || {
         release.apply(MORE_NODES)?;
+        release.wait_until_ready(MORE_NODES)?;
+        release.rebalance()?;
         release.wait_until_ready(MORE_NODES).map(|()| Limit::OnlyOldCopies)
     })?;
     searches.during("five nodes become three", || {

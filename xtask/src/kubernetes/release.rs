@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use serde_json::{Value, json};
 
 use super::namespace::{Namespace, elements, eventually};
@@ -99,6 +99,21 @@ impl<'a> Release<'a> {
     pub(super) fn wait_until_ready(&self, nodes: usize) -> Result<()> {
         self.namespace.wait_for_rollout(FULL_NAME)?;
         wait_for_nodes(self.namespace, &pod(0), nodes)
+    }
+
+    /// Gives new nodes their shards without the wait for automatic rebalancing.
+    pub(super) fn rebalance(&self) -> Result<()> {
+        children::output(&mut self.namespace.aeterna(&pod(0), &["shard", "rebalance"]))?;
+        eventually(|| {
+            let status = status(self.namespace, &pod(0))?;
+            let owned = elements(&status["nodes"]).map(|node| &node["shardsOwned"]);
+            let owned = Vec::from_iter(owned.filter_map(Value::as_u64));
+            let is_spread = !owned.contains(&0) || owned.iter().all(|shards| *shards <= 1);
+            let moves = elements(&status["moves"]).count();
+            ensure!(is_spread && moves == 0, "the nodes own {owned:?} shards, and {moves} move");
+            println!("the nodes own {owned:?} shards");
+            Ok(())
+        })
     }
 
     /// Waits until every node can read from the database.
@@ -204,15 +219,19 @@ pub(super) fn uninstall(namespace: &Namespace, release: &str) -> Result<()> {
     children::output(&mut namespace.helm(&words)).map(drop)
 }
 
+fn status(namespace: &Namespace, pod: &str) -> Result<Value> {
+    // The command fails while a node is missing, but still prints the status.
+    let output =
+        children::any_output(&mut namespace.aeterna(pod, &["cluster", "status", "--json"]))?;
+    serde_json::from_slice(&output.stdout).with_context(|| {
+        format!("{pod} gives no status: {}", String::from_utf8_lossy(&output.stderr))
+    })
+}
+
 /// Waits until a pod reports this many nodes as alive, and no reason for a yellow status but a shared machine.
 pub(super) fn wait_for_nodes(namespace: &Namespace, pod: &str, nodes: usize) -> Result<()> {
     eventually(|| {
-        // The command fails while a node is missing, but still prints the status.
-        let mut command = namespace.aeterna(pod, &["cluster", "status", "--json"]);
-        let output = children::any_output(&mut command)?;
-        let Ok(status) = serde_json::from_slice::<Value>(&output.stdout) else {
-            bail!("{pod} gives no status: {}", String::from_utf8_lossy(&output.stderr));
-        };
+        let status = status(namespace, pod)?;
         let alive = elements(&status["nodes"]).filter(|node| node["state"] == "alive").count();
         // Voters may have to share a machine, whereas the copies of a shard move apart.
         let is_lasting = |reason: &Value| {

@@ -32,6 +32,8 @@ pub(super) enum Limit {
     OnlyOldCopies,
     /// Those that have ended by this time.
     Until(Instant),
+    /// Those that have failed by this time, and answers from old copies.
+    FailuresUntil(Instant),
     Unlimited,
 }
 
@@ -68,6 +70,10 @@ impl Limit {
             Self::NoneSpoiled => false,
             Self::OnlyOldCopies => search.outcome == Outcome::OldCopy,
             Self::Until(deadline) => search.ended <= deadline,
+            Self::FailuresUntil(deadline) => match search.outcome {
+                Outcome::Failed(_) => search.ended <= deadline,
+                _ => search.outcome == Outcome::OldCopy,
+            },
             Self::Unlimited => true,
         }
     }
@@ -326,6 +332,11 @@ mod tests {
         assert!(Limit::Until(started + second).allows(&search));
         assert!(!Limit::Until(started).allows(&search));
         assert!(!Limit::OnlyOldCopies.allows(&search));
+        let returning = Limit::FailuresUntil(started + second);
+        assert!(returning.allows(&search) && !Limit::FailuresUntil(started).allows(&search));
+        assert!(
+            !returning.allows(&Search { outcome: Outcome::Incomplete(String::new()), ..search })
+        );
         assert!(!Limit::NoneSpoiled.allows(&Search { outcome: Outcome::OldCopy, ..search }));
     }
 }
