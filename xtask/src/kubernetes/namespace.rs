@@ -11,8 +11,8 @@ use serde_json::Value;
 use crate::children;
 use crate::servers::Folder;
 
-/// Timeout for the cluster's recovery from a change.
-const WAIT_TIMEOUT: Duration = Duration::from_secs(300);
+/// Timeout for the recovery from a change, such as a rolling update in which each pod takes two minutes to stop.
+const WAIT_TIMEOUT: Duration = Duration::from_secs(600);
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 pub(super) struct Namespace {
