@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use aeterna_index::search::SearchOutcome;
 use aeterna_node_api::report::Completeness;
 use aeterna_node_api::search::{Corrected, SearchAnswer, SearchNotice, SearchResult};
-use aeterna_node_request::search::{Purpose, Request};
+use aeterna_node_request::search::{Flag, Purpose, Request};
 use aeterna_query::{About, Interpretations, Query};
 
 use crate::Search;
@@ -103,6 +103,7 @@ impl<'a> Advisor<'a> {
             .request
             .probe(query, results)
             .with_chunks(false)
+            .with(Flag::Incidental, true)
             .with_purpose(Purpose::Correction)
     }
 
@@ -129,7 +130,8 @@ impl<'a> Advisor<'a> {
     /// Returns the page that the client would get for another query.
     fn first_page(&self, query: &Query) -> Option<Found> {
         let asked = self.search.request;
-        self.run(self.probe(query.clone(), asked.page_size).with_chunks(asked.chunks))
+        let page = self.probe(query.clone(), asked.page_size).with_chunks(asked.chunks);
+        self.run(page.with(Flag::Incidental, false))
     }
 
     /// Adds the results of the first corrected query that has any.

@@ -9,7 +9,7 @@ use aeterna_node_api::query::Counting;
 use aeterna_node_api::report::Completeness;
 use aeterna_node_api::search::{Count, Relation, SearchParameters};
 use aeterna_node_request::problem::Problem;
-use aeterna_node_request::search::Purpose;
+use aeterna_node_request::search::{Flag, Purpose};
 use aeterna_node_search::Search;
 use aeterna_query::{About, Qualifier, Query, TicketKind};
 use askama::Template;
@@ -141,14 +141,18 @@ impl Tab {
 /// Counts the results that the page of a query shows. Blocks.
 fn count(search: Search<'_>, query: &Query) -> Result<Count, Problem> {
     let query = query.without_option(Qualifier::Count);
-    let probe = search.probe(query.clone(), MAX_COUNTED).within(TIME_LIMIT);
+    let probe =
+        search.probe(query.clone(), MAX_COUNTED).with(Flag::Incidental, true).within(TIME_LIMIT);
     let probe = probe.with_chunks(false).with_ranges(1).with_bytes(MAX_BYTES);
     // Issues are stored apart from code.
     let visible = search.state.access.visible_for(search.caller, &query);
     let probe = probe.with_visible(visible, &search.state.manager);
     let search = search.with(&probe);
     let shown = phrase::shown(search).map_or(query, |(together, _)| together);
-    let (probe, mut found) = (search.probe(shown.clone(), MAX_COUNTED), Vec::<Ranked>::new());
+    let (probe, mut found) = (
+        search.probe(shown.clone(), MAX_COUNTED).with(Flag::Incidental, true),
+        Vec::<Ranked>::new(),
+    );
     let outcome = search.with(&probe).run(&mut found)?;
 
     // Every repository lacks its history for a while after its files are indexed.

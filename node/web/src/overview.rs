@@ -9,7 +9,7 @@ use aeterna_index::search::{GapReason, new_query};
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::search::{SearchParameters, SearchResult, Symbol};
 use aeterna_node_request::problem::Problem;
-use aeterna_node_request::search::Purpose;
+use aeterna_node_request::search::{Flag, Purpose};
 use aeterna_node_search::Search;
 use aeterna_query::{Qualifier, Query, RepositoryNames, in_slashes};
 use axum::http::StatusCode;
@@ -221,6 +221,7 @@ impl Searches<'_> {
 
     fn find(&mut self, query: Query, results: usize, facets: bool) -> Found {
         let request = self.search.request.probe(query, results).with_facets(facets);
+        let request = request.with(Flag::Incidental, true);
         let (results, outcome) = match self.search.collect(&request) {
             Ok(found) => found,
             Err(problem) => {

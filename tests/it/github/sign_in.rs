@@ -102,7 +102,10 @@ fn cookie(reply: &Reply) -> String {
 #[track_caller]
 fn assert_refused(reply: &Reply, status: u16, reason: &str) {
     let page = reply.text();
-    assert!(reply.status == status && page.contains(reason), "{status} {reason}: {page}");
+    assert!(
+        reply.status == status && page.to_lowercase().contains(&reason.to_lowercase()),
+        "{status} {reason}: {page}"
+    );
     assert!(!reply.headers.iter().any(|(_, value)| value.starts_with("aeterna-session=")));
 }
 

@@ -104,7 +104,7 @@ impl Request {
     }
 
     pub fn with(self, flag: Flag, is_set: bool) -> Self {
-        let flags = if is_set { self.flags | flag as u8 } else { self.flags & !(flag as u8) };
+        let flags = if is_set { self.flags | flag as u16 } else { self.flags & !(flag as u16) };
         Self { flags, ..self }
     }
 

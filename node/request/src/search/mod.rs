@@ -76,7 +76,7 @@ pub struct Request {
     position: Position,
     submodules: Option<Arc<SubmoduleScope>>,
     /// The [`Flag`]s that are set, as bits.
-    flags: u8,
+    flags: u16,
 }
 
 /// Options for the stages before the engine. Only [`Self::SimilarNames`] affects the results of a shard.
@@ -98,6 +98,8 @@ pub enum Flag {
     SimilarNames = 64,
     /// The copies of a file become one result.
     FoldsCopies = 128,
+    /// The repositories that are found do not count as used, since the search only serves advice or a page's details.
+    Incidental = 256,
 }
 
 impl Request {
@@ -153,7 +155,7 @@ impl Request {
     }
 
     pub fn has(&self, flag: Flag) -> bool {
-        self.flags & flag as u8 != 0
+        self.flags & flag as u16 != 0
     }
 
     pub fn is_first_page(&self) -> bool {

@@ -251,7 +251,7 @@ impl Drop for LocalRun<'_> {
     fn drop(&mut self) {
         // The node that answers the client counts questions, because only that node knows which repositories the
         // preceding exact search has already counted.
-        if self.request.query().is_question() {
+        if self.request.query().is_question() || self.request.has(Flag::Incidental) {
             return;
         }
         let searched = self.search.iter().flat_map(SearchRun::repositories);

@@ -54,6 +54,8 @@ const CALLER_METADATA: &str = "aeterna-caller";
 const OLDEST_METADATA: &str = "aeterna-oldest-first";
 /// Metadata of a search call with [`Flag::SimilarNames`]. Earlier releases search for the name as it was typed.
 const SIMILAR_METADATA: &str = "aeterna-similar-names";
+/// Metadata of a search call with [`Flag::Incidental`].
+const INCIDENTAL_METADATA: &str = "aeterna-incidental";
 
 /// Options for which the message has no fields are sent as metadata. A call that has a [`proto::SubmoduleScope`] among its
 /// extensions is one of the service `Submodules`.
@@ -107,11 +109,14 @@ pub(super) fn encode_request(
     if request.query().is_oldest_first() {
         metadata.insert(OLDEST_METADATA, 1_u64.into());
     }
-    if request.has(Flag::MayDecline) {
-        metadata.insert(DECLINE_METADATA, 1_u64.into());
-    }
-    if request.has(Flag::SimilarNames) {
-        metadata.insert(SIMILAR_METADATA, 1_u64.into());
+    for (flag, name) in [
+        (Flag::MayDecline, DECLINE_METADATA),
+        (Flag::SimilarNames, SIMILAR_METADATA),
+        (Flag::Incidental, INCIDENTAL_METADATA),
+    ] {
+        if request.has(flag) {
+            metadata.insert(name, 1_u64.into());
+        }
     }
     if let Output::Counts(method) = request.output() {
         metadata.insert(COUNT_METADATA, AsciiMetadataValue::from_static(method.as_str()));
@@ -181,6 +186,7 @@ pub(super) fn decode_request(
     Ok(request
         .with_output(Output::new(takes_lines, method))
         .with_file_order(after.transpose()?)
+        .with(Flag::Incidental, metadata.contains_key(INCIDENTAL_METADATA))
         .with(Flag::SimilarNames, metadata.contains_key(SIMILAR_METADATA))
         .with(Flag::MayDecline, metadata.contains_key(DECLINE_METADATA)))
 }
