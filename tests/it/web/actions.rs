@@ -101,9 +101,10 @@ fn the_box_keeps_the_revision_of_its_page() {
     for target in
         ["file/src/app.py", "blame/src/app.py", "history/src/app.py", "tree/src", "commits"]
     {
+        let folder = if target == "tree/src" { "path:^src/ " } else { "" };
         for (revision, filter) in [("v1.0", "rev:v1.0 "), ("main", ""), (head.as_str(), "")] {
             let reply = page(server.address, &format!("/r/owner/shop/-/{target}?rev={revision}"));
-            assert_has(&reply, &[&format!("value=\"repo:owner/shop {filter}\"")]);
+            assert_has(&reply, &[&format!("value=\"repo:owner/shop {filter}{folder}\"")]);
         }
     }
     let suggested =
