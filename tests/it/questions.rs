@@ -297,7 +297,7 @@ fn a_terminal_shows_related_results_and_prefers_the_phrase() {
     let asked = on_terminal(&server, QUESTION);
     assert!(asked.code == 0 && asked.stdout.starts_with("owner/clock:src/wheel.rs"), "{asked:?}");
     let exact = on_terminal(&server, &format!("--exact {QUESTION}"));
-    assert_eq!((exact.code, exact.stdout.as_str()), (1, ""));
+    assert_eq!((exact.code, exact.stdout.as_str()), (1, "no results\n"));
 
     let phrase = on_terminal(&server, "return nil, ErrGone");
     let expected = "owner/clock:lease.go\n1-func find() {\n2:\treturn nil, ErrGone\n3-}\n\

@@ -208,7 +208,7 @@ fn repositories_are_added_and_shown() {
     server.add_whole(&git.url());
     assert_has(&page(server.address, "/repositories?name=sho"), &["/r/owner/shop", "ready"]);
     assert_has(&page(server.address, "/r/owner/shop"), &["README", "src", "main"]);
-    assert_has(&page(server.address, "/r/owner/shop/-/events"), &["added from"]);
+    assert_has(&page(server.address, "/r/owner/shop/-/events"), &["Added from"]);
     assert_has(&page(server.address, "/r/owner/shop/-/not-indexed"), &["Every file is indexed."]);
     let synced = form("/r/owner/shop/-/sync", "").send(server.address);
     assert_eq!((synced.status, synced.header("location")), (303, Some("/r/owner/shop")));

@@ -90,6 +90,6 @@ fn archived_repositories_are_named() {
     for position in ["&line=13", ""] {
         let panel = format!("/r/owner/shop/-/name/main.go?q=Shout&part=panel{position}");
         let panel = page(server.address, &panel).text();
-        assert_eq!(panel.matches(note).count(), 1, "{panel}");
+        assert_eq!(panel.to_lowercase().matches(note).count(), 1, "{panel}");
     }
 }

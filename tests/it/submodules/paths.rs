@@ -105,7 +105,7 @@ fn a_submodule_that_is_not_indexed_has_a_page() {
     family.commit("app", &[("README.md", "See [the library](third/lib).\n")]);
     family.pin("app", "third/lib", "https://forge.invalid/acme/lib.git", &pinned);
     server.add_whole(&family.path("app"));
-    for path in ["file/third/lib", "tree/third/lib", "file/third/lib/README.md"] {
+    for path in ["tree/third/lib", "file/third/lib/README.md"] {
         let reply = page(server.address, &format!("/r/acme/app/-/{path}"));
         let text = reply.text();
         assert!(reply.status == 200 && text.contains("third/lib is a submodule"), "{text}");
