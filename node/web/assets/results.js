@@ -54,7 +54,7 @@ const fetchKinds = latest();
 function showKinds(counted) {
   const row = $('.results > .kinds');
   if (!row || row.dataset.query !== counted?.dataset.query) return;
-  const focused = row.contains(document.activeElement) && document.activeElement.href;
+  const focused = $('a:focus', row)?.href;
   row.replaceWith(counted);
   $$('a', counted).find((link) => link.href === focused)?.focus({ preventScroll: true });
 }
