@@ -151,10 +151,10 @@ mod tests {
             read_html(&page).unwrap().status
         };
         assert_eq!(status("<h3>nothing</h3>"), Status::Complete);
-        assert_eq!(
-            status(include_str!("../../../node/web/templates/results.html")),
-            Status::Incomplete
-        );
+        let label = "Results may be missing";
+        assert!(include_str!("../../../node/web/src/notices.rs").contains(label));
+        let notes = include_str!("../../../node/web/templates/notes.html");
+        assert_eq!(status(&notes.replace("{{ label }}", label)), Status::Incomplete);
     }
 
     #[test]

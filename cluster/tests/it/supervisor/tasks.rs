@@ -381,10 +381,11 @@ async fn a_stopping_node_keeps_a_shard_while_its_next_owner_awaits_a_password() 
     node.fake.apply(Command::BeginMove { shard, seen, to: name(1) });
     node.fake.apply(Command::Copied { shard, seen });
     sleep(Duration::from_secs(60)).await;
-    assert!(!node.events().contains(&Event::HandedOver(shard)));
+    let is_handed_over = |node: &Node| node.events().contains(&Event::Released(shard, true));
+    assert!(!is_handed_over(&node));
     // Another failure of the database may last much longer than the shutdown.
     report(false);
-    node.until("it is handed over", |node| node.events().contains(&Event::HandedOver(shard))).await;
+    node.until("it is handed over", is_handed_over).await;
 }
 
 #[tokio::test(start_paused = true)]

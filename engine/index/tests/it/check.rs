@@ -215,12 +215,15 @@ fn check_result(place: &str, result: &Finding, doc: &Doc, wanted: &Expected, con
     let hits: Vec<_> = wanted.hits.iter().map(|(start, end)| (at(start), at(end))).collect();
     let most = hits.len().min(1_000);
     let cut = result.chunks.iter().any(|chunk| chunk.cut);
+    let is_hit = |range: &(usize, usize)| hits.binary_search(range).is_ok();
+    assert!(shown.iter().all(is_hit), "{place}: a false range");
     if cut {
-        let is_hit = |range: &(usize, usize)| hits.binary_search(range).is_ok();
-        assert!(shown.iter().all(is_hit), "{place}: a false range");
         assert_eq!(shown.first(), hits.first(), "{place}: the first range");
     } else {
-        assert_eq!(shown, hits[..most], "{place}: ranges");
+        // For several words, eight matches each of the eight best lines may replace the last ones below the limit.
+        let first = if hits.len() > most { most - 8 * 8 } else { most };
+        assert!(shown.len() == most && shown.is_sorted_by(|a, b| a < b), "{place}: {shown:?}");
+        assert_eq!(shown[..first], hits[..first], "{place}: ranges");
     }
 }
 
