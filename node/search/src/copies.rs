@@ -172,7 +172,7 @@ mod tests {
             ("a/shop:vendor/modules.txt", "a/mail:vendor/modules.txt", false),
             ("pypa/pip:src/pip/_vendor/requests/api.py", "psf/requests:src/requests/api.py", true),
             ("a/shop:node_modules/a/node_modules/ws/index.js", "websockets/ws:index.js", true),
-            ("a/shop:static/jquery.js", "a/mail:web/jquery.js", true),
+            ("a/shop:static/d3.v7.js", "a/mail:web/d3.v7.js", true),
         ] {
             let [one, other] = [one, other].map(|place| {
                 let (repository, path) = place.split_once(':').unwrap();
