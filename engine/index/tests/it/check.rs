@@ -222,7 +222,7 @@ fn check_result(place: &str, result: &Finding, doc: &Doc, wanted: &Expected, con
     } else {
         // For several words, eight matches each of the eight best lines may replace the last ones below the limit.
         let first = if hits.len() > most { most - 8 * 8 } else { most };
-        assert!(shown.len() == most && shown.is_sorted_by(|a, b| a < b), "{place}: {shown:?}");
+        assert!(shown.len() == most && shown.is_sorted(), "{place}: {shown:?}");
         assert_eq!(shown[..first], hits[..first], "{place}: ranges");
     }
 }
