@@ -405,7 +405,7 @@ mod tests {
         path
     }
 
-    /// Returns a repository with three commits, each of which adds a line to a file.
+    /// Returns a repository with three commits. Its only file has 500, 501 and then 502 lines.
     fn three_commits(folder: &Path, format: &str) -> (Mirror, [ObjectId; 3]) {
         git(folder, &["init", "--quiet", "--object-format", format, "-b", "main", "work"]);
         let work = folder.join("work");
