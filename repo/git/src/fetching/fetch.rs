@@ -14,7 +14,7 @@ use super::local::{LocalSource, SourceFiles};
 use super::login::Remote;
 use super::own_files::OwnFiles;
 use super::pinned::{Pinned, PinnedFetch};
-use super::remote::{self, Received};
+use super::remote::{Received, RemoteClient};
 use super::selection;
 use crate::store::mirror::{Mirror, sync_folder};
 use crate::store::refs::{RefSnapshot, Selector, TAGS};
@@ -157,10 +157,18 @@ pub fn check(
     if let RemoteUrl::Local(path) = remote.url {
         return LocalSource::open_for(path, &[]).map(drop);
     }
-    let checked = Mirror::create_unsynced(temporary, HashKind::Sha1)
-        .and_then(|mirror| remote::check(remote, &mirror, context));
+    with_empty_mirror(temporary, |mirror| RemoteClient { remote, mirror, context }.list_all())
+        .map(drop)
+}
+
+/// gix needs a repository even to list the refs of a remote.
+pub(crate) fn with_empty_mirror<T>(
+    temporary: &Path,
+    ask: impl FnOnce(&Mirror) -> Result<T, GitError>,
+) -> Result<T, GitError> {
+    let asked = Mirror::create_unsynced(temporary, HashKind::Sha1).and_then(|mirror| ask(&mirror));
     remove_folder(temporary)?;
-    checked
+    asked
 }
 
 /// Whether the refs of a remote have changed since the last fetch. Fetches nothing.
@@ -170,25 +178,22 @@ pub fn has_changed(
     globs: &[String],
     context: &FetchContext<'_>,
 ) -> Result<bool, GitError> {
+    let client = RemoteClient { remote, mirror, context };
     let now = match remote.url {
         RemoteUrl::Local(path) => {
             let mut source = LocalSource::open_for(path, globs)?;
             selection::check(&mut source.refs, globs, &context.location)?;
             source.refs
         }
-        RemoteUrl::Http(_) | RemoteUrl::Ssh(_) => {
-            match remote::list_selected(remote, mirror, globs, context)? {
-                Received::OtherFormat(_) => return Ok(true),
-                Received::Refs(refs) => {
-                    select(remote, mirror, globs, refs, (remote::list_selected, context))?.0
-                }
-            }
-        }
+        RemoteUrl::Http(_) | RemoteUrl::Ssh(_) => match client.list(globs)? {
+            Received::OtherFormat(_) => return Ok(true),
+            Received::Refs(refs) => select(&client, globs, refs, &|globs| client.list(globs))?.0,
+        },
     };
     let mut before = mirror.refs()?;
     let pinned = Pinned::take_from(&mut before);
     if !matches!(remote.url, RemoteUrl::Local(_)) {
-        if pinned.has_moved(remote, mirror, context)? {
+        if pinned.has_moved(&client)? {
             return Ok(true);
         }
         // A poll does not list unselected tags, so leave them out of the comparison.
@@ -243,20 +248,17 @@ fn receive(
     let globs = wanted.globs;
     let mut target = Target::new(place, existing, HashKind::Sha1)?;
     failpoint!("fetch-objects");
-    let mut received = remote::receive(remote, &target.mirror, globs, context)?;
+    let mut received = RemoteClient { remote, mirror: &target.mirror, context }.receive(globs)?;
     if let Received::OtherFormat(hash) = received {
         target = Target::new(place, None, hash)?;
-        received = remote::receive(remote, &target.mirror, globs, context)?;
+        received = RemoteClient { remote, mirror: &target.mirror, context }.receive(globs)?;
     }
     let refs = received.refs(context)?;
-    let (mut refs, mut notices) =
-        select(remote, &target.mirror, globs, refs, (remote::receive, context))?;
+    let client = RemoteClient { remote, mirror: &target.mirror, context };
+    let (mut refs, mut notices) = select(&client, globs, refs, &|globs| client.receive(globs))?;
     let pinned = PinnedFetch { mirror: &target.mirror, wanted, context };
-    notices.extend(pinned.add_remote(
-        remote,
-        &place.temporary.with_extension("pinned"),
-        &mut refs,
-    )?);
+    let scratch = place.temporary.with_extension("pinned");
+    notices.extend(pinned.add_remote(&client, &scratch, &mut refs)?);
     target.mirror.remove_leftovers()?;
     let size = target.mirror.size();
     context.check(size)?;
@@ -264,23 +266,20 @@ fn receive(
     Ok(Fetched { mirror, refs, notices, source: None })
 }
 
-type RequestRefs =
-    fn(&Remote<'_>, &Mirror, &[String], &FetchContext<'_>) -> Result<Received, GitError>;
-
 /// Checks that the globs match some of the remote's refs. If HEAD refers to a missing branch, uses a fallback branch
 /// instead. Returns the refs to index, and notices for users.
 fn select(
-    remote: &Remote<'_>,
-    mirror: &Mirror,
+    client: &RemoteClient<'_>,
     globs: &[String],
     mut refs: RefSnapshot,
-    (ask, context): (RequestRefs, &FetchContext<'_>),
+    ask: &dyn Fn(&[String]) -> Result<Received, GitError>,
 ) -> Result<(RefSnapshot, Vec<String>), GitError> {
+    let context = client.context;
     if !selection::needs_all_refs(&refs, globs) {
         let notices = selection::check(&mut refs, globs, &context.location)?;
         return Ok((refs, notices));
     }
-    let mut all = remote::list(remote, mirror, context)?;
+    let mut all = client.list_all()?.refs(context)?;
     let notices = selection::check(&mut all, globs, &context.location)?;
     if refs.head.is_none()
         && all.head.is_some()
@@ -289,7 +288,7 @@ fn select(
         if !refs.refs.contains_key(branch) && Selector::new(globs).wants_head() {
             let mut wanted = globs.to_vec();
             wanted.push(branch.to_string());
-            refs = ask(remote, mirror, &wanted, context)?.refs(context)?;
+            refs = ask(&wanted)?.refs(context)?;
         }
         refs.head = refs.refs.get(branch).copied();
         refs.head_branch = Some(branch.clone());

@@ -14,7 +14,7 @@ use gix::hash::ObjectId;
 
 use super::fetch::{FetchContext, WantedRefs, remove_folder};
 use super::login::Remote;
-use super::remote;
+use super::remote::RemoteClient;
 use crate::GitError;
 use crate::commits::ancestry::MAX_ANCESTORS;
 use crate::commits::commit::node;
@@ -66,28 +66,17 @@ impl Pinned {
         }
     }
 
-    pub(crate) fn has_moved(
-        &self,
-        remote: &Remote<'_>,
-        mirror: &Mirror,
-        context: &FetchContext<'_>,
-    ) -> Result<bool, GitError> {
-        Ok(self.request_carriers(remote, mirror, false, context)? != self.carriers)
+    pub(crate) fn has_moved(&self, client: &RemoteClient<'_>) -> Result<bool, GitError> {
+        Ok(self.request_carriers(client, false)? != self.carriers)
     }
 
     /// Returns the carriers as the remote has them now. With `receive`, also fetches their objects.
-    fn request_carriers(
-        &self,
-        remote: &Remote<'_>,
-        mirror: &Mirror,
-        receive: bool,
-        context: &FetchContext<'_>,
-    ) -> Result<Refs, GitError> {
+    fn request_carriers(&self, client: &RemoteClient<'_>, receive: bool) -> Result<Refs, GitError> {
         if self.carriers.is_empty() {
             return Ok(Refs::new());
         }
         let names = Vec::from_iter(self.carriers.keys().map(BString::to_string));
-        Ok(remote::exact(remote, mirror, (&names, receive), context)?.refs)
+        Ok(client.exact(&names, receive)?.refs)
     }
 }
 
@@ -133,7 +122,7 @@ impl PinnedFetch<'_> {
     /// Returns a notice for users if the remote is too large to look for new carriers.
     pub(crate) fn add_remote(
         &self,
-        remote: &Remote<'_>,
+        client: &RemoteClient<'_>,
         scratch: &Path,
         refs: &mut RefSnapshot,
     ) -> Result<Option<String>, GitError> {
@@ -141,17 +130,17 @@ impl PinnedFetch<'_> {
             return Ok(None);
         }
         let mut pinned = Pinned::take_from(&mut self.mirror.refs()?);
-        let mut carriers = pinned.request_carriers(remote, self.mirror, true, self.context)?;
+        let mut carriers = pinned.request_carriers(client, true)?;
         if !self.is_current(&pinned, &carriers) {
             pinned = self.find(self.mirror, None, &carriers)?;
         }
         let mut notice = None;
         if !self.is_current(&pinned, &carriers) {
-            let found = self.find_in_all_refs(remote, scratch, refs);
+            let found = self.find_in_all_refs(client.remote, scratch, refs);
             remove_folder(scratch)?;
             match found {
                 Ok(found) => {
-                    carriers = found.request_carriers(remote, self.mirror, true, self.context)?;
+                    carriers = found.request_carriers(client, true)?;
                     pinned = self.find(self.mirror, None, &carriers)?;
                 }
                 Err(error @ (GitError::TooLarge { .. } | GitError::TimedOut { .. })) => {
@@ -193,7 +182,8 @@ impl PinnedFetch<'_> {
             ..*self.context
         };
         let globs = ["*", "tags/*"].map(str::to_owned);
-        let all = remote::receive(remote, &scratch, &globs, &context)?.refs(&context)?;
+        let client = RemoteClient { remote, mirror: &scratch, context: &context };
+        let all = client.receive(&globs)?.refs(&context)?;
         context.check(scratch.size())?;
         self.find(&scratch, fetched.head, &all.refs)
     }

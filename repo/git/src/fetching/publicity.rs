@@ -4,12 +4,11 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use aeterna_repo_model::git::{GitConfig, place};
-use gix::hash::Kind as HashKind;
 
-use super::fetch::{FetchContext, remove_folder};
+use super::fetch::{FetchContext, with_empty_mirror};
 use super::local::open_isolated;
-use super::remote;
-use crate::{GitError, Mirror, Remote, RemoteUrl};
+use super::remote::RemoteClient;
+use crate::{GitError, Remote, RemoteUrl};
 
 /// Maximum number of local repositories that are read for one clone of clones.
 const MAX_CLONES: usize = 16;
@@ -20,10 +19,7 @@ pub fn ask_for_head(
     temporary: &Path,
     context: &FetchContext<'_>,
 ) -> Result<String, GitError> {
-    let asked = Mirror::create_unsynced(temporary, HashKind::Sha1)
-        .and_then(|mirror| remote::reach(remote, &mirror, context));
-    remove_folder(temporary)?;
-    asked
+    with_empty_mirror(temporary, |mirror| RemoteClient { remote, mirror, context }.reach())
 }
 
 /// Returns the sorted places of a local repository's remotes, and of the remotes of those that are local too. A place has

@@ -81,147 +81,105 @@ struct Answer {
     reached: Option<String>,
 }
 
-/// Returns all branches and tags of a remote, without their objects.
-pub(crate) fn list(
-    remote: &Remote<'_>,
-    mirror: &Mirror,
-    context: &FetchContext<'_>,
-) -> Result<RefSnapshot, GitError> {
-    list_selected(remote, mirror, &["*", "tags/*"].map(str::to_owned), context)?.refs(context)
+/// Makes requests to a remote for a mirror.
+pub(crate) struct RemoteClient<'a> {
+    pub(crate) remote: &'a Remote<'a>,
+    pub(crate) mirror: &'a Mirror,
+    pub(crate) context: &'a FetchContext<'a>,
 }
 
-pub(crate) fn check(
-    remote: &Remote<'_>,
-    mirror: &Mirror,
-    context: &FetchContext<'_>,
-) -> Result<(), GitError> {
-    list_selected(remote, mirror, &["*", "tags/*"].map(str::to_owned), context).map(drop)
-}
-
-pub(crate) fn list_selected(
-    remote: &Remote<'_>,
-    mirror: &Mirror,
-    globs: &[String],
-    context: &FetchContext<'_>,
-) -> Result<Received, GitError> {
-    exchange(remote, mirror, Request::List(globs), context).map(|answer| answer.received)
-}
-
-pub(crate) fn reach(
-    remote: &Remote<'_>,
-    mirror: &Mirror,
-    context: &FetchContext<'_>,
-) -> Result<String, GitError> {
-    let reached = exchange(remote, mirror, Request::List(&[]), context)?.reached;
-    Ok(reached.unwrap_or_else(|| remote.url.to_string()))
-}
-
-/// Fetches the objects that `globs` select into the mirror, without changing its refs.
-pub(crate) fn receive(
-    remote: &Remote<'_>,
-    mirror: &Mirror,
-    globs: &[String],
-    context: &FetchContext<'_>,
-) -> Result<Received, GitError> {
-    let Answer { received, tags, unfetched, .. } =
-        exchange(remote, mirror, Request::Fetch(globs), context)?;
-    let Received::Refs(mut refs) = received else { return Ok(received) };
-    if !unfetched.is_empty() {
-        // These refs may have moved or been deleted since the first request.
-        let answer = exchange(remote, mirror, Request::FetchNamed(&unfetched), context)?;
-        let named = answer.received.refs(context)?;
-        for name in &unfetched {
-            refs.refs.remove(name.as_bytes().as_bstr());
-        }
-        refs.refs.extend(named.refs);
-        (refs.head, refs.head_branch) = (named.head, named.head_branch);
+impl RemoteClient<'_> {
+    /// Returns all branches and tags, without their objects.
+    pub(crate) fn list_all(&self) -> Result<Received, GitError> {
+        self.list(&["*", "tags/*"].map(str::to_owned))
     }
-    // Tags in the fetched history can be read as revisions, even if they are not indexed.
-    let objects = mirror.objects(1)?;
-    let mut reader = objects.reader();
-    let mut is_fetched = |id: &ObjectId| matches!(reader.header(id), Ok((Kind::Commit, _)));
-    let tags = tags.into_iter().rev().filter(|(_, commit)| is_fetched(commit));
-    for (name, commit) in tags.take(MAX_LISTED_TAGS) {
-        refs.refs.entry(name).or_insert(commit);
+
+    pub(crate) fn list(&self, globs: &[String]) -> Result<Received, GitError> {
+        Ok(self.exchange(Request::List(globs))?.received)
     }
-    Ok(Received::Refs(refs))
-}
 
-/// Makes a [`Request::Exact`].
-pub(crate) fn exact(
-    remote: &Remote<'_>,
-    mirror: &Mirror,
-    (names, receive): (&[String], bool),
-    context: &FetchContext<'_>,
-) -> Result<RefSnapshot, GitError> {
-    exchange(remote, mirror, Request::Exact { names, receive }, context)?.received.refs(context)
-}
-
-fn exchange(
-    remote: &Remote<'_>,
-    mirror: &Mirror,
-    request: Request<'_>,
-    context: &FetchContext<'_>,
-) -> Result<Answer, GitError> {
-    let location = remote.url.to_string();
-    match remote.url {
-        RemoteUrl::Http(address) => {
-            let parsed = parse(&location)?;
-            let (client, guard) = super::http::client(address, remote.public_only, context)?;
-            let sign_in = remote.login.and_then(|login| SignIn::new(address, login));
-            let client = SmartHttp::new(client, address, sign_in);
-            let transport = http::Transport::new_http(client.clone(), parsed, Protocol::V2, false);
-            let url = location.clone();
-            let fetch = Fetch { url, location, mirror, request, context };
-            let fetched = fetch.run(transport, None);
-            let fetched = fetched.map(|one| Answer { reached: Some(client.reached()), ..one });
-            fetched.map_err(|failure| match (guard.refused.get(), client.pause()) {
-                (Some(refused), _) => address_guard::refused(failure.location, refused),
-                (None, Some(wait)) => GitError::throttled(failure.location, wait),
-                (None, None) => failure.classify("", remote),
-            })
-        }
-        RemoteUrl::Ssh(address) => over_ssh(address, remote, location, mirror, request, context),
-        RemoteUrl::Local(_) => Err(GitError::Fetch {
-            location,
-            detail: "a local repository is copied, not fetched".to_owned(),
-        }),
+    pub(crate) fn reach(&self) -> Result<String, GitError> {
+        let reached = self.exchange(Request::List(&[]))?.reached;
+        Ok(reached.unwrap_or_else(|| self.remote.url.to_string()))
     }
-}
 
-fn over_ssh(
-    address: &SshUrl,
-    remote: &Remote<'_>,
-    location: String,
-    mirror: &Mirror,
-    request: Request<'_>,
-    context: &FetchContext<'_>,
-) -> Result<Answer, GitError> {
-    let mut options = match remote.public_only {
-        true => address_guard::ssh_options(address, context)?,
-        false => Vec::new(),
-    };
-    // The agent must run until the fetch ends.
-    let agent = match remote.login.map(|login| &login.secret) {
-        Some(LoginSecret::SshKey { key, known_hosts }) => {
-            Some(Agent::start(&context.config.ssh_program, key, known_hosts.as_deref())?)
+    /// Fetches the objects that `globs` select into the mirror, without changing its refs.
+    pub(crate) fn receive(&self, globs: &[String]) -> Result<Received, GitError> {
+        let Answer { received, tags, unfetched, .. } = self.exchange(Request::Fetch(globs))?;
+        let Received::Refs(mut refs) = received else { return Ok(received) };
+        if !unfetched.is_empty() {
+            // These refs may have moved or been deleted since the first request.
+            let answer = self.exchange(Request::FetchNamed(&unfetched))?;
+            let named = answer.received.refs(self.context)?;
+            for name in &unfetched {
+                refs.refs.remove(name.as_bytes().as_bstr());
+            }
+            refs.refs.extend(named.refs);
+            (refs.head, refs.head_branch) = (named.head, named.head_branch);
         }
-        _ => None,
-    };
-    options.extend(agent.iter().flat_map(Agent::options));
-    let (ssh, connection) = Ssh::start(address, context.config, &options)?;
-    let url = CONNECTED.to_owned();
-    let fetch = Fetch { url, location, mirror, request, context };
-    let killer = ssh.killer();
-    match fetch.run(connection, Some(killer)) {
-        Ok(received) => {
-            ssh.finish();
-            Ok(received)
+        // Tags in the fetched history can be read as revisions, even if they are not indexed.
+        let objects = self.mirror.objects(1)?;
+        let mut reader = objects.reader();
+        let mut is_fetched = |id: &ObjectId| matches!(reader.header(id), Ok((Kind::Commit, _)));
+        let tags = tags.into_iter().rev().filter(|(_, commit)| is_fetched(commit));
+        for (name, commit) in tags.take(MAX_LISTED_TAGS) {
+            refs.refs.entry(name).or_insert(commit);
         }
-        Err(failure) => {
-            let stderr_text = ssh.finish();
-            Err(failure.classify(&stderr_text, remote))
+        Ok(Received::Refs(refs))
+    }
+
+    /// Makes a [`Request::Exact`].
+    pub(crate) fn exact(&self, names: &[String], receive: bool) -> Result<RefSnapshot, GitError> {
+        self.exchange(Request::Exact { names, receive })?.received.refs(self.context)
+    }
+
+    fn exchange(&self, request: Request<'_>) -> Result<Answer, GitError> {
+        let Self { remote, mirror, context } = *self;
+        let location = remote.url.to_string();
+        match remote.url {
+            RemoteUrl::Http(address) => {
+                let parsed = parse(&location)?;
+                let (client, guard) = super::http::client(address, remote.public_only, context)?;
+                let sign_in = remote.login.and_then(|login| SignIn::new(address, login));
+                let client = SmartHttp::new(client, address, sign_in);
+                let transport =
+                    http::Transport::new_http(client.clone(), parsed, Protocol::V2, false);
+                let fetched =
+                    Fetch { url: &location, mirror, request, context }.run(transport, None);
+                let fetched = fetched.map(|one| Answer { reached: Some(client.reached()), ..one });
+                fetched.map_err(|failure| match (guard.refused.get(), client.pause()) {
+                    (Some(refused), _) => address_guard::refused(location, refused),
+                    (None, Some(wait)) => GitError::throttled(location, wait),
+                    (None, None) => failure.classify("", remote),
+                })
+            }
+            RemoteUrl::Ssh(address) => self.over_ssh(address, request),
+            RemoteUrl::Local(_) => Err(GitError::Fetch {
+                location,
+                detail: "a local repository is copied, not fetched".to_owned(),
+            }),
         }
+    }
+
+    fn over_ssh(&self, address: &SshUrl, request: Request<'_>) -> Result<Answer, GitError> {
+        let Self { remote, mirror, context } = *self;
+        let mut options = match remote.public_only {
+            true => address_guard::ssh_options(address, context)?,
+            false => Vec::new(),
+        };
+        // The agent must run until the fetch ends.
+        let agent = match remote.login.map(|login| &login.secret) {
+            Some(LoginSecret::SshKey { key, known_hosts }) => {
+                Some(Agent::start(&context.config.ssh_program, key, known_hosts.as_deref())?)
+            }
+            _ => None,
+        };
+        options.extend(agent.iter().flat_map(Agent::options));
+        let (ssh, connection) = Ssh::start(address, context.config, &options)?;
+        let fetch = Fetch { url: CONNECTED, mirror, request, context };
+        let fetched = fetch.run(connection, Some(ssh.killer()));
+        let stderr_text = ssh.finish();
+        fetched.map_err(|failure| failure.classify(&stderr_text, remote))
     }
 }
 
@@ -233,15 +191,13 @@ fn parse(location: &str) -> Result<gix::Url, GitError> {
 }
 
 struct Fetch<'a> {
-    url: String,
-    location: String,
+    url: &'a str,
     mirror: &'a Mirror,
     request: Request<'a>,
     context: &'a FetchContext<'a>,
 }
 
 struct Failure {
-    location: String,
     /// Set if the watchdog ended the fetch.
     ended: Option<GitError>,
     error: gix::Error,
@@ -265,7 +221,6 @@ impl Fetch<'_> {
             result
         });
         result.map_err(|error| Failure {
-            location: self.location.clone(),
             ended: watch.ended.into_inner(),
             error,
             connected: connected.into_inner(),
@@ -289,7 +244,7 @@ impl Fetch<'_> {
             Request::Exact { names, .. } => names.to_vec(),
         };
         let remote = repository
-            .remote_at_without_url_rewrite(self.url.as_str())?
+            .remote_at_without_url_rewrite(self.url)?
             .with_refspecs(specs.iter().map(String::as_str), gix::remote::Direction::Fetch)?
             .with_fetch_tags(Tags::None);
         let prepared = remote
@@ -417,7 +372,7 @@ impl Failure {
         if let Some(ended) = self.ended {
             return ended;
         }
-        let location = self.location;
+        let location = remote.url.to_string();
         if let Some(full) = disk_full(&self.error) {
             return GitError::Io {
                 action: "cannot write the pack of",

@@ -19,7 +19,7 @@ use crate::GitError;
 use crate::commits::commit::{node, with_commit};
 use crate::fetching::fetch::{FetchContext, Fetched, MirrorPaths, Target, remove_folder};
 use crate::fetching::login::Remote;
-use crate::fetching::remote;
+use crate::fetching::remote::RemoteClient;
 use crate::store::bundle::Git;
 use crate::store::mirror::Mirror;
 use crate::store::objects::ALTERNATES;
@@ -76,7 +76,7 @@ impl ScratchMirror {
         if names.is_empty() {
             return Ok(BTreeMap::new());
         }
-        Ok(remote::exact(remote, &self.mirror, (&names, receive), context)?.refs)
+        Ok(RemoteClient { remote, mirror: &self.mirror, context }.exact(&names, receive)?.refs)
     }
 
     /// Makes later fetches build on these branches, and fail at a larger object. A small pack can inflate to any size.
