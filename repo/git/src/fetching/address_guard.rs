@@ -1,7 +1,7 @@
 //! Restricts fetches to public addresses, so that users cannot make this server connect to services
 //! in its own network. For HTTP, the guard of the client does that.
 
-use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, ToSocketAddrs};
 use std::process::{Command, Stdio};
 
 use aeterna_access::network::{AddressPolicy, RefusedUrl};
@@ -37,13 +37,9 @@ pub(crate) fn ssh_options(
         return Ok(Vec::new());
     }
     let port = value("port").and_then(|port| port.parse().ok()).unwrap_or(22);
-    let resolved = (url.host.as_str(), port).to_socket_addrs();
-    let resolved: Vec<SocketAddr> = match resolved {
-        Ok(resolved) => resolved.collect(),
-        // `ssh` reports the error itself.
-        Err(_) => return Ok(Vec::new()),
-    };
-    let addresses: Vec<IpAddr> = resolved.iter().map(SocketAddr::ip).collect();
+    // `ssh` reports the error itself.
+    let Ok(resolved) = (url.host.as_str(), port).to_socket_addrs() else { return Ok(Vec::new()) };
+    let addresses: Vec<IpAddr> = resolved.map(|socket| socket.ip()).collect();
     for address in &addresses {
         let checked = AddressPolicy::public().check_address(&url.host, *address);
         checked.map_err(|error| refused(context.location.clone(), &error))?;

@@ -3,6 +3,7 @@
 
 use std::io::Read;
 use std::os::unix::process::CommandExt;
+use std::path::Path;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, sync_channel};
@@ -15,12 +16,12 @@ use gix::protocol::transport::client::git::blocking_io::Connection;
 use parking_lot::Mutex;
 use rustix::process::{Pid, Signal, kill_process_group};
 
+use crate::store::bundle::start_of;
 use crate::{GitError, SshUrl};
 
 /// Variables that `ssh` needs to find keys, an agent and Kerberos tickets.
 const KEPT_VARIABLES: [&str; 8] =
     ["HOME", "PATH", "USER", "LOGNAME", "SSH_AUTH_SOCK", "LANG", "KRB5CCNAME", "KRB5_CONFIG"];
-const MAX_OUTPUT_BYTES: usize = 4096;
 
 /// Maximum wait for the end of standard error. Processes that `ssh` leaves running may keep the pipe open.
 const STDERR_TIMEOUT: Duration = Duration::from_secs(1);
@@ -43,10 +44,6 @@ impl KillHandle {
             let _ = kill_process_group(group, Signal::KILL);
         }
     }
-
-    fn forget(&self) {
-        self.0.lock().take();
-    }
 }
 
 impl Ssh {
@@ -55,14 +52,9 @@ impl Ssh {
         config: &GitConfig,
         more: &[String],
     ) -> Result<(Self, Connection<ChildStdout, ChildStdin>), GitError> {
-        let mut command = Command::new(&config.ssh_program);
-        command.args(arguments(url, config, more)).env_clear();
-        for name in KEPT_VARIABLES {
-            if let Some(value) = std::env::var_os(name) {
-                command.env(name, value);
-            }
-        }
+        let mut command = isolated_command(&config.ssh_program, &KEPT_VARIABLES);
         command
+            .args(arguments(url, config, more))
             .env("GIT_PROTOCOL", "version=2")
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -107,7 +99,6 @@ impl Ssh {
         self.killer.kill();
         // After a kill, this only collects the exit status.
         let _ = self.child.wait();
-        self.killer.forget();
         self.stderr_text.recv_timeout(STDERR_TIMEOUT).unwrap_or_default()
     }
 }
@@ -149,12 +140,16 @@ fn arguments(url: &SshUrl, config: &GitConfig, more: &[String]) -> Vec<String> {
     arguments
 }
 
-fn read_stderr(mut stderr: impl Read) -> String {
-    let mut kept = Vec::new();
-    let mut buffer = [0; 1024];
-    while let Ok(read @ 1..) = stderr.read(&mut buffer) {
-        let room = MAX_OUTPUT_BYTES.saturating_sub(kept.len());
-        kept.extend_from_slice(&buffer[..read.min(room)]);
+fn read_stderr(stderr: impl Read) -> String {
+    crate::error::inert(&String::from_utf8_lossy(&start_of(stderr))).trim().to_owned()
+}
+
+/// Returns a command without this process's environment, except for the `kept` variables.
+pub(super) fn isolated_command(program: &Path, kept: &[&str]) -> Command {
+    let mut command = Command::new(program);
+    command.env_clear();
+    for name in kept {
+        command.envs(std::env::var_os(name).map(|value| (name, value)));
     }
-    crate::error::inert(&String::from_utf8_lossy(&kept)).trim().to_owned()
+    command
 }

@@ -10,17 +10,19 @@ use std::io::{self, Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
 use aeterna_access::token::Secret;
 use tempfile::TempDir;
 
+use super::ssh::isolated_command;
 use crate::GitError;
 
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 const MAX_OUTPUT_BYTES: u64 = 4096;
+const KEPT_VARIABLES: [&str; 2] = ["PATH", "HOME"];
 const SOCKET: &str = "agent";
 
 /// Running `ssh-agent` with its files for `ssh`. Both are removed on drop.
@@ -42,7 +44,7 @@ impl Agent {
             folder.map_err(GitError::io("cannot create a folder in", std::env::temp_dir()))?;
         let socket = folder.path().join(SOCKET);
         let (program, adder) = (sibling_program(ssh, "ssh-agent"), sibling_program(ssh, "ssh-add"));
-        let companion = isolated_command(&program)
+        let companion = isolated_command(&program, &KEPT_VARIABLES)
             .arg("-a")
             .arg(&socket)
             .arg(&adder)
@@ -88,7 +90,7 @@ impl Agent {
     /// Adds the key, and writes its public part to a file, so that `ssh` offers this key first.
     fn add(&self, program: &Path, socket: &Path, key: &Secret) -> io::Result<()> {
         let command = || {
-            let mut command = isolated_command(program);
+            let mut command = isolated_command(program, &KEPT_VARIABLES);
             command.env("SSH_AUTH_SOCK", socket).stdout(Stdio::piped()).stderr(Stdio::piped());
             command
         };
@@ -149,16 +151,6 @@ impl Drop for Agent {
     }
 }
 
-/// Returns a command without this process's environment, except for `PATH` and `HOME`.
-fn isolated_command(program: &Path) -> Command {
-    let mut command = Command::new(program);
-    command.env_clear();
-    for name in ["PATH", "HOME"] {
-        command.envs(std::env::var_os(name).map(|value| (name, value)));
-    }
-    command
-}
-
 /// Returns the path of a program in the folder of `ssh`, or only its name if `ssh` has no folder.
 fn sibling_program(ssh: &Path, name: &str) -> PathBuf {
     match ssh.parent().filter(|folder| !folder.as_os_str().is_empty()) {
@@ -184,6 +176,7 @@ fn write(path: &Path, text: &str) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use std::fs;
+    use std::process::Command;
 
     use super::*;
 

@@ -346,8 +346,8 @@ fn read_header(bundle: &Path) -> Result<(Vec<ObjectId>, BufReader<File>), GitErr
     }
 }
 
-/// Drains the stream, so that `git` never blocks on a full pipe, and returns the first bytes.
-fn start_of(mut stream: impl Read) -> Vec<u8> {
+/// Drains the stream, so that a program never blocks on a full pipe, and returns the first bytes.
+pub(crate) fn start_of(mut stream: impl Read) -> Vec<u8> {
     let mut kept = Vec::new();
     // A read error ends the output.
     let _ = stream.by_ref().take(MAX_OUTPUT_BYTES).read_to_end(&mut kept);
