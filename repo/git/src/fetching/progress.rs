@@ -31,9 +31,9 @@ impl Counter {
 
 #[derive(Default)]
 pub(crate) struct Counters {
-    bytes: Counter,
-    objects: Counter,
-    resolved: Counter,
+    bytes: Arc<Counter>,
+    objects: Arc<Counter>,
+    resolved: Arc<Counter>,
 }
 
 impl Counters {
@@ -63,50 +63,37 @@ impl Counters {
 pub(crate) struct Meter {
     counters: Arc<Counters>,
     id: Id,
-    own: StepShared,
+    own: Arc<Counter>,
 }
 
 impl Meter {
     pub(crate) fn new(counters: Arc<Counters>) -> Self {
-        Self { counters, id: gix::progress::UNKNOWN, own: StepShared::default() }
-    }
-
-    fn counter_of(&self) -> Option<&Counter> {
-        match self.id {
-            READ_PACK_BYTES => Some(&self.counters.bytes),
-            INDEX_OBJECTS => Some(&self.counters.objects),
-            RESOLVE_OBJECTS => Some(&self.counters.resolved),
-            _ => None,
-        }
-    }
-
-    fn shared(&self) -> &StepShared {
-        self.counter_of().map_or(&self.own, |counter| &counter.done)
+        Self { counters, id: gix::progress::UNKNOWN, own: Arc::default() }
     }
 }
 
 impl Count for Meter {
     fn set(&self, step: Step) {
-        self.shared().store(step, Ordering::Relaxed);
+        self.own.done.store(step, Ordering::Relaxed);
     }
 
     fn step(&self) -> Step {
-        self.shared().load(Ordering::Relaxed)
+        self.own.done.load(Ordering::Relaxed)
     }
 
     fn inc_by(&self, step: Step) {
-        self.shared().fetch_add(step, Ordering::Relaxed);
+        self.own.done.fetch_add(step, Ordering::Relaxed);
     }
 
     fn counter(&self) -> StepShared {
-        self.shared().clone()
+        self.own.done.clone()
     }
 }
 
 impl gix::Progress for Meter {
     fn init(&mut self, max: Option<Step>, _unit: Option<Unit>) {
-        if let (Some(counter), Some(max)) = (self.counter_of(), max) {
-            counter.total.store(max, Ordering::Relaxed);
+        if let Some(max) = max {
+            self.own.total.store(max, Ordering::Relaxed);
         }
     }
 
@@ -136,6 +123,12 @@ impl NestedProgress for Meter {
     }
 
     fn add_child_with_id(&mut self, _name: impl Into<String>, id: Id) -> Self {
-        Self { counters: self.counters.clone(), id, own: StepShared::default() }
+        let own = match id {
+            READ_PACK_BYTES => Arc::clone(&self.counters.bytes),
+            INDEX_OBJECTS => Arc::clone(&self.counters.objects),
+            RESOLVE_OBJECTS => Arc::clone(&self.counters.resolved),
+            _ => Arc::default(),
+        };
+        Self { counters: self.counters.clone(), id, own }
     }
 }
