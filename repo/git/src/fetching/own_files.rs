@@ -48,6 +48,11 @@ fn refused(location: &Path) -> GitError {
     }
 }
 
+fn too_large(location: &Path) -> GitError {
+    let detail = "its git folder has too many folders, or too long a list of them".to_owned();
+    GitError::Unreadable { location: location.display().to_string(), detail }
+}
+
 impl OwnFiles {
     fn all(&self) -> impl Iterator<Item = &PathBuf> {
         self.data.iter().chain(&self.stores).chain(&self.private)
@@ -71,16 +76,8 @@ impl OwnFiles {
     /// Fails if reading a repository would read any of the files: through a `.git` file, a common folder, alternates or
     /// symbolic links. This comes before git's files are parsed, because errors may quote them.
     pub fn check_repository(&self, path: &Path) -> Result<(), GitError> {
-        let mut walk = Walk { own: self, files: identities(self.all()), seen: HashSet::new() };
-        match walk.repository(path) {
-            Ok(()) => Ok(()),
-            Err(Refusal::Own) => Err(refused(path)),
-            Err(Refusal::TooLarge) => Err(GitError::Unreadable {
-                location: path.display().to_string(),
-                detail: "its git folder has too many folders, or too long a list of them"
-                    .to_owned(),
-            }),
-        }
+        let (files, seen) = (identities(self.all()), HashSet::new());
+        Walk { own: self, location: path, files, seen }.repository(path)
     }
 
     /// Fails if a resolved folder of the repository at `location` lies in a store.
@@ -106,20 +103,16 @@ fn is_below(real: &Path, places: &HashSet<(u64, u64)>, shared: Option<(u64, u64)
     })
 }
 
-enum Refusal {
-    Own,
-    TooLarge,
-}
-
 /// Visits what git reads of a repository. What cannot be read here is skipped, as git cannot read it either.
 struct Walk<'a> {
     own: &'a OwnFiles,
+    location: &'a Path,
     files: HashSet<(u64, u64)>,
     seen: HashSet<PathBuf>,
 }
 
 impl Walk<'_> {
-    fn repository(&mut self, path: &Path) -> Result<(), Refusal> {
+    fn repository(&mut self, path: &Path) -> Result<(), GitError> {
         let inner = path.join(".git");
         let named = self
             .pointer(&inner)?
@@ -138,7 +131,7 @@ impl Walk<'_> {
         Ok(())
     }
 
-    fn git_folder(&mut self, folder: &Path) -> Result<(), Refusal> {
+    fn git_folder(&mut self, folder: &Path) -> Result<(), GitError> {
         for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
             self.file(&entry.path())?;
         }
@@ -168,23 +161,23 @@ impl Walk<'_> {
     }
 
     /// Resolves a folder, which must not lie in a store.
-    fn folder(&self, path: &Path) -> Result<Option<PathBuf>, Refusal> {
+    fn folder(&self, path: &Path) -> Result<Option<PathBuf>, GitError> {
         match path.canonicalize().ok().filter(|real| real.is_dir()) {
-            Some(real) if self.own.is_in_store(&real) => Err(Refusal::Own),
+            Some(real) if self.own.is_in_store(&real) => Err(refused(self.location)),
             real => Ok(real),
         }
     }
 
-    fn unseen(&mut self, folder: &Path) -> Result<Option<PathBuf>, Refusal> {
+    fn unseen(&mut self, folder: &Path) -> Result<Option<PathBuf>, GitError> {
         if self.seen.len() >= MAX_FOLDERS {
-            return Err(Refusal::TooLarge);
+            return Err(too_large(self.location));
         }
         let real = folder.canonicalize().ok().filter(|real| real.is_dir());
         Ok(real.filter(|real| self.seen.insert(real.clone())))
     }
 
     /// Fails for one of the files under another name, and for a link into them or to a folder above them.
-    fn file(&self, path: &Path) -> Result<(), Refusal> {
+    fn file(&self, path: &Path) -> Result<(), GitError> {
         let Ok(file) = path.symlink_metadata() else { return Ok(()) };
         let leads_there = |real: PathBuf| {
             let mut own = self.own.all().filter_map(|own| own.canonicalize().ok());
@@ -194,11 +187,11 @@ impl Walk<'_> {
             true => path.canonicalize().is_ok_and(leads_there),
             false => file.is_file() && self.files.contains(&(file.dev(), file.ino())),
         };
-        if is_own { Err(Refusal::Own) } else { Ok(()) }
+        if is_own { Err(refused(self.location)) } else { Ok(()) }
     }
 
     /// Reads a file that names other folders.
-    fn pointer(&self, path: &Path) -> Result<Option<Vec<u8>>, Refusal> {
+    fn pointer(&self, path: &Path) -> Result<Option<Vec<u8>>, GitError> {
         let Some(real) = path.canonicalize().ok().filter(|real| real.is_file()) else {
             return Ok(None);
         };
@@ -207,7 +200,7 @@ impl Walk<'_> {
         let read = open_file(&real)
             .and_then(|file| file.take(MAX_POINTER_BYTES + 1).read_to_end(&mut text));
         match read {
-            Ok(length) if length as u64 > MAX_POINTER_BYTES => Err(Refusal::TooLarge),
+            Ok(length) if length as u64 > MAX_POINTER_BYTES => Err(too_large(self.location)),
             read => Ok(read.ok().map(|_| text)),
         }
     }
