@@ -141,12 +141,7 @@ impl CommitGraph {
         self.commits.iter().map(node).collect()
     }
 
-    /// Returns the commits that are not stored, newest first.
-    pub fn unread(&self, is_stored: impl Fn(&CommitKey) -> bool) -> Vec<ObjectId> {
-        self.unread_with_keys(&is_stored).1
-    }
-
-    /// Like [`Self::unread`], and also returns the commits' keys.
+    /// Returns the keys and ids of the commits that are not stored, newest first.
     pub fn unread_with_keys(
         &self,
         is_stored: &dyn Fn(&CommitKey) -> bool,
