@@ -116,6 +116,6 @@ fn text_of(part: &[u8], commit: &CommitRef<'_>, bytes: &[u8]) -> String {
     decode_in(part, commit.encoding.map(|label| &**label), bytes)
 }
 
-fn seconds_of(commit: &CommitRef<'_>) -> i64 {
+pub(crate) fn seconds_of(commit: &CommitRef<'_>) -> i64 {
     commit.committer().map_or(0, |committer| committer.seconds())
 }

@@ -13,7 +13,7 @@ use crate::trees::line_diff::hunks;
 use crate::trees::patch::{COMPARISON_DEADLINE, Patch, text};
 use crate::trees::remerge::{Changes, Text, resolution};
 use crate::trees::renames::find_renames;
-use crate::trees::tree::Trees;
+use crate::trees::tree::{Trees, unreadable};
 
 /// Limits on the size of a commit's changed lines: per file, per vendored or generated file, and in total.
 const FILE_BYTES: usize = 512 << 10;
@@ -49,13 +49,12 @@ pub(crate) fn without_changes(
     trees: &mut Trees<'_, '_>,
     id: ObjectId,
 ) -> Result<(NewCommit, Vec<ObjectId>), GitError> {
-    let unreadable =
-        || GitError::Object { id: id.to_string(), detail: "it is missing or damaged".to_owned() };
-    let commit = details(trees, id)?.ok_or_else(unreadable)?;
+    let lost = || unreadable(&id, "it is missing or damaged");
+    let commit = details(trees, id)?.ok_or_else(lost)?;
     let parents = commit.parents.iter().map(|parent| ObjectId::from_hex(parent.as_bytes()));
-    let parents: Vec<ObjectId> = parents.collect::<Result<_, _>>().map_err(|_| unreadable())?;
+    let parents: Vec<ObjectId> = parents.collect::<Result<_, _>>().map_err(|_| lost())?;
     let commit = NewCommit {
-        id: ContentId::from_bytes(id.as_bytes()).ok_or_else(unreadable)?,
+        id: ContentId::from_bytes(id.as_bytes()).ok_or_else(lost)?,
         author: commit.about.author,
         authored: commit.authored,
         committer: commit.committer,

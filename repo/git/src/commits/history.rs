@@ -4,15 +4,13 @@
 //! this content at this path while none of its parents does. This equals `git log -1 -- PATH`, except if several
 //! branches introduced the same content, or if clocks ran backwards.
 
-use std::collections::hash_map::Entry as Slot;
 use std::collections::{BinaryHeap, HashMap, HashSet};
 use std::rc::Rc;
 
 use gix::hash::ObjectId;
 use gix::objs::tree::EntryKind;
-use gix::objs::{CommitRef, Kind};
 
-use super::commit::author_of;
+use super::commit::{author_of, seconds_of, with_commit};
 use crate::GitError;
 use crate::store::tips::Tips;
 use crate::trees::tree::{Entries, Trees, file_kind, find_entry, join};
@@ -163,8 +161,7 @@ impl Walk<'_, '_, '_> {
     /// Queues a commit unless it was queued before. Returns whether it can be read.
     fn visit(&mut self, id: ObjectId, is_known: bool) -> Result<bool, GitError> {
         let is_known = is_known || self.known.contains(&id);
-        if let Slot::Occupied(mut visited) = self.visited.entry(id) {
-            let visited = visited.get_mut();
+        if let Some(visited) = self.visited.get_mut(&id) {
             if is_known && !visited.is_known {
                 visited.is_known = true;
                 self.unknown -= u64::from(visited.is_queued);
@@ -198,12 +195,11 @@ impl Walk<'_, '_, '_> {
     }
 
     fn read(&mut self, id: ObjectId) -> Result<Option<Commit>, GitError> {
-        let Some((Kind::Commit, bytes)) = self.trees.object(&id)? else { return Ok(None) };
-        let Ok(commit) = CommitRef::from_bytes(bytes, id.kind()) else { return Ok(None) };
-        let author = author_of(&commit, bytes);
-        let seconds = commit.committer().map_or(0, |committer| committer.seconds());
-        let (tree, parents) = (commit.tree(), commit.parents().collect());
-        Ok(Some(Commit { seconds, id, tree, parents, author }))
+        with_commit(self.trees, id, |commit, bytes| {
+            let (tree, parents) = (commit.tree(), commit.parents().collect());
+            let (seconds, author) = (seconds_of(commit), author_of(commit, bytes));
+            Commit { seconds, id, tree, parents, author }
+        })
     }
 
     fn pop_newest(&mut self) -> Result<Option<Commit>, GitError> {

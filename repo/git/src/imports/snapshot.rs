@@ -25,7 +25,7 @@ use crate::GitError;
 use crate::commits::commit::{details, node};
 use crate::fetching::fetch::FetchContext;
 use crate::store::loose::LooseWriter;
-use crate::trees::tree::{Entry, Trees};
+use crate::trees::tree::{Entry, Trees, unreadable};
 
 const AUTHOR: &str = "Not Committed Yet <not.committed.yet>";
 /// Bytes at the start of a large file in which a NUL byte marks it as binary.
@@ -308,10 +308,7 @@ impl Builder<'_, '_, '_> {
 
     fn entries(&mut self, tree: Option<ObjectId>) -> Result<Entries, GitError> {
         let Some(id) = tree else { return Ok(Entries::new()) };
-        let lost = || GitError::Object {
-            id: id.to_string(),
-            detail: "it is missing or damaged".to_owned(),
-        };
+        let lost = || unreadable(&id, "it is missing or damaged");
         Ok(self.trees.entries(&id)?.ok_or_else(lost)?.into_iter().collect())
     }
 

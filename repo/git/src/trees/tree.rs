@@ -53,7 +53,7 @@ pub(crate) type Entries = Vec<(Vec<u8>, Entry)>;
 pub struct Trees<'r, 'a> {
     reader: &'r mut ObjectReader<'a>,
     buffer: Vec<u8>,
-    max_files: usize,
+    pub(super) max_files: usize,
     stop: &'r dyn Fn() -> bool,
     unusable: u64,
     /// See [`recent_node`](crate::commits::commit::recent_node).
@@ -96,11 +96,13 @@ impl<'r, 'a> Trees<'r, 'a> {
         }
     }
 
+    pub(super) fn check_stop(&self) -> Result<(), GitError> {
+        if (self.stop)() { Err(GitError::Cancelled) } else { Ok(()) }
+    }
+
     /// Reads an object other than a file's content; returns `None` if it is missing or damaged.
     pub(crate) fn object(&mut self, id: &oid) -> Result<Option<(Kind, &[u8])>, GitError> {
-        if (self.stop)() {
-            return Err(GitError::Cancelled);
-        }
+        self.check_stop()?;
         match self.reader.read(id, MAX_STRUCTURE_BYTES, &mut self.buffer) {
             Ok(kind) => Ok(Some((kind, self.buffer.as_slice()))),
             Err(ReadError::Missing | ReadError::Corrupt(_) | ReadError::TooLarge(_)) => Ok(None),
@@ -246,9 +248,7 @@ impl<'r, 'a> Trees<'r, 'a> {
         let mut folders = Vec::new();
         self.add_entry(path, entry, into, &mut folders)?;
         while let Some((path, id)) = folders.pop() {
-            if (self.stop)() {
-                return Err(GitError::Cancelled);
-            }
+            self.check_stop()?;
             let Some(entries) = self.entries(&id)? else {
                 push_file(path, FileKind::File, &id, into);
                 continue;
@@ -429,7 +429,7 @@ fn by_name(all: &[EntryRef<'_>], unusable: &mut u64) -> Entries {
     entries
 }
 
-fn unreadable(id: &oid, detail: impl ToString) -> GitError {
+pub(crate) fn unreadable(id: &oid, detail: impl ToString) -> GitError {
     GitError::Object { id: id.to_string(), detail: detail.to_string() }
 }
 

@@ -28,7 +28,7 @@ pub fn file_versions(
         push_run(&mut roots, trees.tree_of(commit)?, place..place + 1);
     }
     let (folders, counts) = (vec![(Vec::new(), roots)], vec![0; commits.len()]);
-    let mut walk = Walk { trees, stop, max_files, folders, files: Vec::new(), counts };
+    let mut walk = Walk { trees, folders, files: Vec::new(), counts };
     while let Some((path, versions)) = walk.folders.pop() {
         walk.read_folder(&path, versions)?;
     }
@@ -46,8 +46,6 @@ fn push_run<T: PartialEq>(runs: &mut Vec<Run<T>>, value: T, places: Range<usize>
 
 struct Walk<'r, 'a> {
     trees: Trees<'r, 'a>,
-    stop: &'r dyn Fn() -> bool,
-    max_files: usize,
     /// The paths that are still to be read, each with its trees.
     folders: Vec<(Vec<u8>, Vec<Run<ObjectId>>)>,
     files: Vec<Run<FileEntry>>,
@@ -56,14 +54,10 @@ struct Walk<'r, 'a> {
 }
 
 impl Walk<'_, '_> {
-    fn go_on(&self) -> Result<(), GitError> {
-        if (self.stop)() { Err(GitError::Cancelled) } else { Ok(()) }
-    }
-
     fn read_folder(&mut self, path: &[u8], versions: Vec<Run<ObjectId>>) -> Result<(), GitError> {
         let (mut open, mut ended) = (Vec::<Run<Named>>::new(), Vec::new());
         for (id, places) in versions {
-            self.go_on()?;
+            self.trees.check_stop()?;
             let Some(entries) = self.trees.entries(&id)? else {
                 self.add_file(path.to_vec(), FileKind::File, id, places)?;
                 continue;
@@ -98,7 +92,7 @@ impl Walk<'_, '_> {
     }
 
     fn check_count(&self, count: usize) -> Result<(), GitError> {
-        let limit = self.max_files;
+        let limit = self.trees.max_files;
         if count > limit { Err(GitError::TooManyFiles { limit }) } else { Ok(()) }
     }
 
@@ -129,7 +123,7 @@ impl Walk<'_, '_> {
         let cuts = BTreeSet::from_iter(cuts.chain([0, self.counts.len()]));
         let mut states = vec![Vec::new(); self.files.len()];
         for (start, end) in cuts.iter().zip(cuts.iter().skip(1)) {
-            self.go_on()?;
+            self.trees.check_stop()?;
             let present = sources.iter().filter(|(_, places)| places.contains(start));
             let present = Vec::from_iter(present.map(|(file, _)| file.clone()));
             let rules = self.trees.attribute_rules(&present);

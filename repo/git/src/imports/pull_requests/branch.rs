@@ -20,7 +20,7 @@ use crate::commits::commit_log::commit_log;
 use crate::store::loose::LooseWriter;
 use crate::store::mirror::Mirror;
 use crate::trees::changes::{Side, changed_files};
-use crate::trees::tree::{Trees, attach};
+use crate::trees::tree::{Trees, attach, unreadable};
 
 const MAX_FILES: usize = 1000;
 /// Limit on the old and new contents of the changed files together.
@@ -55,9 +55,8 @@ impl ForkPoint {
     ) -> Result<Self, GitError> {
         let until = Instant::now() + WALK_TIMEOUT;
         let log = commit_log(trees, (head, Some(base)), (0, MAX_COMMITS), until)?;
-        let unreadable =
-            |detail: &str| GitError::Object { id: head.to_string(), detail: detail.to_owned() };
-        let log = log.ok_or_else(|| unreadable("the search for its merge base takes too long"))?;
+        let log =
+            log.ok_or_else(|| unreadable(&head, "the search for its merge base takes too long"))?;
         let own: Vec<ObjectId> = log.commits.iter().filter_map(|one| one.id.parse().ok()).collect();
         let (all, mut first_commits) = (HashSet::<&ObjectId>::from_iter(&own), Vec::new());
         for id in own.iter().rev() {
@@ -71,7 +70,7 @@ impl ForkPoint {
         let merge_base = match log.divergence.and_then(|found| found.merge_base?.parse().ok()) {
             Some(_) if log.has_more => Err(format!("it has more than {MAX_COMMITS} commits")),
             Some(id) => Ok(id),
-            None if log.is_cut_off => return Err(unreadable("its history is incomplete")),
+            None if log.is_cut_off => return Err(unreadable(&head, "its history is incomplete")),
             None => Err("it has no commit in common with its base branch".to_owned()),
         };
         Ok(Self { head, base, merge_base, first_commits })
