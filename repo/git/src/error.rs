@@ -1,4 +1,4 @@
-//! Turns errors of gix into messages.
+//! Turns errors of gix into messages, and finds their causes.
 
 /// Formats the first and the last error of a chain on one line, with limited length.
 pub(crate) fn describe(error: &gix::Error) -> String {
@@ -10,6 +10,10 @@ pub(crate) fn describe(error: &gix::Error) -> String {
         [first, .., last] => format!("{first}: {last}"),
     };
     inert(&text).chars().take(500).collect()
+}
+
+pub(crate) fn io_errors(error: &gix::Error) -> impl Iterator<Item = &std::io::Error> {
+    error.iter_errors().filter_map(|error| error.downcast_ref::<std::io::Error>())
 }
 
 /// Puts a remote's text on one line, and replaces its backquotes, which would make it look like our advice.

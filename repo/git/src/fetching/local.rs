@@ -21,7 +21,7 @@ use super::fetch::FetchContext;
 use super::own_files::OwnFiles;
 use super::reftable::Reftable;
 use crate::GitError;
-use crate::error::describe;
+use crate::error::{describe, io_errors};
 use crate::store::mirror::{Mirror, sync_file, sync_folder};
 use crate::store::objects::ObjectDb;
 use crate::store::pushed::{note_loose, with_packs};
@@ -277,10 +277,7 @@ fn refused(path: &Path, error: &gix::Error) -> GitError {
 
 fn is_denied(error: &gix::Error) -> bool {
     error.is_permission_denied()
-        || error
-            .iter_errors()
-            .filter_map(|error| error.downcast_ref::<io::Error>())
-            .any(|error| error.kind() == io::ErrorKind::PermissionDenied)
+        || io_errors(error).any(|error| error.kind() == io::ErrorKind::PermissionDenied)
 }
 
 fn read_head(repository: &gix::Repository, refs: &mut RefSnapshot) -> Result<(), gix::Error> {

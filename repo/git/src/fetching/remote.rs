@@ -21,7 +21,7 @@ use super::progress::{Counters, Meter};
 use super::smart_http::{self, SmartHttp};
 use super::ssh::{KillHandle, Ssh};
 use super::ssh_agent::Agent;
-use crate::error::describe;
+use crate::error::{describe, io_errors};
 use crate::store::mirror::Mirror;
 use crate::store::refs::{RefSnapshot, Selector, TAGS};
 use crate::{GitError, RemoteUrl, SshUrl};
@@ -464,10 +464,6 @@ impl Failure {
         }
         GitError::NotARepository { location, detail }
     }
-}
-
-fn io_errors(error: &gix::Error) -> impl Iterator<Item = &std::io::Error> {
-    error.iter_errors().filter_map(|error| error.downcast_ref::<std::io::Error>())
 }
 
 fn disk_full(error: &gix::Error) -> Option<std::io::Error> {

@@ -16,6 +16,7 @@ use gix::hash::{Kind as HashKind, ObjectId};
 use rustix::process::{Pid, Signal, kill_process_group};
 
 use super::mirror::Mirror;
+use super::objects::indexes;
 use super::repack::{fast_forward_bases, revisions};
 use super::small_bundle;
 use crate::GitError;
@@ -176,11 +177,7 @@ impl Git<'_> {
         if tips.iter().any(|tip| reader.header(tip).is_err()) {
             return Err(failed("lacks objects"));
         }
-        let packs = clone.objects_path().join("pack");
-        let entries = std::fs::read_dir(&packs).map_err(GitError::io("cannot list", &packs))?;
-        let mut indexes = entries
-            .filter_map(|entry| Some(entry.ok()?.path()))
-            .filter(|path| path.extension().is_some_and(|extension| extension == "idx"));
+        let mut indexes = indexes(&clone.objects_path())?.into_iter();
         match (indexes.next(), indexes.next()) {
             (Some(index), None) => Ok(index),
             _ => Err(failed("has not one pack")),

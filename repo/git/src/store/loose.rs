@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use super::mirror::{Mirror, sync_file, sync_folder};
 use super::objects::ObjectDb;
 use crate::GitError;
-use crate::error::describe;
+use crate::error::{describe, io_errors};
 use crate::fetching::local::{MAX_SYNCED_FILES, sync_file_system};
 
 pub(crate) struct LooseWriter {
@@ -74,9 +74,8 @@ impl LooseWriter {
 
     /// Keeps the kind of an error of the system, so that a full disk is recognized.
     fn failed(&self, error: &gix::Error) -> GitError {
-        let cause = error.iter_errors().find_map(|error| error.downcast_ref::<io::Error>());
-        let source =
-            io::Error::new(cause.map_or(io::ErrorKind::Other, io::Error::kind), describe(error));
+        let kind = io_errors(error).next().map_or(io::ErrorKind::Other, io::Error::kind);
+        let source = io::Error::new(kind, describe(error));
         GitError::io("cannot write an object to", self.path())(source)
     }
 }

@@ -162,10 +162,7 @@ impl Mirror {
 
     /// Removes refs that a fetch left beside `packed-refs`, as they would override it.
     fn remove_loose_refs(&self) -> Result<(), GitError> {
-        let refs = self.path.join("refs");
-        let entries = fs::read_dir(&refs).map_err(GitError::io("cannot list", &refs))?;
-        for entry in entries {
-            let path = entry.map_err(GitError::io("cannot list", &refs))?.path();
+        for path in files_in(&self.path.join("refs"))? {
             let removed =
                 if path.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) };
             removed.map_err(GitError::io("cannot remove", path))?;

@@ -4,7 +4,7 @@
 //! import moves that pack into place with a rename.
 
 use std::fmt::Write as _;
-use std::fs::{self, File};
+use std::fs;
 use std::io::ErrorKind::NotFound;
 use std::path::{Path, PathBuf};
 
@@ -12,7 +12,7 @@ use gix::hash::Kind as HashKind;
 use gix::odb::pack::index;
 
 use super::bundle::Git;
-use super::mirror::{Mirror, sync_folder, write_durably};
+use super::mirror::{Mirror, sync_file, sync_folder, write_durably};
 use super::objects::indexes;
 use crate::GitError;
 use crate::fetching::fetch::remove_folder;
@@ -83,9 +83,7 @@ impl Git<'_> {
         let sum = self.run(command, objects.as_bytes(), mirror.path())?;
         let mut names = format!("{prefix}-{}\n", String::from_utf8_lossy(sum.trim_ascii()));
         for end in ["pack", "idx"] {
-            let path = folder.join("pack").join(names.trim_end()).with_extension(end);
-            let synced = File::open(&path).and_then(|file| file.sync_all());
-            synced.map_err(GitError::io("cannot sync", path))?;
+            sync_file(&folder.join("pack").join(names.trim_end()).with_extension(end))?;
         }
         sync_folder(&folder.join("pack"))?;
         for name in packs.iter().filter_map(|pack| pack.file_stem()?.to_str()) {

@@ -1,7 +1,6 @@
 //! Refs of a remote at its last fetch, and the selection of refs to index.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 
 use gix::bstr::{BStr, BString, ByteSlice};
 use gix::hash::ObjectId;
@@ -91,10 +90,7 @@ impl RefSnapshot {
         let all: BTreeMap<_, _> =
             self.refs.iter().map(|(name, id)| (name.clone(), *id)).chain(own).collect();
         for (name, id) in all {
-            let mut line = String::new();
-            // Writing to a string cannot fail.
-            let _ = write!(line, "{id} ");
-            text.extend_from_slice(line.as_bytes());
+            text.extend_from_slice(format!("{id} ").as_bytes());
             text.extend_from_slice(&name);
             text.push(b'\n');
         }
