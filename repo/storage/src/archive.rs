@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::manifest::ColdFile;
-use super::upload::{LocalFile, ResumeState};
+use super::upload::{LocalFile, ResumeState, other_content};
 use super::verify::size_mismatch;
 use super::{AuditProblem, ColdError, ColdStorage, Depth, Verification, layout};
 
@@ -76,11 +76,10 @@ impl ColdStorage {
         about: &ArchiveManifest,
     ) -> Result<(), ColdError> {
         let key = format!("{folder}/{ARCHIVE_MANIFEST}");
-        let text = serde_json::to_vec_pretty(about)
-            .map_err(|error| ColdError::Damaged { key: key.clone(), detail: error.to_string() })?;
+        let text =
+            serde_json::to_vec_pretty(about).map_err(|error| ColdError::damaged(&key, error))?;
         if !self.calls.create(&key, Bytes::from(text)).await? {
-            let detail = "it holds other bytes than were sent".to_owned();
-            return Err(ColdError::Damaged { key, detail });
+            return Err(other_content(&key));
         }
         Ok(())
     }
@@ -93,13 +92,12 @@ impl ColdStorage {
     async fn read_archive_manifest(&self, key: String) -> Result<ArchiveManifest, ColdError> {
         let text = self.calls.read(&key, MAX_MANIFEST_BYTES).await?;
         let Some(text) = text else { return Err(ColdError::Missing { key }) };
-        let damaged = |detail| ColdError::Damaged { key: key.clone(), detail };
         let archived: ArchiveManifest =
-            serde_json::from_slice(&text).map_err(|error| damaged(error.to_string()))?;
+            serde_json::from_slice(&text).map_err(|error| ColdError::damaged(&key, error))?;
         // The names are used as paths on disk, so they must be validated.
         match archived.files.keys().all(|name| layout::is_file_name(name)) {
             true => Ok(archived),
-            false => Err(damaged("it names files that no mirror has".to_owned())),
+            false => Err(ColdError::damaged(&key, "it names files that no mirror has")),
         }
     }
 

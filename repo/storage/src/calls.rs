@@ -118,10 +118,7 @@ impl Calls {
     pub(crate) fn path(&self, key: &str) -> Result<Path, ColdError> {
         let full =
             if self.base.is_empty() { key.to_owned() } else { format!("{}/{key}", self.base) };
-        Path::parse(full).map_err(|error| ColdError::Damaged {
-            key: key.to_owned(),
-            detail: format!("it is no key: {error}"),
-        })
+        Path::parse(full).map_err(|error| ColdError::damaged(key, format!("it is no key: {error}")))
     }
 
     pub(crate) async fn slot(&self) -> Option<OwnedSemaphorePermit> {
@@ -181,8 +178,7 @@ impl Calls {
             };
             if attempt >= self.limits.attempts.max(1) {
                 self.counters.failed(action, ColdOutcome::Failed, &reason);
-                let (action, key) = (action.verb(), key.to_owned());
-                return Err(ColdError::Unavailable { action, key, reason });
+                return Err(ColdError::unavailable(action, key, reason));
             }
             self.counters.count(action, ColdOutcome::Retried);
             tracing::debug!(?action, key, attempt, reason, "cold storage is asked again");
@@ -439,8 +435,7 @@ pub(crate) fn unexpected_answer(action: ColdAction, key: &str, fault: &Fault) ->
         Fault::Exists => "it is there already",
         Fault::Denied(reason) | Fault::Transient(reason) => reason,
     };
-    let (action, key) = (action.verb(), key.to_owned());
-    ColdError::Unavailable { action, key, reason: reason.to_owned() }
+    ColdError::unavailable(action, key, reason)
 }
 
 /// Formats the store's error on one line with limited length. Keeps only the code and message of an XML response.

@@ -44,8 +44,7 @@ impl Hasher {
         if self.finish() == checksum {
             return Ok(());
         }
-        let detail = "its checksum does not fit".to_owned();
-        Err(ColdError::Damaged { key: file.key.clone(), detail })
+        Err(ColdError::damaged(&file.key, "its checksum does not fit"))
     }
 
     pub(crate) fn update(&mut self, bytes: &[u8]) {

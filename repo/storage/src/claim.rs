@@ -47,8 +47,7 @@ impl ColdStorage {
 
 fn checked(claim: ClusterClaim) -> Result<ClusterClaim, ColdError> {
     if claim.shards == 0 {
-        let detail = "it says that the cluster has no shards".to_owned();
-        return Err(ColdError::Damaged { key: CLAIM.to_owned(), detail });
+        return Err(ColdError::damaged(CLAIM, "it says that the cluster has no shards"));
     }
     Ok(claim)
 }

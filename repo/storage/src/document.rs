@@ -25,7 +25,8 @@ impl ColdStorage {
         mine: &T,
     ) -> Result<T, ColdError> {
         let written = Versioned { format: FORMAT, document: mine };
-        let mut bytes = serde_json::to_vec_pretty(&written).map_err(|e| damaged(key, &e))?;
+        let mut bytes =
+            serde_json::to_vec_pretty(&written).map_err(|e| ColdError::damaged(key, e))?;
         bytes.push(b'\n');
         self.calls.create(key, Bytes::from(bytes)).await?;
         // Another node may have written the stored document.
@@ -42,16 +43,14 @@ impl ColdStorage {
             format: u32,
         }
         let Some(bytes) = self.calls.read(key, MAX_BYTES).await? else { return Ok(None) };
-        let Format { format } = serde_json::from_slice(&bytes).map_err(|e| damaged(key, &e))?;
+        let Format { format } =
+            serde_json::from_slice(&bytes).map_err(|e| ColdError::damaged(key, e))?;
         if format > FORMAT {
             let key = key.to_owned();
             return Err(ColdError::Format { key, found: format, known: FORMAT });
         }
-        let written: Versioned<T> = serde_json::from_slice(&bytes).map_err(|e| damaged(key, &e))?;
+        let written: Versioned<T> =
+            serde_json::from_slice(&bytes).map_err(|e| ColdError::damaged(key, e))?;
         Ok(Some(written.document))
     }
-}
-
-fn damaged(key: &str, error: &serde_json::Error) -> ColdError {
-    ColdError::Damaged { key: key.to_owned(), detail: error.to_string() }
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use uuid::Uuid;
 
-use super::{ManifestScope, Position};
+use super::{ColdAction, ManifestScope, Position};
 
 /// Messages contain keys of objects, but never credentials.
 #[derive(Debug, thiserror::Error)]
@@ -55,6 +55,14 @@ impl ColdError {
     ) -> impl FnOnce(std::io::Error) -> Self {
         let path = path.into();
         move |source| Self::Io { action, path, source }
+    }
+
+    pub(crate) fn damaged(key: &str, detail: impl ToString) -> Self {
+        Self::Damaged { key: key.to_owned(), detail: detail.to_string() }
+    }
+
+    pub(crate) fn unavailable(action: ColdAction, key: &str, reason: impl ToString) -> Self {
+        Self::Unavailable { action: action.verb(), key: key.to_owned(), reason: reason.to_string() }
     }
 
     pub fn code(&self) -> &'static str {

@@ -11,7 +11,7 @@ use uuid::Uuid;
 use super::layout::{ManifestScope, Position};
 use super::manifest::{ColdFile, ColdManifest};
 use super::upload::{LocalFile, ResumeState, Target};
-use super::{ColdError, ColdStorage, StoredFiles};
+use super::{ColdAction, ColdError, ColdStorage, StoredFiles};
 
 /// Maximum number of attempts to write a manifest, as another writer may take its position first.
 const MAX_ATTEMPTS: u32 = 5;
@@ -92,9 +92,8 @@ impl ColdStorage {
             }
             top = self.positions(place, Some(at)).await?.pop().or(Some(at));
         }
-        let (action, key) = ("writing", format!("{place}/manifests"));
-        let reason = "other writers were always first".to_owned();
-        Err(ColdError::Unavailable { action, key, reason })
+        let key = format!("{place}/manifests");
+        Err(ColdError::unavailable(ColdAction::Write, &key, "other writers were always first"))
     }
 
     #[doc(hidden)]

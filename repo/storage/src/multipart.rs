@@ -183,8 +183,7 @@ impl Calls {
         let timeout = self.limits.call_timeout;
         let failed = |reason: String| {
             self.counters.failed(ACTION, ColdOutcome::Failed, &reason);
-            let (action, key) = (ACTION.verb(), key.to_owned());
-            ColdError::Unavailable { action, key, reason }
+            ColdError::unavailable(ACTION, key, reason)
         };
         let sending = async {
             let mut parts = tokio::task::JoinSet::new();

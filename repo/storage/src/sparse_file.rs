@@ -325,22 +325,20 @@ impl Fetch {
 
     async fn fetch(&self) -> Result<(), ColdError> {
         let (calls, object) = (&self.file.calls, &self.file.object);
-        let unavailable = |reason: String| {
-            let (action, key) = (ColdAction::Read.verb(), object.key.clone());
-            ColdError::Unavailable { action, key, reason }
-        };
+        let unavailable =
+            |reason: &str| ColdError::unavailable(ColdAction::Read, &object.key, reason);
         let _slot = self.ticket.slot().await;
         if self.file.state.lock().present.covers(&self.range) {
             return Ok(());
         }
         if self.ticket.is_futile() {
-            return Err(unavailable("other reads have just failed".to_owned()));
+            return Err(unavailable("other reads have just failed"));
         }
         let fetching = self.file.fetch(&self.range, Lane::Urgent);
         let fetched = tokio::time::timeout(RANGE_TIMEOUT, fetching).await.unwrap_or_else(|_| {
             let reason = format!("no answer within {RANGE_TIMEOUT:?}");
             calls.counters.failed(ColdAction::Read, ColdOutcome::Failed, &reason);
-            Err(unavailable(reason))
+            Err(unavailable(&reason))
         });
         if fetched.as_ref().is_err_and(|error| !error.is_lost()) {
             calls.priority.note_failure();

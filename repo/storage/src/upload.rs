@@ -18,7 +18,7 @@ use super::ledger::Ledger;
 use super::losses::StoredFiles;
 use super::manifest::{ColdFile, ColdManifest};
 use super::multipart::ObjectUpload;
-use super::{ColdError, ColdProgress, ColdStorage, ManifestScope, ShardFence, layout};
+use super::{ColdAction, ColdError, ColdProgress, ColdStorage, ManifestScope, ShardFence, layout};
 
 #[derive(Debug, Default)]
 pub(crate) struct ResumeState {
@@ -206,9 +206,8 @@ impl ColdStorage {
                     Some(stored) if stored == bytes => {}
                     Some(_) => return Err(other_content(&file.key)),
                     None => {
-                        let (action, key) = ("writing", file.key);
-                        let reason = "what was sent is not there".to_owned();
-                        return Err(ColdError::Unavailable { action, key, reason });
+                        let reason = "what was sent is not there";
+                        return Err(ColdError::unavailable(ColdAction::Write, &file.key, reason));
                     }
                 }
             }
@@ -222,9 +221,8 @@ async fn checksums_of(local: &LocalFile) -> Result<Checksums, ColdError> {
     blocking(move || Checksums::of(&path, bytes)).await
 }
 
-fn other_content(key: &str) -> ColdError {
-    let detail = "it holds other bytes than were sent".to_owned();
-    ColdError::Damaged { key: key.to_owned(), detail }
+pub(crate) fn other_content(key: &str) -> ColdError {
+    ColdError::damaged(key, "it holds other bytes than were sent")
 }
 
 /// Splits an index's files into those already in cold storage and those to upload. A file name always has the same

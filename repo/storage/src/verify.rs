@@ -173,9 +173,7 @@ impl ColdStorage {
                 Err(error) => return Err(error),
             }
         }
-        let detail = "its checksum does not fit".to_owned();
-        let fits = hasher.finish() == file.sha256;
-        Ok((!fits).then(|| ColdError::Damaged { key: file.key.clone(), detail }))
+        Ok(hasher.check(file, &file.sha256).err())
     }
 
     /// Converts an error to a problem, or to `None` if the manifest that needed the object was

@@ -17,6 +17,7 @@ use tokio::time::Instant;
 use super::{Calls, Fault, unexpected_answer};
 use crate::buffers::{Buffer, Buffers};
 use crate::counters::ColdAction;
+use crate::verify::size_mismatch;
 use crate::{ColdError, ColdFile};
 
 /// An urgent range is late after this time, and a microsecond for each of its bytes.
@@ -61,10 +62,7 @@ impl Calls {
         let fetching = tokio::spawn(async move { calls.part_in(slot, &name, range).await });
         let mut fetching = AbortOnDrop(fetching);
         let fetched = (&mut fetching.0).await;
-        fetched.unwrap_or_else(|error| {
-            let (action, key) = (ColdAction::Read.verb(), key.to_owned());
-            Err(ColdError::Unavailable { action, key, reason: error.to_string() })
-        })
+        fetched.unwrap_or_else(|error| Err(ColdError::unavailable(ColdAction::Read, key, error)))
     }
 
     async fn part_in(
@@ -169,10 +167,7 @@ impl Calls {
     pub(crate) async fn cause(&self, file: &ColdFile, error: ColdError) -> ColdError {
         let ColdError::Unavailable { .. } = error else { return error };
         match self.size(&file.key).await {
-            Ok(Some(size)) if size != file.bytes => ColdError::Damaged {
-                key: file.key.clone(),
-                detail: format!("it has {size} bytes, not {}", file.bytes),
-            },
+            Ok(Some(size)) => size_mismatch(file, Some(size)).unwrap_or(error),
             _ => error,
         }
     }

@@ -37,9 +37,8 @@ impl SparseFile {
             let Some(answer) = compared.await? else { return Ok(()) };
             answers.push(answer);
         }
-        let (action, key) = (ColdAction::Read.verb(), self.object.key.clone());
         let reason = format!("{MAX_ANSWERS} reads of the same range gave different bytes");
-        Err(ColdError::Unavailable { action, key, reason })
+        Err(ColdError::unavailable(ColdAction::Read, &self.object.key, reason))
     }
 
     /// Writes an answer whose hash is among the `earlier` ones. Returns its hash if the file still differs from it.
