@@ -38,19 +38,25 @@ impl ColdStorage {
         &self,
         key: &str,
     ) -> Result<Option<T>, ColdError> {
-        #[derive(Deserialize)]
-        struct Format {
-            format: u32,
-        }
         let Some(bytes) = self.calls.read(key, MAX_BYTES).await? else { return Ok(None) };
-        let Format { format } =
-            serde_json::from_slice(&bytes).map_err(|e| ColdError::damaged(key, e))?;
-        if format > FORMAT {
-            let key = key.to_owned();
-            return Err(ColdError::Format { key, found: format, known: FORMAT });
-        }
-        let written: Versioned<T> =
-            serde_json::from_slice(&bytes).map_err(|e| ColdError::damaged(key, e))?;
-        Ok(Some(written.document))
+        Ok(Some(parse_up_to::<Versioned<T>>(FORMAT, key, &bytes)?.document))
     }
+}
+
+/// Parses a JSON object unless its field `format` is above the `known` one.
+pub(crate) fn parse_up_to<T: DeserializeOwned>(
+    known: u32,
+    key: &str,
+    bytes: &[u8],
+) -> Result<T, ColdError> {
+    #[derive(Deserialize)]
+    struct Format {
+        format: u32,
+    }
+    let damaged = |error: serde_json::Error| ColdError::damaged(key, error);
+    let Format { format } = serde_json::from_slice(bytes).map_err(damaged)?;
+    if format > known {
+        return Err(ColdError::Format { key: key.to_owned(), found: format, known });
+    }
+    serde_json::from_slice(bytes).map_err(damaged)
 }

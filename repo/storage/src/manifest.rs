@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::checksums::Checksums;
+use super::document::parse_up_to;
 use super::layout::{self, ManifestScope, Position};
 use super::{ColdError, hex};
 
@@ -173,10 +174,6 @@ impl ColdManifest {
         struct Sum {
             sha256: String,
         }
-        #[derive(Deserialize)]
-        struct Format {
-            format: u32,
-        }
         let key = layout::manifest(place, at);
         let damaged = |detail: String| ColdError::Damaged { key: key.clone(), detail };
         let cut = bytes.iter().position(|byte| *byte == b'\n');
@@ -187,14 +184,7 @@ impl ColdManifest {
         if sum.sha256 != hex(digest(&SHA256, body).as_ref()) {
             return Err(damaged("its checksum does not fit".to_owned()));
         }
-        let Format { format } =
-            serde_json::from_slice(body).map_err(|error| damaged(error.to_string()))?;
-        if format > FORMAT {
-            return Err(ColdError::Format { key, found: format, known: FORMAT });
-        }
-        let stored: Stored =
-            serde_json::from_slice(body).map_err(|error| damaged(error.to_string()))?;
-        let manifest = Self::from(stored);
+        let manifest = Self::from(parse_up_to::<Stored>(FORMAT, &key, body)?);
         manifest.check(place, at).map_err(damaged)?;
         Ok(manifest)
     }
