@@ -187,12 +187,26 @@ impl Calls {
         }
     }
 
+    /// Like [`Self::attempts`], for a call that expects no fault but a missing object.
+    async fn unless_missing<T, F: Future<Output = object_store::Result<T>>>(
+        &self,
+        action: ColdAction,
+        key: &str,
+        call: impl Fn() -> F,
+    ) -> Result<Option<T>, ColdError> {
+        match self.attempts(action, key, call).await? {
+            Ok(value) => Ok(Some(value)),
+            Err(Fault::Missing) => Ok(None),
+            Err(other) => Err(unexpected_answer(action, key, &other)),
+        }
+    }
+
     /// Reads an object of at most `limit` bytes; returns `None` if it is missing.
     pub(crate) async fn read(&self, key: &str, limit: u64) -> Result<Option<Bytes>, ColdError> {
         let path = self.path(key)?;
         let _slot = self.slot().await;
         let found = self
-            .attempts(ColdAction::Read, key, || async {
+            .unless_missing(ColdAction::Read, key, || async {
                 let found = self.store.get_opts(&path, GetOptions::default()).await?;
                 let size = found.meta.size;
                 if size > limit {
@@ -201,29 +215,20 @@ impl Calls {
                 found.bytes().await.map(Ok)
             })
             .await?;
-        match found {
-            Ok(Ok(bytes)) => {
-                self.counters.fetched(bytes.len() as u64);
-                self.download.charge(bytes.len() as u64);
-                Ok(Some(bytes))
-            }
-            Ok(Err(size)) => Err(ColdError::Damaged {
-                key: key.to_owned(),
-                detail: format!("it has {size} bytes, more than the limit of {limit}"),
-            }),
-            Err(Fault::Missing) => Ok(None),
-            Err(other) => Err(unexpected_answer(ColdAction::Read, key, &other)),
-        }
+        let Some(found) = found else { return Ok(None) };
+        let bytes = found.map_err(|size| {
+            ColdError::damaged(key, format!("it has {size} bytes, more than the limit of {limit}"))
+        })?;
+        self.counters.fetched(bytes.len() as u64);
+        self.download.charge(bytes.len() as u64);
+        Ok(Some(bytes))
     }
 
     pub(crate) async fn size(&self, key: &str) -> Result<Option<u64>, ColdError> {
         let path = self.path(key)?;
         let _slot = self.slot().await;
-        match self.attempts(ColdAction::Head, key, || self.store.head(&path)).await? {
-            Ok(meta) => Ok(Some(meta.size)),
-            Err(Fault::Missing) => Ok(None),
-            Err(other) => Err(unexpected_answer(ColdAction::Head, key, &other)),
-        }
+        let found = self.unless_missing(ColdAction::Head, key, || self.store.head(&path)).await?;
+        Ok(found.map(|meta| meta.size))
     }
 
     /// Writes an object unless it exists. Returns whether the stored object has these bytes.
@@ -277,7 +282,7 @@ impl Calls {
         let after = after.map(|after| self.path(after)).transpose()?;
         let _slot = self.slot().await;
         let listed = self
-            .attempts(ColdAction::List, folder, || async {
+            .unless_missing(ColdAction::List, folder, || async {
                 let stream = match &after {
                     Some(after) => self.store.list_with_offset(Some(&path), after),
                     None => self.store.list(Some(&path)),
@@ -285,13 +290,9 @@ impl Calls {
                 stream.try_collect::<Vec<_>>().await
             })
             .await?;
-        let listed = match listed {
-            Ok(listed) => listed,
-            // Nothing was written to the folder yet.
-            Err(Fault::Missing) => Vec::new(),
-            Err(other) => return Err(unexpected_answer(ColdAction::List, folder, &other)),
-        };
+        // A folder is missing until something is written to it.
         let mut found: Vec<(String, ObjectMeta)> = listed
+            .unwrap_or_default()
             .into_iter()
             .filter_map(|meta| {
                 let full = meta.location.as_ref();
@@ -311,15 +312,9 @@ impl Calls {
         let path = self.path(folder)?;
         let _slot = self.slot().await;
         let list = || self.store.list_with_delimiter(Some(&path));
-        match self.attempts(ColdAction::List, folder, list).await? {
-            Ok(listed) => Ok(listed
-                .common_prefixes
-                .iter()
-                .filter_map(|path| path.filename().map(str::to_owned))
-                .collect()),
-            Err(Fault::Missing) => Ok(Vec::new()),
-            Err(other) => Err(unexpected_answer(ColdAction::List, folder, &other)),
-        }
+        let listed = self.unless_missing(ColdAction::List, folder, list).await?;
+        let folders = listed.into_iter().flat_map(|listed| listed.common_prefixes);
+        Ok(folders.filter_map(|path| path.filename().map(str::to_owned)).collect())
     }
 
     /// Removes unfinished uploads that killed processes left in a local folder. Listings do not contain them.
@@ -334,10 +329,7 @@ impl Calls {
     pub(crate) async fn delete(&self, key: &str) -> Result<(), ColdError> {
         let path = self.path(key)?;
         let _slot = self.slot().await;
-        match self.attempts(ColdAction::Remove, key, || self.store.delete(&path)).await? {
-            Ok(()) | Err(Fault::Missing) => Ok(()),
-            Err(other) => Err(unexpected_answer(ColdAction::Remove, key, &other)),
-        }
+        self.unless_missing(ColdAction::Remove, key, || self.store.delete(&path)).await.map(drop)
     }
 }
 

@@ -14,7 +14,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use super::{Calls, Fault, unexpected_answer};
+use super::Calls;
 use crate::buffers::{Buffer, Buffers};
 use crate::counters::ColdAction;
 use crate::verify::size_mismatch;
@@ -125,16 +125,11 @@ impl Calls {
     ) -> Result<Buffer, ColdError> {
         let path = self.path(key)?;
         let read = || self.read_range(buffers, &path, range.clone());
-        let found = self.attempts(ColdAction::Read, key, read).await?;
+        let found = self.unless_missing(ColdAction::Read, key, read).await?;
         self.priority.note_answer();
-        match found {
-            Ok(buffer) => {
-                self.counters.fetched(buffer.bytes.len() as u64);
-                Ok(buffer)
-            }
-            Err(Fault::Missing) => Err(ColdError::Missing { key: key.to_owned() }),
-            Err(other) => Err(unexpected_answer(ColdAction::Read, key, &other)),
-        }
+        let buffer = found.ok_or_else(|| ColdError::Missing { key: key.to_owned() })?;
+        self.counters.fetched(buffer.bytes.len() as u64);
+        Ok(buffer)
     }
 
     async fn read_range(
