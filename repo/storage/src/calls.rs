@@ -6,6 +6,7 @@ use std::future::Future;
 use std::num::NonZeroU64;
 use std::ops::Range;
 use std::path::PathBuf;
+use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -308,13 +309,19 @@ impl Calls {
         Ok(found)
     }
 
-    pub(crate) async fn folders(&self, folder: &str) -> Result<Vec<String>, ColdError> {
+    /// Returns the sorted ids or numbers that name the folders in `folder`. Other names are skipped.
+    pub(crate) async fn folders<T: FromStr + Ord>(
+        &self,
+        folder: &str,
+    ) -> Result<Vec<T>, ColdError> {
         let path = self.path(folder)?;
         let _slot = self.slot().await;
         let list = || self.store.list_with_delimiter(Some(&path));
         let listed = self.unless_missing(ColdAction::List, folder, list).await?;
         let folders = listed.into_iter().flat_map(|listed| listed.common_prefixes);
-        Ok(folders.filter_map(|path| path.filename().map(str::to_owned)).collect())
+        let mut names: Vec<T> = folders.filter_map(|path| path.filename()?.parse().ok()).collect();
+        names.sort_unstable();
+        Ok(names)
     }
 
     /// Removes unfinished uploads that killed processes left in a local folder. Listings do not contain them.

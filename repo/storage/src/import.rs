@@ -48,25 +48,19 @@ impl ColdStorage {
         for (key, _) in self.calls.list(CREDENTIALS, None).await? {
             self.calls.delete(&key).await?;
         }
-        for id in self.repositories_except(MIRRORS, mirrors).await? {
-            self.remove_mirror(id).await?;
+        for id in self.mirrors().await? {
+            if !mirrors.contains(&id) {
+                self.remove_mirror(id).await?;
+            }
         }
         if let Some(archives) = archives {
-            for id in self.repositories_except(ARCHIVES, archives).await? {
-                self.collect_folder(&archives_folder(id)).await?;
+            for id in self.archived().await? {
+                if !archives.contains(&id) {
+                    self.collect_folder(&archives_folder(id)).await?;
+                }
             }
         }
         Ok(())
-    }
-
-    async fn repositories_except(
-        &self,
-        folder: &str,
-        kept: &HashSet<Uuid>,
-    ) -> Result<Vec<Uuid>, ColdError> {
-        let names = self.calls.folders(folder).await?;
-        let ids = names.iter().filter_map(|name| Uuid::try_parse(name).ok());
-        Ok(ids.filter(|id| !kept.contains(id)).collect())
     }
 
     /// Copies an archive under the same keys, unless it is here already. Its files pass through the empty folder

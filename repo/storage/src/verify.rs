@@ -197,17 +197,13 @@ impl ColdStorage {
     }
 
     pub async fn mirrors(&self) -> Result<Vec<Uuid>, ColdError> {
-        let names = self.calls.folders(layout::MIRRORS).await?;
-        let mut ids: Vec<Uuid> = names.iter().filter_map(|name| name.parse().ok()).collect();
-        ids.sort_unstable();
-        Ok(ids)
+        self.calls.folders(layout::MIRRORS).await
     }
 
     /// Lists the repositories that have a folder of archives. In a local store, the folder may be empty.
     #[doc(hidden)]
     pub async fn archived(&self) -> Result<Vec<Uuid>, ColdError> {
-        let names = self.calls.folders(layout::ARCHIVES).await?;
-        Ok(names.iter().filter_map(|name| name.parse().ok()).collect())
+        self.calls.folders(layout::ARCHIVES).await
     }
 
     /// Returns the folders of a repository's mirror and of its archives, each only if it has objects.
@@ -224,10 +220,7 @@ impl ColdStorage {
     }
 
     pub async fn shards(&self) -> Result<Vec<u32>, ColdError> {
-        let names = self.calls.folders(layout::SHARDS).await?;
-        let mut shards: Vec<u32> = names.iter().filter_map(|name| name.parse().ok()).collect();
-        shards.sort_unstable();
-        Ok(shards)
+        self.calls.folders(layout::SHARDS).await
     }
 }
 
