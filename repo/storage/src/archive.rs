@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::manifest::ColdFile;
-use super::upload::{LocalFile, ResumeState, other_content};
+use super::upload::{LocalFile, other_content};
 use super::verify::size_mismatch;
 use super::{AuditProblem, ColdError, ColdStorage, Depth, Verification, layout};
 
@@ -56,7 +56,7 @@ impl ColdStorage {
                 true => format!("{folder}/{name}{BUNDLE}"),
                 false => format!("{folder}/{}", local.name),
             };
-            let file = self.upload_as(key, &local, &ResumeState::default(), &|_| {}).await?;
+            let file = self.upload_as(key, &local).await?;
             #[cfg(feature = "failpoints")]
             ::fail::fail_point!("archive-sent");
             // The mirror is deleted next, so the archive will be the only copy.

@@ -8,7 +8,7 @@ use uuid::Uuid;
 
 use super::archive::folder_of;
 use super::layout::{ARCHIVES, CLAIM, CREDENTIALS, MIRRORS, SHARDS, archives_folder};
-use super::upload::{LocalFile, ResumeState};
+use super::upload::LocalFile;
 use super::{ColdError, ColdStorage};
 
 #[boxed]
@@ -79,9 +79,9 @@ impl ColdStorage {
         let about = from.read_archive(bundle).await?;
         for (name, file) in &about.files {
             let path = temporary.join(name);
-            from.restore_file(file, &path).await?;
+            from.restore_mirror_file(file, &path).await?;
             let local = LocalFile { name: name.clone(), path, bytes: file.bytes };
-            self.upload_as(file.key.clone(), &local, &ResumeState::default(), &|_| {}).await?;
+            self.upload_as(file.key.clone(), &local).await?;
             if let Some(error) = self.verify_content(file, &|_| {}).await? {
                 return Err(error);
             }

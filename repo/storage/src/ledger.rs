@@ -78,11 +78,7 @@ impl Ledger {
     ) -> Vec<(String, PendingUpload)> {
         let mut taken = Vec::new();
         if self.begun.lock().keys().any(|key| !wanted(key)) {
-            self.change(|all| {
-                let (kept, others) =
-                    std::mem::take(all).into_iter().partition(|(key, _)| wanted(key));
-                (*all, taken) = (kept, BTreeMap::into_iter(others).collect());
-            });
+            self.change(|all| taken.extend(all.extract_if(.., |key, _| !wanted(key))));
         }
         taken
     }

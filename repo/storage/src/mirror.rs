@@ -96,15 +96,6 @@ impl ColdStorage {
         Err(ColdError::unavailable(ColdAction::Write, &key, "other writers were always first"))
     }
 
-    #[doc(hidden)]
-    pub async fn restore_mirror_file(
-        &self,
-        file: &ColdFile,
-        into: &std::path::Path,
-    ) -> Result<(), ColdError> {
-        self.restore_file(file, into).await
-    }
-
     /// Returns whether the newest upload of a mirror has all its files.
     #[doc(hidden)]
     pub async fn has_mirror(&self, id: Uuid) -> Result<bool, ColdError> {

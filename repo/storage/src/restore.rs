@@ -43,8 +43,9 @@ impl ColdStorage {
         blocking(move || sync_files(&manifest, &into)).await
     }
 
-    /// Fetches and verifies a file, but does not sync it.
-    pub(crate) async fn restore_file(
+    /// Fetches and verifies a file of a mirror or archive, but does not sync it.
+    #[doc(hidden)]
+    pub async fn restore_mirror_file(
         &self,
         object: &ColdFile,
         path: &Path,

@@ -161,11 +161,9 @@ impl ColdStorage {
         &self,
         key: String,
         local: &LocalFile,
-        before: &ResumeState,
-        sent: &(impl Fn(u64) + Sync),
     ) -> Result<ColdFile, ColdError> {
         let file = ColdFile { key, bytes: local.bytes, sha256: checksums_of(local).await?.sha256 };
-        self.put_file(file, local, before, sent).await
+        self.put_file(file, local, &ResumeState::default(), &|_| {}).await
     }
 
     async fn put_file(
