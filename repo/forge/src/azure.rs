@@ -17,7 +17,7 @@ use super::error::ForgeError;
 use super::http::Http;
 use super::list::{plain_name, without_login};
 use super::listing::Listing;
-use super::public::{self, PublicAccess};
+use super::public;
 use super::repository::{
     DetailsPage, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
 };
@@ -32,7 +32,6 @@ pub(crate) struct Azure {
     /// Decoded segments of the owner's path.
     owner: Vec<String>,
     listing: Listing,
-    public: PublicAccess,
 }
 
 #[derive(Deserialize)]
@@ -109,7 +108,7 @@ impl Azure {
     pub(crate) fn new(http: Http, owner: Option<String>) -> Self {
         let decoded = |part: &str| percent_decode_str(part).decode_utf8_lossy().into_owned();
         let owner = owner.iter().flat_map(|owner| owner.split('/')).map(decoded).collect();
-        Self { http, owner, listing: Listing::default(), public: PublicAccess::default() }
+        Self { http, owner, listing: Listing::default() }
     }
 
     /// Lists all repositories at the address. This list has no pages.
@@ -196,7 +195,7 @@ impl Forge for Azure {
     async fn visibility(&self, repository: &ListedRepository) -> Visibility {
         // The organisation's policy "Allow public projects" overrules the visibility of its projects.
         let is_open = self.is_open(&repository.id);
-        self.public.visibility(&self.http, (repository, Visibility::Members), is_open).await
+        public::visibility(&self.http, (repository, Visibility::Members), is_open).await
     }
 
     async fn readers(&self, _: &ListedRepository) -> Result<Readers, ForgeError> {

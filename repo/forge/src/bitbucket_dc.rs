@@ -16,7 +16,7 @@ use super::list::{plain_name, without_login};
 use super::listing::Listing;
 use super::members;
 use super::pages::ListPage;
-use super::public::{self, PublicAccess};
+use super::public;
 use super::repository::{
     DetailsPage, IdentifiedReaders, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
 };
@@ -29,7 +29,6 @@ pub(crate) struct BitbucketDc {
     /// Key of the project; that of a personal project begins with `~`.
     project: Option<String>,
     listing: Listing,
-    public: PublicAccess,
 }
 
 #[derive(Deserialize)]
@@ -81,7 +80,7 @@ impl From<Repository> for RepositoryDetails {
 
 impl BitbucketDc {
     pub(crate) fn new(http: Http, project: Option<String>) -> Self {
-        Self { http, project, listing: Listing::default(), public: PublicAccess::default() }
+        Self { http, project, listing: Listing::default() }
     }
 }
 
@@ -123,7 +122,7 @@ impl Forge for BitbucketDc {
                 }
             }
         };
-        self.public.visibility(&self.http, (repository, Visibility::Members), is_open).await
+        public::visibility(&self.http, (repository, Visibility::Members), is_open).await
     }
 
     async fn readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError> {

@@ -18,7 +18,7 @@ use super::hooks;
 use super::http::Http;
 use super::members::{self, MemberCache, Members};
 use super::pages::ListPage;
-use super::public::{self, PublicAccess};
+use super::public;
 use super::pull_requests::{List, PullRequest};
 use super::repository::{
     DetailsPage, IdentifiedReaders, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
@@ -44,7 +44,6 @@ pub(crate) struct Gitea {
     /// The ids of the owners of the listed repositories, by the id of the repository.
     repository_owners: Mutex<HashMap<String, u64>>,
     members: MemberCache,
-    public: PublicAccess,
 }
 
 #[derive(Deserialize)]
@@ -152,9 +151,8 @@ impl From<Repository> for RepositoryDetails {
 
 impl Gitea {
     pub(crate) fn new(http: Http, owner: Option<String>) -> Self {
-        let (members, public) = (MemberCache::default(), PublicAccess::default());
         let (owner_id, repository_owners) = (Mutex::default(), Mutex::default());
-        Self { http, owner, owner_id, repository_owners, members, public }
+        Self { http, owner, owner_id, repository_owners, members: MemberCache::default() }
     }
 
     async fn id_of(&self, owner: &str) -> Result<u64, ForgeError> {
@@ -263,7 +261,7 @@ impl Forge for Gitea {
     async fn visibility(&self, repository: &ListedRepository) -> Visibility {
         // With `REQUIRE_SIGNIN_VIEW`, public repositories are shown to everyone who is signed in.
         let is_open = public::has_entries(&self.http, &LIST, &[("limit", "1")]);
-        self.public.visibility(&self.http, (repository, Visibility::Accounts), is_open).await
+        public::visibility(&self.http, (repository, Visibility::Accounts), is_open).await
     }
 
     async fn readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError> {

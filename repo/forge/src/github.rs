@@ -20,7 +20,7 @@ use super::hooks;
 use super::http::Http;
 use super::members::{self, MemberCache};
 use super::pages::ListPage;
-use super::public::{self, PublicAccess};
+use super::public;
 use super::pull_requests::{List, PullRequest};
 use super::repository::{
     DetailsPage, IdentifiedReaders, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
@@ -44,7 +44,6 @@ pub(crate) struct Github {
     /// the public list.
     listed: Mutex<HashSet<u64>>,
     members: MemberCache,
-    public: PublicAccess,
 }
 
 /// A user (with `bio`) or an organisation (with `description`).
@@ -114,8 +113,7 @@ impl From<Repository> for RepositoryDetails {
 impl Github {
     pub(crate) fn new(http: Http, owner: Option<String>) -> Self {
         let (is_organisation, listed) = (OnceLock::new(), Mutex::default());
-        let (members, public) = (MemberCache::default(), PublicAccess::default());
-        Self { http, owner, is_organisation, listed, members, public }
+        Self { http, owner, is_organisation, listed, members: MemberCache::default() }
     }
 
     async fn is_organisation(&self, owner: &str) -> Result<bool, ForgeError> {
@@ -249,7 +247,7 @@ impl Forge for Github {
         // In private mode, GitHub Enterprise Server shows public repositories to everyone who is signed in.
         let path = ["users", repository.name.split('/').next().unwrap_or_default()];
         let is_open = public::is_readable(&self.http, &path);
-        self.public.visibility(&self.http, (repository, Visibility::Accounts), is_open).await
+        public::visibility(&self.http, (repository, Visibility::Accounts), is_open).await
     }
 
     async fn readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError> {

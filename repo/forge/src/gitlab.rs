@@ -17,7 +17,7 @@ use super::gitlab_tickets::GitlabTickets;
 use super::hooks;
 use super::http::Http;
 use super::pages::ListPage;
-use super::public::{self, PublicAccess};
+use super::public;
 use super::pull_requests::{List, PullRequest};
 use super::repository::{
     DetailsPage, IdentifiedReaders, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
@@ -35,7 +35,6 @@ pub(crate) struct Gitlab {
     owner: Option<String>,
     /// Lowest access level that can read the code of private projects on this server.
     private_level: OnceCell<u32>,
-    public: PublicAccess,
 }
 
 /// Lowest access level that can read the code of private projects in every version.
@@ -153,7 +152,7 @@ pub(crate) fn shown_to(visibility: Option<&str>, repository: Option<&str>) -> Vi
 
 impl Gitlab {
     pub(crate) fn new(http: Http, owner: Option<String>) -> Self {
-        Self { http, owner, private_level: OnceCell::new(), public: PublicAccess::default() }
+        Self { http, owner, private_level: OnceCell::new() }
     }
 
     /// A server that does not tell its version counts as old.
@@ -256,7 +255,7 @@ impl Forge for Gitlab {
         // A server that restricts the public level, or is behind a sign-in, treats public projects as internal ones.
         let path = ["projects", &repository.id];
         let is_open = public::is_readable(&self.http, &path);
-        self.public.visibility(&self.http, (repository, Visibility::Accounts), is_open).await
+        public::visibility(&self.http, (repository, Visibility::Accounts), is_open).await
     }
 
     async fn readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError> {

@@ -17,7 +17,7 @@ use reqwest::header::{ETAG, HeaderMap, LINK};
 use reqwest::{Client, Method, StatusCode};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use tokio::sync::mpsc;
+use tokio::sync::{OnceCell, mpsc};
 use url::Url;
 
 use super::address::{Address, Kind};
@@ -84,7 +84,9 @@ pub(crate) struct Http {
     pauses: Option<mpsc::Sender<Pause>>,
     budget: Option<Arc<dyn Budget>>,
     priority: Priority,
-    last_public: Arc<LastAnswer>,
+    pub(crate) last_public: Arc<LastAnswer>,
+    /// Whether the server answers without a credential; asked at first use.
+    pub(crate) is_open: OnceCell<bool>,
     /// For [`Self::get_again`].
     last_resource: Mutex<Option<(Url, Vec<u8>)>>,
     member_lists: MemberLists,
@@ -130,6 +132,7 @@ impl Http {
             budget: None,
             priority: Priority::Pushes,
             last_public,
+            is_open: OnceCell::new(),
             last_resource: Mutex::default(),
             member_lists: MemberLists::default(),
         })
@@ -137,10 +140,6 @@ impl Http {
 
     pub(crate) fn with_budget(self, budget: Arc<dyn Budget>, priority: Priority) -> Self {
         Self { budget: Some(budget), priority, ..self }
-    }
-
-    pub(crate) fn last_public(&self) -> &LastAnswer {
-        &self.last_public
     }
 
     pub(crate) fn with_pauses(self, pauses: mpsc::Sender<Pause>) -> Self {
@@ -161,6 +160,7 @@ impl Http {
             budget: self.budget.clone(),
             priority: self.priority,
             last_public: Arc::clone(&self.last_public),
+            is_open: OnceCell::new(),
             last_resource: Mutex::default(),
             member_lists: MemberLists::default(),
         }

@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use serde::de::IgnoredAny;
-use tokio::sync::OnceCell;
 
 use super::error::ForgeError;
 use super::http::Http;
@@ -39,28 +38,21 @@ impl LastAnswer {
     }
 }
 
-/// Whether the server answers without a credential; asked at first use.
-#[derive(Default)]
-pub(crate) struct PublicAccess(OnceCell<bool>);
-
-impl PublicAccess {
-    /// Returns the repository's visibility, or `closed` if it is marked as public and the server does not count as open.
-    pub(crate) async fn visibility(
-        &self,
-        http: &Http,
-        (repository, closed): (&ListedRepository, Visibility),
-        answer: impl Future<Output = Result<bool, ForgeError>>,
-    ) -> Visibility {
-        // A client without a credential has already been shown the repository.
-        let is_certain = repository.shown_to != Visibility::Everyone
-            || !http.has_login()
-            || ALWAYS_OPEN.contains(&http.host());
-        let owner = repository.name.split('/').next().unwrap_or_default();
-        let is_open = async { http.last_public().update(owner, &answer.await, Instant::now()) };
-        match is_certain || *self.0.get_or_init(|| is_open).await {
-            true => repository.shown_to,
-            false => closed,
-        }
+/// Returns the repository's visibility, or `closed` if it is marked as public and the server does not count as open.
+pub(crate) async fn visibility(
+    http: &Http,
+    (repository, closed): (&ListedRepository, Visibility),
+    answer: impl Future<Output = Result<bool, ForgeError>>,
+) -> Visibility {
+    // A client without a credential has already been shown the repository.
+    let is_certain = repository.shown_to != Visibility::Everyone
+        || !http.has_login()
+        || ALWAYS_OPEN.contains(&http.host());
+    let owner = repository.name.split('/').next().unwrap_or_default();
+    let is_open = async { http.last_public.update(owner, &answer.await, Instant::now()) };
+    match is_certain || *http.is_open.get_or_init(|| is_open).await {
+        true => repository.shown_to,
+        false => closed,
     }
 }
 
