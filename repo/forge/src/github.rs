@@ -21,7 +21,7 @@ use super::http::Http;
 use super::members::{self, MemberCache};
 use super::pages::ListPage;
 use super::public;
-use super::pull_requests::{List, PullRequest};
+use super::pull_requests::{self, PullRequest};
 use super::repository::{
     DetailsPage, IdentifiedReaders, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
 };
@@ -316,7 +316,7 @@ impl Forge for Github {
     ) -> Result<Option<Vec<PullRequest>>, ForgeError> {
         let (owner, name) = name.split_once('/').unwrap_or_default();
         let (path, query) = (["repos", owner, name, "pulls"], [("state", "open"), SIZE]);
-        List { path: &path, query: &query, refs: "pull" }.read(&self.http, id, limit).await
+        pull_requests::read(&self.http, &path, &query, "pull", id, limit).await
     }
 
     async fn account(&self, login: &str) -> Result<Option<Account>, ForgeError> {

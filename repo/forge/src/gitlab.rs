@@ -18,7 +18,7 @@ use super::hooks;
 use super::http::Http;
 use super::pages::ListPage;
 use super::public;
-use super::pull_requests::{List, PullRequest};
+use super::pull_requests::{self, PullRequest};
 use super::repository::{
     DetailsPage, IdentifiedReaders, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
 };
@@ -301,8 +301,9 @@ impl Forge for Gitlab {
         limit: usize,
     ) -> Result<Option<Vec<PullRequest>>, ForgeError> {
         let (path, query) = (["projects", id, "merge_requests"], [("state", "opened"), SIZE]);
-        let list = List { path: &path, query: &query, refs: "merge-requests" };
-        let open = match list.read(&self.http, id, limit).await {
+        let open =
+            pull_requests::read(&self.http, &path, &query, "merge-requests", id, limit).await;
+        let open = match open {
             Ok(open) if open.as_ref().is_none_or(Vec::is_empty) => return Ok(open),
             Err(error @ ForgeError::Limited { .. }) => return Err(error),
             open => open,

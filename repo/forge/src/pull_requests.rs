@@ -58,57 +58,49 @@ struct Repository {
     id: u64,
 }
 
-/// A forge's list of pull requests. All forges put the newest first by default.
-pub(crate) struct List<'a> {
-    pub(crate) path: &'a [&'a str],
-    pub(crate) query: &'a [(&'a str, &'a str)],
-    /// The folder below `refs/` that has the heads.
-    pub(crate) refs: &'a str,
-}
-
-impl List<'_> {
-    /// See [`Forge::open_pull_requests`](crate::Forge::open_pull_requests).
-    pub(crate) async fn read(
-        &self,
-        http: &Http,
-        id: &str,
-        limit: usize,
-    ) -> Result<Option<Vec<PullRequest>>, ForgeError> {
-        // Pages overlap if a pull request is opened between them.
-        let (mut open, mut next) = (BTreeMap::new(), None);
-        for _ in 0..MAX_PAGES {
-            let page =
-                http.list_page::<Option<Entry>>(self.path, self.query, next.as_deref()).await?;
-            // The list does not exist if pull requests are turned off, or if the credential may not read them.
-            let Some(page) = page else { return Ok(None) };
-            // Gitea sends null for a pull request that it cannot load.
-            for entry in page.entries.into_iter().flatten() {
-                let (number, base) = (entry.number, entry.base.unwrap_or_default());
-                if base.repo.is_some_and(|base| base.id.to_string() != id) {
-                    let reason = "the name now belongs to another repository".to_owned();
-                    return Err(http.unexpected(self.path, reason));
-                }
-                let found = PullRequest {
-                    number,
-                    title: entry.title,
-                    author: entry
-                        .user
-                        .and_then(|user| user.login.or(user.username))
-                        .unwrap_or_default(),
-                    url: entry.html_url.unwrap_or_default(),
-                    head: entry.head.and_then(|head| head.sha).or(entry.sha).unwrap_or_default(),
-                    head_ref: format!("refs/{}/{number}/head", self.refs),
-                    base_branch: base.name.or(entry.target_branch).unwrap_or_default(),
-                };
-                open.insert(number, found);
+/// Reads a list for [`Forge::open_pull_requests`](crate::Forge::open_pull_requests). All forges put the newest first by
+/// default. `refs` is the folder below `refs/` that has the heads.
+pub(crate) async fn read(
+    http: &Http,
+    path: &[&str],
+    query: &[(&str, &str)],
+    refs: &str,
+    id: &str,
+    limit: usize,
+) -> Result<Option<Vec<PullRequest>>, ForgeError> {
+    // Pages overlap if a pull request is opened between them.
+    let (mut open, mut next) = (BTreeMap::new(), None);
+    for _ in 0..MAX_PAGES {
+        let page = http.list_page::<Option<Entry>>(path, query, next.as_deref()).await?;
+        // The list does not exist if pull requests are turned off, or if the credential may not read them.
+        let Some(page) = page else { return Ok(None) };
+        // Gitea sends null for a pull request that it cannot load.
+        for entry in page.entries.into_iter().flatten() {
+            let (number, base) = (entry.number, entry.base.unwrap_or_default());
+            if base.repo.is_some_and(|base| base.id.to_string() != id) {
+                let reason = "the name now belongs to another repository".to_owned();
+                return Err(http.unexpected(path, reason));
             }
-            next = page.next;
-            if next.is_none() || open.len() >= limit {
-                return Ok(Some(open.into_values().rev().take(limit).collect()));
-            }
+            let found = PullRequest {
+                number,
+                title: entry.title,
+                author: entry
+                    .user
+                    .and_then(|user| user.login.or(user.username))
+                    .unwrap_or_default(),
+                url: entry.html_url.unwrap_or_default(),
+                head: entry.head.and_then(|head| head.sha).or(entry.sha).unwrap_or_default(),
+                head_ref: format!("refs/{refs}/{number}/head"),
+                base_branch: base.name.or(entry.target_branch).unwrap_or_default(),
+            };
+            open.insert(number, found);
         }
-        Err(http.unexpected(self.path, format!("a list with more than {MAX_PAGES} pages")))
+        next = page.next;
+        if next.is_none() || open.len() >= limit {
+            return Ok(Some(open.into_values().rev().take(limit).collect()));
+        }
     }
+    Err(http.unexpected(path, format!("a list with more than {MAX_PAGES} pages")))
 }
 
 #[cfg(test)]
