@@ -21,7 +21,8 @@ use super::pages::ListPage;
 use super::public;
 use super::pull_requests::{self, PullRequest};
 use super::repository::{
-    DetailsPage, IdentifiedReaders, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
+    DetailsPage, Identified, IdentifiedReaders, ListedRepository, Page, Readers, RepositoryDetails,
+    Visibility,
 };
 use super::tickets::{Issues, Tickets};
 
@@ -44,11 +45,6 @@ pub(crate) struct Gitea {
     /// The ids of the owners of the listed repositories, by the id of the repository.
     repository_owners: Mutex<HashMap<String, u64>>,
     members: MemberCache,
-}
-
-#[derive(Deserialize)]
-struct User {
-    id: u64,
 }
 
 #[derive(Default, Deserialize)]
@@ -162,7 +158,7 @@ impl Gitea {
             return Ok(found);
         }
         // This path also works for organisations.
-        let user: Option<User> = self.http.get(&["users", owner], &[]).await?;
+        let user: Option<Identified> = self.http.get(&["users", owner], &[]).await?;
         let id = user.ok_or_else(|| self.http.no_owner(owner))?.id;
         *known() = Some(id);
         Ok(id)

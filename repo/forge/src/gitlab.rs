@@ -20,7 +20,8 @@ use super::pages::ListPage;
 use super::public;
 use super::pull_requests::{self, PullRequest};
 use super::repository::{
-    DetailsPage, IdentifiedReaders, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
+    DetailsPage, Identified, IdentifiedReaders, ListedRepository, Page, Readers, RepositoryDetails,
+    Visibility,
 };
 use super::sets::Sets;
 use super::tickets::Tickets;
@@ -66,11 +67,6 @@ impl Member {
 #[derive(Deserialize)]
 struct Version {
     version: String,
-}
-
-#[derive(Deserialize)]
-struct User {
-    id: u64,
 }
 
 #[derive(Deserialize)]
@@ -263,7 +259,8 @@ impl Forge for Gitlab {
     }
 
     async fn account_id(&self, login: &str) -> Result<Option<u64>, ForgeError> {
-        let users: Option<Vec<User>> = self.http.get(&["users"], &[("username", login)]).await?;
+        let users: Option<Vec<Identified>> =
+            self.http.get(&["users"], &[("username", login)]).await?;
         Ok(users.and_then(|users| users.into_iter().next()).map(|user| user.id))
     }
 

@@ -6,6 +6,7 @@ use serde::Deserialize;
 
 use super::error::ForgeError;
 use super::http::{Http, MAX_PAGES};
+use super::repository::Identified;
 
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -50,12 +51,7 @@ struct Branch {
     #[serde(rename = "ref")]
     name: Option<String>,
     sha: Option<String>,
-    repo: Option<Repository>,
-}
-
-#[derive(Deserialize)]
-struct Repository {
-    id: u64,
+    repo: Option<Identified>,
 }
 
 /// Reads a list for [`Forge::open_pull_requests`](crate::Forge::open_pull_requests). All forges put the newest first by

@@ -56,6 +56,12 @@ impl ListedRepository {
     }
 }
 
+/// Any resource of which only the id is read.
+#[derive(Deserialize)]
+pub(crate) struct Identified {
+    pub(crate) id: u64,
+}
+
 /// Who may read a repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]

@@ -8,7 +8,7 @@ use time::OffsetDateTime;
 
 use super::error::ForgeError;
 use super::http::Http;
-use super::repository::ListedRepository;
+use super::repository::{Identified, ListedRepository};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ticket {
@@ -153,11 +153,6 @@ struct RepositoryName {
 }
 
 #[derive(Deserialize)]
-struct RepositoryId {
-    id: u64,
-}
-
-#[derive(Deserialize)]
 struct ApiComment {
     user: Option<User>,
     body: Option<String>,
@@ -217,7 +212,7 @@ impl Issues<'_> {
             found => return Ok(found?.is_some_and(|found| found.full_name == repository.name)),
         }
         let (owner, name) = repository.name.split_once('/').unwrap_or_default();
-        match self.http.get::<RepositoryId>(&["repos", owner, name], &[]).await {
+        match self.http.get::<Identified>(&["repos", owner, name], &[]).await {
             Err(ForgeError::Moved { .. }) => Ok(false),
             found => Ok(found?.is_some_and(|found| found.id.to_string() == repository.id)),
         }

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use super::{Github, SIZE};
 use crate::error::ForgeError;
 use crate::members;
-use crate::repository::{IdentifiedReaders, ListedRepository, Visibility};
+use crate::repository::{Identified, IdentifiedReaders, ListedRepository, Visibility};
 use crate::sets::{
     BASE, INDEX, ORGANISATION, Reach, Set, Sets, TEAMS, Team, requests_for, team_set,
     unless_refused,
@@ -39,11 +39,6 @@ struct Role {
 struct ListedTeam {
     slug: String,
     parent: Option<Box<ListedTeam>>,
-}
-
-#[derive(Deserialize)]
-struct Identified {
-    id: u64,
 }
 
 fn may_read(permission: &str) -> bool {
