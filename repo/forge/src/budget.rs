@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use super::address::Kind;
 use super::pauses::{limit_header, until_reset};
 
-type Pending<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+pub(crate) type Pending<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// The limit of all requests other than GitHub's searches, which have their own.
 pub const CORE: &str = "core";

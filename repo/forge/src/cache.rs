@@ -4,7 +4,6 @@
 
 use std::collections::HashMap;
 use std::fmt;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -13,7 +12,7 @@ use parking_lot::Mutex;
 use reqwest::header::HeaderValue;
 use url::Url;
 
-use super::budget::Priority;
+use super::budget::{Pending, Priority};
 use super::http::Login;
 use super::public::LastAnswer;
 
@@ -35,7 +34,6 @@ const MAX_STORED_BYTES: usize = 1 << 20;
 
 /// Entity tag, `Link` header and compressed body.
 pub type StoredResponse = (String, Option<String>, Vec<u8>);
-type Pending<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// Keeps the responses of one connection by their URLs, beyond the end of the process. The forge decides whether one is
 /// valid for another credential.

@@ -9,6 +9,7 @@ use async_trait::async_trait;
 use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::json;
+use tokio::sync::OnceCell;
 use url::Url;
 
 use super::Forge;
@@ -41,7 +42,7 @@ pub(crate) struct Gitea {
     http: Http,
     owner: Option<String>,
     /// Cached id of the owner, which each page of a list needs.
-    owner_id: Mutex<Option<u64>>,
+    owner_id: OnceCell<u64>,
     /// The ids of the owners of the listed repositories, by the id of the repository.
     repository_owners: Mutex<HashMap<String, u64>>,
     members: MemberCache,
@@ -147,21 +148,17 @@ impl From<Repository> for RepositoryDetails {
 
 impl Gitea {
     pub(crate) fn new(http: Http, owner: Option<String>) -> Self {
-        let (owner_id, repository_owners) = (Mutex::default(), Mutex::default());
+        let (owner_id, repository_owners) = (OnceCell::new(), Mutex::default());
         Self { http, owner, owner_id, repository_owners, members: MemberCache::default() }
     }
 
     async fn id_of(&self, owner: &str) -> Result<u64, ForgeError> {
-        let known = || self.owner_id.lock();
-        let found = *known();
-        if let Some(found) = found {
-            return Ok(found);
-        }
-        // This path also works for organisations.
-        let user: Option<Identified> = self.http.get(&["users", owner], &[]).await?;
-        let id = user.ok_or_else(|| self.http.no_owner(owner))?.id;
-        *known() = Some(id);
-        Ok(id)
+        let ask = || async move {
+            // This path also works for organisations.
+            let user: Option<Identified> = self.http.get(&["users", owner], &[]).await?;
+            user.map(|user| user.id).ok_or_else(|| self.http.no_owner(owner))
+        };
+        self.owner_id.get_or_try_init(ask).await.copied()
     }
 
     async fn list(

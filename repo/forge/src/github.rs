@@ -183,7 +183,7 @@ impl Github {
         let listed = &mut details.repository;
         // On github.com, anyone can have an account. There, an `internal` repository is visible to members of an
         // enterprise.
-        if listed.shown_to == Visibility::Accounts && self.http.is_at("github.com") {
+        if listed.shown_to == Visibility::Accounts && self.http.host() == "github.com" {
             listed.shown_to = Visibility::Organisation;
         }
         details.sets = self.sets_of(&details.repository);

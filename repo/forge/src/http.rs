@@ -142,8 +142,8 @@ impl Http {
         Self { budget: Some(budget), priority, ..self }
     }
 
-    pub(crate) fn with_pauses(self, pauses: mpsc::Sender<Pause>) -> Self {
-        Self { pauses: Some(pauses), ..self }
+    pub(crate) fn with_pauses(self, pauses: Option<mpsc::Sender<Pause>>) -> Self {
+        Self { pauses, ..self }
     }
 
     /// Returns a client for the same API that sends no credential.
@@ -168,10 +168,6 @@ impl Http {
 
     pub(crate) fn host(&self) -> &str {
         self.server.host_str().unwrap_or_default()
-    }
-
-    pub(crate) fn is_at(&self, host: &str) -> bool {
-        self.host() == host
     }
 
     pub(crate) fn has_login(&self) -> bool {

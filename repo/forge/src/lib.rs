@@ -221,7 +221,7 @@ pub fn open_with_pauses(
     access: ClientOptions,
 ) -> Result<(Box<dyn Forge>, mpsc::Receiver<Pause>), ForgeError> {
     let (sender, pauses) = mpsc::channel(1);
-    Ok((client(address, http::Http::new(address, access)?.with_pauses(sender)), pauses))
+    Ok((client(address, http::Http::new(address, access)?.with_pauses(Some(sender))), pauses))
 }
 
 /// Returns a client for one task, which asks a budget before each request. It waits like that of [`open_with_pauses`] if
@@ -234,11 +234,8 @@ pub fn open_with_budget(
     priority: Priority,
     pauses: Option<mpsc::Sender<Pause>>,
 ) -> Result<Box<dyn Forge>, ForgeError> {
-    let mut http = http::Http::new(address, access)?.with_budget(budget, priority);
-    if let Some(pauses) = pauses {
-        http = http.with_pauses(pauses);
-    }
-    Ok(client(address, http))
+    let http = http::Http::new(address, access)?.with_budget(budget, priority);
+    Ok(client(address, http.with_pauses(pauses)))
 }
 
 fn client(address: &Address, http: http::Http) -> Box<dyn Forge> {
@@ -248,7 +245,7 @@ fn client(address: &Address, http: http::Http) -> Box<dyn Forge> {
         Kind::Gitlab => Box::new(gitlab::Gitlab::new(http, owner)),
         Kind::Gitea => Box::new(gitea::Gitea::new(http, owner)),
         Kind::Bitbucket => Box::new(bitbucket::Bitbucket::new(http, owner)),
-        Kind::List => Box::new(list::List::new(http)),
+        Kind::List => Box::new(list::List { http }),
         Kind::Azure => Box::new(azure::Azure::new(http, owner)),
         Kind::BitbucketDc => Box::new(bitbucket_dc::BitbucketDc::new(http, owner)),
         Kind::Gerrit => Box::new(gerrit::Gerrit::new(http, owner)),

@@ -13,14 +13,10 @@ use super::repository::{ListedRepository, Page, Readers};
 const MAX_PART: usize = 100;
 
 pub(crate) struct List {
-    http: Http,
+    pub(crate) http: Http,
 }
 
 impl List {
-    pub(crate) fn new(http: Http) -> Self {
-        Self { http }
-    }
-
     async fn all(&self) -> Result<Vec<ListedRepository>, ForgeError> {
         let text = self.http.text().await?.ok_or_else(|| self.http.no_owner("list"))?;
         let text = aeterna_files::text::decode(&text);
