@@ -1,13 +1,14 @@
 //! The commits in `.git-blame-ignore-revs`, and the lines that the lines of such a commit came from.
 
 use std::cell::OnceCell;
-use std::cmp::{Ordering, Reverse};
+use std::cmp::Reverse;
 use std::collections::HashSet;
 
 use gix::diff::blob::Hunk;
 use gix::hash::ObjectId;
 
 use crate::GitError;
+use crate::trees::renames::common;
 use crate::trees::tree::Trees;
 
 const PATH: &str = ".git-blame-ignore-revs";
@@ -67,7 +68,8 @@ impl<'t> Lines<'t> {
             (u64::from(line - new.start) * 2 + 1) * old.len() as u64 / (new.len() as u64 * 2);
         let place = old.start + offset as u32;
         let best = |candidates: std::ops::Range<u32>, least: usize| {
-            let scored = candidates.map(|one| (common(self.pairs(line), before.pairs(one)), one));
+            let scored =
+                candidates.map(|one| (common(self.pairs(line), before.pairs(one), |_| 1), one));
             let scored = scored.filter(|(score, _)| *score >= least);
             scored
                 .max_by_key(|(score, one)| (*score, Reverse(one.abs_diff(place))))
@@ -77,16 +79,4 @@ impl<'t> Lines<'t> {
             ..old.end.min(place + MAX_DISTANCE + 1);
         best(near, 1).or_else(|| best(0..before.0.len() as u32, MIN_MOVED_PAIRS))
     }
-}
-
-fn common(mut a: &[Pair], mut b: &[Pair]) -> usize {
-    let mut count = 0;
-    while let (Some(first), Some(second)) = (a.first(), b.first()) {
-        match first.cmp(second) {
-            Ordering::Less => a = &a[1..],
-            Ordering::Greater => b = &b[1..],
-            Ordering::Equal => (a, b, count) = (&a[1..], &b[1..], count + 1),
-        }
-    }
-    count
 }

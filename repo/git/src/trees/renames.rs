@@ -157,8 +157,9 @@ impl Search<'_, '_, '_> {
             return Ok(Some(0));
         }
         self.compared += old.len() + new.len();
+        let length = |piece: &(u32, u8)| usize::from(piece.1);
         // Cap at 99, because 100 is reserved for identical contents.
-        let percent = || (common_bytes(old, new) * 100 / larger).min(99) as u8;
+        let percent = || (common(old, new, length) * 100 / larger).min(99) as u8;
         Ok((self.compared <= MAX_COMPARED_PIECES).then(percent))
     }
 
@@ -202,14 +203,15 @@ fn pieces(content: &[u8]) -> Pieces {
     pieces
 }
 
-fn common_bytes(old: &Pieces, new: &Pieces) -> usize {
+/// Sums the weights of the items that two sorted lists have in common.
+pub(crate) fn common<T: Ord>(old: &[T], new: &[T], weight: impl Fn(&T) -> usize) -> usize {
     let (mut in_old, mut in_new, mut common) = (0, 0, 0);
     while let (Some(a), Some(b)) = (old.get(in_old), new.get(in_new)) {
         match a.cmp(b) {
             Ordering::Less => in_old += 1,
             Ordering::Greater => in_new += 1,
             Ordering::Equal => {
-                common += usize::from(a.1);
+                common += weight(a);
                 (in_old, in_new) = (in_old + 1, in_new + 1);
             }
         }
