@@ -1,11 +1,8 @@
 //! Uploads large objects in parts, and resumes an interrupted upload if the store supports it.
 
 use std::collections::BTreeMap;
-use std::future::Future;
-use std::ops::Range;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt};
 use object_store::multipart::{MultipartStore, PartId};
 use object_store::path::Path;
@@ -15,6 +12,7 @@ use super::ColdError;
 use super::calls::{Calls, Fault, part_bytes, ranges, reason, unexpected_answer};
 use super::counters::{ColdAction, ColdOutcome};
 use super::ledger::{Ledger, PendingUpload};
+use super::upload::LocalFile;
 
 const ACTION: ColdAction = ColdAction::Write;
 /// Error codes of S3 and Azure for lost or damaged parts of an upload.
@@ -25,7 +23,7 @@ const MAX_FAILURES: u32 = 3;
 #[derive(Clone, Copy)]
 pub(crate) struct ObjectUpload<'a> {
     pub(crate) key: &'a str,
-    pub(crate) bytes: u64,
+    pub(crate) local: &'a LocalFile,
     pub(crate) ledger: &'a Ledger,
 }
 
@@ -33,23 +31,19 @@ type PartAnswer =
     Result<Result<object_store::Result<u64>, tokio::time::error::Elapsed>, tokio::task::JoinError>;
 
 impl Calls {
-    /// Uploads a large object in parts, replacing any existing object atomically. `part` returns the bytes of a part,
-    /// and `sent` receives the number of uploaded bytes.
-    pub(crate) async fn send<F>(
+    /// Uploads a large object in parts, replacing any existing object atomically. `sent` receives the number of
+    /// uploaded bytes.
+    pub(crate) async fn send(
         &self,
         object: ObjectUpload<'_>,
-        part: impl Fn(Range<u64>) -> F,
         sent: impl Fn(u64),
-    ) -> Result<(), ColdError>
-    where
-        F: Future<Output = Result<Bytes, ColdError>>,
-    {
+    ) -> Result<(), ColdError> {
         let Some(store) = self.multipart() else {
-            return self.send_at_once(object, part, sent).await;
+            return self.send_at_once(object, sent).await;
         };
         let path = self.path(object.key)?;
         let begun = self.begin(store, object, &path).await?;
-        let parts = self.send_parts(store, (object, &path, &begun), part, sent).await;
+        let parts = self.send_parts(store, (object, &path, &begun), sent).await;
         let done = match parts {
             Ok(parts) => self.complete(store, (object, &path, &begun), parts).await,
             Err(error) => Err(error),
@@ -79,10 +73,10 @@ impl Calls {
     async fn begin(
         &self,
         store: &dyn MultipartStore,
-        ObjectUpload { key, bytes, ledger }: ObjectUpload<'_>,
+        ObjectUpload { key, local, ledger }: ObjectUpload<'_>,
         path: &Path,
     ) -> Result<PendingUpload, ColdError> {
-        let part_bytes = part_bytes(bytes, self.limits.part_bytes);
+        let (bytes, part_bytes) = (local.bytes, part_bytes(local.bytes, self.limits.part_bytes));
         if let Some(begun) = ledger.get(key)
             && (begun.bytes, begun.part_bytes) == (bytes, part_bytes)
         {
@@ -96,18 +90,14 @@ impl Calls {
         Ok(begun)
     }
 
-    async fn send_parts<F>(
+    async fn send_parts(
         &self,
         store: &dyn MultipartStore,
         (object, path, begun): (ObjectUpload<'_>, &Path, &PendingUpload),
-        part: impl Fn(Range<u64>) -> F,
         sent: impl Fn(u64),
-    ) -> Result<Vec<PartId>, ColdError>
-    where
-        F: Future<Output = Result<Bytes, ColdError>>,
-    {
-        let (key, part, sent) = (object.key, &part, &sent);
-        let numbered = ranges(object.bytes, begun.part_bytes).enumerate();
+    ) -> Result<Vec<PartId>, ColdError> {
+        let (key, local, sent) = (object.key, object.local, &sent);
+        let numbered = ranges(local.bytes, begun.part_bytes).enumerate();
         let sending = numbered.map(|(number, range)| async move {
             let length = range.end - range.start;
             if let Some(uploaded) = begun.parts.get(&number) {
@@ -115,7 +105,7 @@ impl Calls {
                 return Ok(PartId { content_id: uploaded.clone() });
             }
             let _slot = self.slot().await;
-            let payload = PutPayload::from(part(range).await?);
+            let payload = PutPayload::from(local.read(range).await?);
             self.upload.take(length).await;
             let put = || store.put_part(path, &begun.upload, number, payload.clone());
             match self.attempts(ACTION, key, put).await? {
@@ -168,15 +158,11 @@ impl Calls {
     }
 
     /// Uploads an object to a store that cannot resume interrupted uploads.
-    async fn send_at_once<F>(
+    async fn send_at_once(
         &self,
-        ObjectUpload { key, bytes: size, .. }: ObjectUpload<'_>,
-        part: impl Fn(Range<u64>) -> F,
+        ObjectUpload { key, local, .. }: ObjectUpload<'_>,
         sent: impl Fn(u64),
-    ) -> Result<(), ColdError>
-    where
-        F: Future<Output = Result<Bytes, ColdError>>,
-    {
+    ) -> Result<(), ColdError> {
         let path = self.path(key)?;
         let opened = self.attempts(ACTION, key, || self.store.put_multipart(&path)).await?;
         let mut upload = opened.map_err(|other| unexpected_answer(ACTION, key, &other))?;
@@ -187,9 +173,9 @@ impl Calls {
         };
         let sending = async {
             let mut parts = tokio::task::JoinSet::new();
-            for range in ranges(size, part_bytes(size, self.limits.part_bytes)) {
+            for range in ranges(local.bytes, part_bytes(local.bytes, self.limits.part_bytes)) {
                 let slot = self.slot().await;
-                let bytes = part(range.clone()).await?;
+                let bytes = local.read(range.clone()).await?;
                 self.upload.take(bytes.len() as u64).await;
                 let call = upload.put_part(bytes.into());
                 let length = range.end - range.start;

@@ -41,6 +41,13 @@ pub struct LocalFile {
     pub bytes: u64,
 }
 
+impl LocalFile {
+    pub(crate) async fn read(&self, range: Range<u64>) -> Result<Bytes, ColdError> {
+        let path = self.path.clone();
+        blocking(move || read(&path, range)).await
+    }
+}
+
 #[boxed]
 impl ColdStorage {
     /// Uploads the files in `exported` that cold storage lacks or has lost, then a manifest of all files.
@@ -179,8 +186,7 @@ impl ColdStorage {
             return Ok(file);
         }
         if bytes <= self.calls.limits.part_bytes {
-            let path = local.path.clone();
-            let content = blocking(move || read(&path, 0..bytes)).await?;
+            let content = local.read(0..bytes).await?;
             if !self.calls.create(&file.key, content.clone()).await? {
                 // A key is only used for one content, so the stored object is damaged.
                 self.calls.delete(&file.key).await?;
@@ -194,12 +200,8 @@ impl ColdStorage {
         match self.calls.size(&file.key).await? {
             Some(stored) if stored == bytes => sent(bytes),
             _ => {
-                let part = |range| {
-                    let path = local.path.clone();
-                    blocking(move || read(&path, range))
-                };
-                let object = ObjectUpload { key: &file.key, bytes, ledger: &before.ledger };
-                self.calls.send(object, part, sent).await?;
+                let object = ObjectUpload { key: &file.key, local, ledger: &before.ledger };
+                self.calls.send(object, sent).await?;
                 match self.calls.size(&file.key).await? {
                     Some(stored) if stored == bytes => {}
                     Some(_) => return Err(other_content(&file.key)),
