@@ -57,12 +57,12 @@ fn variable(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
 
 /// Handles `alias name='…'`.
 fn alias(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
-    let command = node.child_by_field_name(NAME);
-    if command.is_some_and(|command| visitor.text(command) == b"alias") {
+    if visitor.text(node.child_by_field_name(NAME)) == b"alias" {
         for argument in children_in_field(node, "argument") {
             let range = argument.byte_range();
             if let Some(length) = memchr::memchr(b'=', visitor.text(argument)) {
-                visitor.add(Function, range.start..range.start + length, argument);
+                let name = range.start..range.start + length;
+                visitor.add_to(visitor.container(), Function, name, argument);
             }
         }
     }

@@ -150,10 +150,7 @@ fn function(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
         Some(named) => named,
         None => unqualified(declared.name),
     };
-    let container = match scope {
-        Some(scope) => visitor.type_of(scope, scope),
-        None => visitor.container(),
-    };
+    let container = scope.map_or(visitor.container(), |scope| visitor.type_of(scope));
     let is_constructor = container.is_some_and(|owner| visitor.name(owner) == visitor.text(name));
     let kind = if is_constructor { Constructor } else { Function };
     if child_of_kind(node, &["delete_method_clause"]).is_some() {
@@ -203,7 +200,7 @@ pub(super) fn aggregate(visitor: &mut Visitor<'_>, node: Node<'_>, kind: SymbolK
         return Children::Skip;
     }
     let name = node.child_by_field_name(NAME).map(|name| unqualified(name).0);
-    visitor.define_if_named(kind, name, node)
+    visitor.define(kind, name, node)
 }
 
 /// Adds fields and, in C++, pure virtual functions. Other prototypes are not definitions.
@@ -212,10 +209,10 @@ fn fields(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
     for declarator in children_in_field(node, "declarator") {
         match declared(declarator) {
             Some(found) if !found.function => {
-                visitor.add(Field, found.name.byte_range(), node);
+                visitor.add(Field, found.name, node);
             }
             Some(found) if is_pure => {
-                visitor.add(Method, found.name.byte_range(), node);
+                visitor.add(Method, found.name, node);
             }
             _ => {}
         }
@@ -226,8 +223,7 @@ fn fields(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
 /// Handles `typedef`. In `typedef struct { … } Name`, the members belong to `Name`.
 fn type_definition(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
     let declarators = children_in_field(node, "declarator").filter_map(declared);
-    let mut symbols =
-        declarators.filter_map(|found| visitor.add(Type, found.name.byte_range(), node));
+    let mut symbols = declarators.filter_map(|found| visitor.add(Type, found.name, node));
     let first = symbols.next();
     symbols.for_each(drop);
     let has_name = node
@@ -240,8 +236,7 @@ fn type_definition(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
 }
 
 fn variables(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
-    let storage = child_of_kind(node, &["storage_class_specifier"]);
-    let is_extern = storage.is_some_and(|storage| visitor.text(storage) == b"extern");
+    let is_extern = visitor.text(child_of_kind(node, &["storage_class_specifier"])) == b"extern";
     if is_extern || visitor.is_local() {
         return Children::Visit;
     }
@@ -254,10 +249,7 @@ fn variables(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
         };
         let kind = if found.function { Function } else { Variable };
         let (name, scope) = unqualified(found.name);
-        let container = match scope {
-            Some(scope) => visitor.type_of(scope, scope),
-            None => visitor.container(),
-        };
+        let container = scope.map_or(visitor.container(), |scope| visitor.type_of(scope));
         visitor.add_to(container, kind, name.byte_range(), node);
     }
     Children::Visit

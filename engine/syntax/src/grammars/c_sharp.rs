@@ -87,9 +87,7 @@ fn variables(visitor: &mut Visitor<'_>, node: Node<'_>, kind: SymbolKind) -> Chi
     let declaration = child_of_kind(node, &["variable_declaration"]);
     let declarators = declaration.into_iter().flat_map(children);
     for declarator in declarators.filter(|child| child.kind() == "variable_declarator") {
-        if let Some(name) = declarator.child_by_field_name(NAME) {
-            visitor.add(kind, name.byte_range(), node);
-        }
+        visitor.add(kind, declarator.child_by_field_name(NAME), node);
     }
     Children::Visit
 }

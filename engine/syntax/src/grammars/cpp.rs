@@ -40,8 +40,6 @@ fn macro_definition(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
         let index = words::defined_argument(visitor.text(function), false)?;
         children(arguments).filter(Node::is_named).nth(index)
     });
-    if let Some(name) = parts.filter(|name| name.kind() == "identifier") {
-        visitor.add(SymbolKind::Variable, name.byte_range(), node);
-    }
+    visitor.add(SymbolKind::Variable, parts.filter(|name| name.kind() == "identifier"), node);
     Children::Visit
 }

@@ -59,13 +59,13 @@ fn type_spec(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
         Some("interface_type") => Interface,
         _ => Type,
     };
-    visitor.define_if_named(kind, node.child_by_field_name(NAME), node)
+    visitor.define(kind, node.child_by_field_name(NAME), node)
 }
 
 fn names(visitor: &mut Visitor<'_>, node: Node<'_>, kind: SymbolKind) -> Children {
     if !visitor.is_local() {
         for name in children_in_field(node, NAME).filter(Node::is_named) {
-            visitor.add(kind, name.byte_range(), node);
+            visitor.add(kind, name, node);
         }
     }
     Children::Visit
@@ -77,7 +77,7 @@ fn method(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
         return Children::VisitLocal;
     };
     let receiver = node.child_by_field_name("receiver").and_then(type_name);
-    let container = receiver.and_then(|receiver| visitor.type_of(receiver, receiver));
+    let container = receiver.and_then(|receiver| visitor.type_of(receiver));
     match visitor.add_to(container, Method, name.byte_range(), node) {
         Some(symbol) => Children::VisitIn(symbol),
         None => Children::VisitLocal,

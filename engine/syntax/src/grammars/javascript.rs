@@ -76,24 +76,20 @@ fn retry_as_tsx(content: &[u8]) -> Option<(&'static Grammar, Cow<'_, [u8]>)> {
 }
 
 fn method(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
-    let Some(name) = node.child_by_field_name(NAME) else {
-        return Children::VisitLocal;
-    };
-    match visitor.text(name) {
-        _ if name.kind() == "computed_property_name" => Children::VisitLocal,
-        b"constructor" => visitor.define(Constructor, name, node),
-        _ => visitor.define(Method, unquoted(name), node),
-    }
+    let name = node.child_by_field_name(NAME).filter(is_literal_key);
+    let kind = if visitor.text(name) == b"constructor" { Constructor } else { Method };
+    visitor.define(kind, name.map(unquoted), node)
+}
+
+fn is_literal_key(key: &Node<'_>) -> bool {
+    key.kind() != "computed_property_name"
 }
 
 /// Handles a named function passed as an argument: `use(function handle() { … })`. Other function expressions are named
 /// after the variable or property that they are assigned to.
 fn function_expression(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
     let is_argument = node.parent().is_some_and(|parent| parent.kind() == "arguments");
-    match node.child_by_field_name(NAME).filter(|_| is_argument) {
-        Some(name) => visitor.define(Function, name, node),
-        None => Children::VisitLocal,
-    }
+    visitor.define(Function, node.child_by_field_name(NAME).filter(|_| is_argument), node)
 }
 
 pub(super) fn unquoted(name: Node<'_>) -> Node<'_> {
@@ -105,17 +101,14 @@ pub(super) fn unquoted(name: Node<'_>) -> Node<'_> {
 }
 
 pub(super) fn field(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
-    let name = node.child_by_field_name(NAME);
-    let Some(name) = name.or_else(|| node.child_by_field_name("property")) else {
+    let name = node.child_by_field_name(NAME).or_else(|| node.child_by_field_name("property"));
+    let Some(name) = name.filter(is_literal_key) else {
         return Children::Visit;
     };
     let kind = match value_kind(node) {
         Some(Function) => Method,
         _ => Field,
     };
-    if name.kind() == "computed_property_name" {
-        return Children::Visit;
-    }
     visitor.define(kind, unquoted(name), node)
 }
 
@@ -233,7 +226,7 @@ fn assignment(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
     };
     match (prototype_owner(visitor, left), kind) {
         (Some(owner), Function) => {
-            let container = visitor.type_of(owner, owner);
+            let container = visitor.type_of(owner);
             match visitor.add_to(container, Method, name.byte_range(), node) {
                 Some(symbol) => Children::VisitIn(symbol),
                 None => Children::Visit,
@@ -263,7 +256,7 @@ fn exported_value(
         return Children::Visit;
     }
     let values = std::iter::successors(assigned(&node), assigned).take(MAX_ASSIGNMENTS);
-    let value = values.last().map_or(&[][..], |value| visitor.text(value));
+    let value = visitor.text(values.last());
     if value == visitor.text(name) || matches!(value, b"undefined" | b"void 0") {
         return Children::Visit;
     }
@@ -282,20 +275,15 @@ fn assigned<'t>(assignment: &Node<'t>) -> Option<Node<'t>> {
 /// Returns the type in `Type.prototype.name`.
 fn prototype_owner<'t>(visitor: &Visitor<'_>, member: Node<'t>) -> Option<Node<'t>> {
     let object = member.child_by_field_name("object")?;
-    let is_prototype = object
-        .child_by_field_name("property")
-        .is_some_and(|property| visitor.text(property) == b"prototype");
+    let is_prototype = visitor.text(object.child_by_field_name("property")) == b"prototype";
     let owner = object.child_by_field_name("object")?;
     (is_prototype && owner.kind() == "identifier").then_some(owner)
 }
 
 /// Handles `name: function …` in an object.
 fn pair(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
-    let key = node.child_by_field_name("key");
-    match (key, value_kind(node)) {
-        (Some(key), Some(Function)) if key.kind() != "computed_property_name" => {
-            visitor.define(Method, unquoted(key), node)
-        }
+    match (node.child_by_field_name("key").filter(is_literal_key), value_kind(node)) {
+        (Some(key), Some(Function)) => visitor.define(Method, unquoted(key), node),
         _ => Children::Visit,
     }
 }

@@ -81,7 +81,7 @@ fn class(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
     } else {
         Class
     };
-    visitor.define_if_named(kind, node.child_by_field_name(NAME), node)
+    visitor.define(kind, node.child_by_field_name(NAME), node)
 }
 
 fn property(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
@@ -93,25 +93,21 @@ fn property(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
         matches!(child.kind(), "variable_declaration" | "multi_variable_declaration")
     });
     for variable in variables {
-        if let Some(name) = child_of_kind(variable, &["identifier"]) {
-            visitor.add(kind, name.byte_range(), node);
-        }
+        visitor.add(kind, child_of_kind(variable, &["identifier"]), node);
     }
     Children::Visit
 }
 
 /// Adds the property `b` of `class A(val b: Int)`.
 fn parameter(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
-    if child_of_kind(node, &["val", "var"]).is_some()
-        && let Some(name) = child_of_kind(node, &["identifier"])
-    {
-        visitor.add(Property, name.byte_range(), node);
+    if child_of_kind(node, &["val", "var"]).is_some() {
+        visitor.add(Property, child_of_kind(node, &["identifier"]), node);
     }
     Children::Visit
 }
 
 fn identifier(visitor: &mut Visitor<'_>, node: Node<'_>, kind: SymbolKind) -> Children {
-    visitor.define_if_named(kind, child_of_kind(node, &["identifier"]), node)
+    visitor.define(kind, child_of_kind(node, &["identifier"]), node)
 }
 
 fn retry_with_semicolons(content: &[u8]) -> Option<(&'static Grammar, Cow<'_, [u8]>)> {

@@ -69,9 +69,7 @@ const FALLBACK: Syntax = Syntax {
 };
 
 fn method(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
-    let Some(name) = node.child_by_field_name(NAME) else {
-        return Children::VisitLocal;
-    };
+    let name = node.child_by_field_name(NAME);
     let kind = match visitor.text(name) {
         b"__construct" => Constructor,
         _ => Method,
@@ -80,7 +78,7 @@ fn method(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
 }
 
 fn constant(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
-    visitor.define_if_named(Constant, child_of_kind(node, &["name"]), node)
+    visitor.define(Constant, child_of_kind(node, &["name"]), node)
 }
 
 /// Returns a variable's name without its `$`.
@@ -107,7 +105,7 @@ fn assignment(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
 /// Handles `define('NAME', …)`.
 fn call(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
     let function = node.child_by_field_name("function");
-    if !function.is_some_and(|function| visitor.text(function).eq_ignore_ascii_case(b"define")) {
+    if !visitor.text(function).eq_ignore_ascii_case(b"define") {
         return Children::Visit;
     }
     let name = node
@@ -115,8 +113,6 @@ fn call(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
         .and_then(|arguments| children(arguments).find(Node::is_named))
         .and_then(|argument| child_of_kind(argument, &["string", "encapsed_string"]))
         .and_then(|string| child_of_kind(string, &["string_content"]));
-    if let Some(name) = name {
-        visitor.add(Constant, name.byte_range(), node);
-    }
+    visitor.add(Constant, name, node);
     Children::Visit
 }

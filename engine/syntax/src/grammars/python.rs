@@ -47,9 +47,7 @@ const FALLBACK: Syntax = Syntax {
 };
 
 fn function(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
-    let Some(name) = node.child_by_field_name(NAME) else {
-        return Children::VisitLocal;
-    };
+    let name = node.child_by_field_name(NAME);
     let kind = match visitor.text(name) {
         b"__init__" | b"__new__" if visitor.is_in_type() => Constructor,
         _ => Function,
@@ -97,5 +95,5 @@ fn type_alias(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
     while let Some(inner) = name.filter(|name| name.kind() != "identifier") {
         name = children(inner).find(Node::is_named);
     }
-    visitor.define_if_named(Type, name, node)
+    visitor.define(Type, name, node)
 }

@@ -63,7 +63,7 @@ const ACCESSORS: [&[u8]; 7] = [
 fn constant(visitor: &mut Visitor<'_>, node: Node<'_>, kind: SymbolKind) -> Children {
     let name = node.child_by_field_name(NAME);
     let last = name.map(|name| name.child_by_field_name(NAME).unwrap_or(name));
-    visitor.define_if_named(kind, last, node)
+    visitor.define(kind, last, node)
 }
 
 fn assignment(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
@@ -86,7 +86,7 @@ fn symbol_name(node: Node<'_>) -> Range<usize> {
 
 fn alias(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
     if let Some(name) = node.child_by_field_name(NAME) {
-        visitor.add(Method, symbol_name(name), node);
+        visitor.add_to(visitor.container(), Method, symbol_name(name), node);
     }
     Children::Skip
 }
@@ -105,7 +105,7 @@ fn call(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
     let symbols = arguments.into_iter().flat_map(children);
     let symbols = symbols.filter(|child| child.kind() == "simple_symbol");
     for symbol in symbols.take(count) {
-        visitor.add(kind, symbol_name(symbol), symbol);
+        visitor.add_to(visitor.container(), kind, symbol_name(symbol), symbol);
     }
     Children::Visit
 }

@@ -69,9 +69,7 @@ const FALLBACK: Syntax = Syntax {
 };
 
 fn macro_definition(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
-    if let Some(name) = node.child_by_field_name(NAME) {
-        visitor.add(Macro, name.byte_range(), node);
-    }
+    visitor.add(Macro, node.child_by_field_name(NAME), node);
     Children::Skip
 }
 
@@ -85,10 +83,6 @@ fn impl_item(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
             _ => break,
         };
     }
-    match name {
-        Some(name) if matches!(name.kind(), "type_identifier" | "primitive_type") => {
-            visitor.define(Impl, name, node)
-        }
-        _ => Children::Visit,
-    }
+    let name = name.filter(|name| matches!(name.kind(), "type_identifier" | "primitive_type"));
+    visitor.define(Impl, name, node)
 }

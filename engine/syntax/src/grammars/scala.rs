@@ -75,10 +75,10 @@ fn value(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
     }
     let kind = if visitor.is_in_type() { Field } else { Variable };
     if pattern.kind() == "identifier" {
-        visitor.add(kind, pattern.byte_range(), node);
+        visitor.add(kind, pattern, node);
     }
     for name in children(pattern).filter(|child| child.kind() == "identifier") {
-        visitor.add(kind, name.byte_range(), node);
+        visitor.add(kind, name, node);
     }
     Children::Visit
 }

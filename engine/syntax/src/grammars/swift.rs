@@ -66,14 +66,13 @@ const FALLBACK: Syntax = Syntax {
 
 /// Handles `class`, `struct`, `enum`, `actor` and `extension`, which are the same kind of node.
 fn class(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
-    let keyword = node.child_by_field_name("declaration_kind");
-    let kind = match keyword.map(|keyword| visitor.text(keyword)) {
-        Some(b"struct") => Struct,
-        Some(b"enum") => Enum,
-        Some(b"extension") => Impl,
+    let kind = match visitor.text(node.child_by_field_name("declaration_kind")) {
+        b"struct" => Struct,
+        b"enum" => Enum,
+        b"extension" => Impl,
         _ => Class,
     };
-    visitor.define_if_named(kind, node.child_by_field_name(NAME).map(last_identifier), node)
+    visitor.define(kind, node.child_by_field_name(NAME).map(last_identifier), node)
 }
 
 /// Returns `B` in `extension A.B`.
@@ -90,9 +89,7 @@ fn property(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
     for pattern in children_in_field(node, NAME) {
         let name = pattern.child_by_field_name("bound_identifier");
         let name = name.or_else(|| child_of_kind(pattern, &["simple_identifier"]));
-        if let Some(name) = name {
-            visitor.add(kind, name.byte_range(), node);
-        }
+        visitor.add(kind, name, node);
     }
     Children::Visit
 }
@@ -100,11 +97,11 @@ fn property(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
 /// Handles `case a, b(Int)`.
 fn enum_entry(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
     for name in children_in_field(node, NAME) {
-        visitor.add(EnumMember, name.byte_range(), node);
+        visitor.add(EnumMember, name, node);
     }
     Children::Visit
 }
 
 fn macro_declaration(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
-    visitor.define_if_named(Macro, child_of_kind(node, &["simple_identifier"]), node)
+    visitor.define(Macro, child_of_kind(node, &["simple_identifier"]), node)
 }

@@ -57,7 +57,7 @@ fn enum_body(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
     for name in
         children(node).filter(|child| matches!(child.kind(), "property_identifier" | "string"))
     {
-        visitor.add(SymbolKind::EnumMember, unquoted(name).byte_range(), name);
+        visitor.add(SymbolKind::EnumMember, unquoted(name), name);
     }
     Children::Visit
 }
@@ -65,7 +65,7 @@ fn enum_body(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
 /// Handles `namespace A.B { }` and `declare module "name" { }`.
 fn namespace(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
     let name = node.child_by_field_name(NAME).map(unquoted);
-    visitor.define_if_named(SymbolKind::Namespace, name, node)
+    visitor.define(SymbolKind::Namespace, name, node)
 }
 
 /// Only members of named types are definitions.
@@ -79,11 +79,8 @@ fn signature(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
 }
 
 fn property(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
-    match node.child_by_field_name(NAME) {
-        Some(name) if visitor.is_in_type() => {
-            visitor.add(SymbolKind::Property, unquoted(name).byte_range(), node);
-            Children::Visit
-        }
-        _ => Children::Visit,
+    if visitor.is_in_type() {
+        visitor.add(SymbolKind::Property, node.child_by_field_name(NAME).map(unquoted), node);
     }
+    Children::Visit
 }

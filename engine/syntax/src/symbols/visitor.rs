@@ -79,7 +79,7 @@ impl<'a> Visitor<'a> {
             Action::Skip => Children::Skip,
             Action::DefineGlobal(_) if self.is_local() => Children::Visit,
             Action::Define(kind) | Action::DefineGlobal(kind) => {
-                self.define_if_named(kind, node.child_by_field_name(NAME), node)
+                self.define(kind, node.child_by_field_name(NAME), node)
             }
             Action::Handle(handler) => handler(self, node),
             Action::HandleAs(handler, kind) => handler(self, node, kind),
@@ -141,8 +141,9 @@ impl<'a> Visitor<'a> {
         containers.find(is_type)
     }
 
-    pub(crate) fn text(&self, node: Node<'_>) -> &'a [u8] {
-        self.content.get(node.byte_range()).unwrap_or_default()
+    /// A missing node has no text.
+    pub(crate) fn text<'t>(&self, node: impl Into<Option<Node<'t>>>) -> &'a [u8] {
+        node.into().and_then(|node| self.content.get(node.byte_range())).unwrap_or_default()
     }
 
     pub(crate) fn name(&self, symbol: u32) -> &'a [u8] {
@@ -153,22 +154,13 @@ impl<'a> Visitor<'a> {
     }
 
     /// Adds a definition with the name in the node `name`. Definitions inside become its members.
-    pub(crate) fn define(
+    pub(crate) fn define<'t>(
         &mut self,
         kind: SymbolKind,
-        name: Node<'_>,
+        name: impl Into<Option<Node<'t>>>,
         extent: Node<'_>,
     ) -> Children {
-        self.define_if_named(kind, Some(name), extent)
-    }
-
-    pub(crate) fn define_if_named(
-        &mut self,
-        kind: SymbolKind,
-        name: Option<Node<'_>>,
-        extent: Node<'_>,
-    ) -> Children {
-        match name.and_then(|name| self.add(kind, name.byte_range(), extent)) {
+        match self.add(kind, name, extent) {
             Some(symbol) => Children::VisitIn(symbol),
             None if kind.is_callable() => Children::VisitLocal,
             None => Children::Visit,
@@ -176,10 +168,10 @@ impl<'a> Visitor<'a> {
     }
 
     /// Like [`Self::define`], but only once for each name and container.
-    pub(crate) fn define_once(
+    pub(crate) fn define_once<'t>(
         &mut self,
         kind: SymbolKind,
-        name: Node<'_>,
+        name: impl Into<Option<Node<'t>>> + Copy,
         extent: Node<'_>,
     ) -> Children {
         if self.seen.insert((self.container(), self.text(name))) {
@@ -189,15 +181,15 @@ impl<'a> Visitor<'a> {
         }
     }
 
-    /// Adds a symbol to the current container. Returns `None` if the symbol limit is reached, or if the name is `_` or
-    /// empty. The parser's error recovery can produce empty names.
-    pub(crate) fn add(
+    /// Adds a symbol to the current container. Returns `None` if the symbol limit is reached, or if the name is `_`,
+    /// missing or empty. The parser's error recovery can produce such names.
+    pub(crate) fn add<'t>(
         &mut self,
         kind: SymbolKind,
-        name: Range<usize>,
+        name: impl Into<Option<Node<'t>>>,
         extent: Node<'_>,
     ) -> Option<u32> {
-        self.add_to(self.container(), kind, name, extent)
+        self.add_to(self.container(), kind, name.into()?.byte_range(), extent)
     }
 
     pub(crate) fn add_to(
@@ -237,7 +229,7 @@ impl<'a> Visitor<'a> {
 
     /// Returns the symbol of the type that owns an out-of-line definition, such as `Type` in `Type::name`. If the file
     /// does not define the type, adds a symbol of kind [`SymbolKind::Impl`] for it once.
-    pub(crate) fn type_of(&mut self, name: Node<'_>, extent: Node<'_>) -> Option<u32> {
+    pub(crate) fn type_of(&mut self, name: Node<'_>) -> Option<u32> {
         match self.types.get(self.text(name)) {
             Some(&index) => Some(index),
             None => {
@@ -245,7 +237,7 @@ impl<'a> Visitor<'a> {
                     |kind| matches!(kind, SymbolKind::Namespace | SymbolKind::Module);
                 let container =
                     self.container().filter(|_| self.container_kind().is_some_and(is_namespace));
-                self.add_to(container, SymbolKind::Impl, name.byte_range(), extent)
+                self.add_to(container, SymbolKind::Impl, name.byte_range(), name)
             }
         }
     }
