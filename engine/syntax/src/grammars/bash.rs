@@ -23,7 +23,7 @@ pub(crate) static GRAMMAR: Grammar = Grammar {
 
 const RULES: &[Rule] = &[
     ("function_definition", define(Function)),
-    ("variable_assignment", Action::Handle(variable)),
+    ("variable_assignment", Action::HandleGlobal(variable)),
     // Assignments in front of a command apply only to that command, so they are not definitions.
     ("command", Action::Handle(alias)),
     ("command_substitution", Action::Local),
@@ -48,11 +48,8 @@ const FALLBACK: Syntax = Syntax {
 };
 
 fn variable(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
-    let name = node.child_by_field_name(NAME);
-    match name.filter(|name| name.kind() == "variable_name") {
-        Some(name) if !visitor.is_local() => visitor.define_once(Variable, name, node),
-        _ => Children::Visit,
-    }
+    let name = node.child_by_field_name(NAME).filter(|name| name.kind() == "variable_name");
+    visitor.define_once(Variable, name, node)
 }
 
 /// Handles `alias name='…'`.

@@ -26,20 +26,19 @@ const RULES: &[Rule] = &[
     ("namespace_definition", define(SymbolKind::Namespace)),
     ("alias_declaration", define(SymbolKind::Type)),
     ("concept_definition", define(SymbolKind::Type)),
-    ("expression_statement", Action::Handle(macro_definition)),
+    ("expression_statement", Action::HandleGlobal(macro_definition)),
     ("template_parameter_list", Action::Skip),
     ("field_initializer_list", Action::Skip),
 ];
 
 /// Handles `DEFINE_bool(name, …);`.
 fn macro_definition(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
-    let call = child_of_kind(node, &["call_expression"]).filter(|_| !visitor.is_local());
-    let parts = call.and_then(|call| {
+    let name = child_of_kind(node, &["call_expression"]).and_then(|call| {
         let function = call.child_by_field_name("function")?;
         let arguments = call.child_by_field_name("arguments")?;
         let index = words::defined_argument(visitor.text(function), false)?;
         children(arguments).filter(Node::is_named).nth(index)
     });
-    visitor.add(SymbolKind::Variable, parts.filter(|name| name.kind() == "identifier"), node);
+    visitor.add(SymbolKind::Variable, name.filter(|name| name.kind() == "identifier"), node);
     Children::Visit
 }

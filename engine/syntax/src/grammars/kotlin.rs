@@ -30,7 +30,7 @@ const RULES: &[Rule] = &[
     ("object_declaration", define(Object)),
     ("companion_object", define(Object)),
     ("function_declaration", define(Function)),
-    ("property_declaration", Action::Handle(property)),
+    ("property_declaration", Action::HandleGlobal(property)),
     ("class_parameter", Action::Handle(parameter)),
     ("enum_entry", Action::HandleAs(identifier, EnumMember)),
     ("type_alias", Action::HandleAs(identifier, Type)),
@@ -85,9 +85,6 @@ fn class(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
 }
 
 fn property(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
-    if visitor.is_local() {
-        return Children::Visit;
-    }
     let kind = if visitor.is_in_type() { Property } else { Variable };
     let variables = children(node).filter(|child| {
         matches!(child.kind(), "variable_declaration" | "multi_variable_declaration")

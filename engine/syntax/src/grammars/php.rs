@@ -36,7 +36,7 @@ const RULES: &[Rule] = &[
     ("const_element", Action::Handle(constant)),
     ("property_element", Action::Handle(property)),
     ("property_promotion_parameter", Action::Handle(property)),
-    ("assignment_expression", Action::Handle(assignment)),
+    ("assignment_expression", Action::HandleGlobal(assignment)),
     ("function_call_expression", Action::Handle(call)),
     ("anonymous_function", Action::Local),
     ("arrow_function", Action::Local),
@@ -96,10 +96,7 @@ fn property(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
 }
 
 fn assignment(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
-    match node.child_by_field_name("left").and_then(bare) {
-        Some(name) if !visitor.is_local() => visitor.define_once(Variable, name, node),
-        _ => Children::Visit,
-    }
+    visitor.define_once(Variable, node.child_by_field_name("left").and_then(bare), node)
 }
 
 /// Handles `define('NAME', …)`.

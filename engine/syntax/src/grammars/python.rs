@@ -24,7 +24,7 @@ pub(crate) static GRAMMAR: Grammar = Grammar {
 const RULES: &[Rule] = &[
     ("class_definition", define(Class)),
     ("function_definition", Action::Handle(function)),
-    ("assignment", Action::Handle(assignment)),
+    ("assignment", Action::HandleGlobal(assignment)),
     ("type_alias_statement", Action::Handle(type_alias)),
     ("lambda", Action::Local),
     ("import_statement", Action::Skip),
@@ -57,9 +57,6 @@ fn function(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
 
 /// Handles `a = 1`, `a, b = 1, 2` and `a = b = 1`, whose inner assignment is a separate node.
 fn assignment(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
-    if visitor.is_local() {
-        return Children::Visit;
-    }
     let Some(left) = node.child_by_field_name("left") else {
         return Children::Visit;
     };

@@ -29,8 +29,8 @@ const RULES: &[Rule] = &[
     ("method", define(Function)),
     ("singleton_method", define(Method)),
     ("alias", Action::Handle(alias)),
-    ("assignment", Action::Handle(assignment)),
-    ("call", Action::Handle(call)),
+    ("assignment", Action::HandleGlobal(assignment)),
+    ("call", Action::HandleGlobal(call)),
     ("comment", Action::Skip),
     ("string", Action::Skip),
     ("heredoc_body", Action::Skip),
@@ -67,12 +67,8 @@ fn constant(visitor: &mut Visitor<'_>, node: Node<'_>, kind: SymbolKind) -> Chil
 }
 
 fn assignment(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
-    match node.child_by_field_name("left") {
-        Some(left) if left.kind() == "constant" && !visitor.is_local() => {
-            visitor.define_once(Constant, left, node)
-        }
-        _ => Children::Visit,
-    }
+    let name = node.child_by_field_name("left").filter(|left| left.kind() == "constant");
+    visitor.define_once(Constant, name, node)
 }
 
 /// Returns the name in `:name`, or in a bare `name`.
@@ -93,10 +89,7 @@ fn alias(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
 
 /// Handles `attr_accessor :a, :b` and `alias_method :a, :b`, which defines `a`.
 fn call(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
-    let Some(method) = node.child_by_field_name("method").filter(|_| !visitor.is_local()) else {
-        return Children::Visit;
-    };
-    let (kind, count) = match visitor.text(method) {
+    let (kind, count) = match visitor.text(node.child_by_field_name("method")) {
         b"alias_method" => (Method, 1),
         name if ACCESSORS.contains(&name) => (Property, usize::MAX),
         _ => return Children::Visit,

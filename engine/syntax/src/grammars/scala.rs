@@ -35,10 +35,10 @@ const RULES: &[Rule] = &[
     ("function_declaration", define(Function)),
     ("type_definition", define(Type)),
     ("given_definition", Action::DefineGlobal(Variable)),
-    ("val_definition", Action::Handle(value)),
-    ("var_definition", Action::Handle(value)),
-    ("val_declaration", Action::Handle(value)),
-    ("var_declaration", Action::Handle(value)),
+    ("val_definition", Action::HandleGlobal(value)),
+    ("var_definition", Action::HandleGlobal(value)),
+    ("val_declaration", Action::HandleGlobal(value)),
+    ("var_declaration", Action::HandleGlobal(value)),
     ("lambda_expression", Action::Local),
     ("block", Action::Local),
     ("case_block", Action::Local),
@@ -70,9 +70,6 @@ fn value(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
     let Some(pattern) = name.or_else(|| node.child_by_field_name("pattern")) else {
         return Children::Visit;
     };
-    if visitor.is_local() {
-        return Children::Visit;
-    }
     let kind = if visitor.is_in_type() { Field } else { Variable };
     if pattern.kind() == "identifier" {
         visitor.add(kind, pattern, node);

@@ -32,8 +32,8 @@ const RULES: &[Rule] = &[
     ("init_declaration", define(Constructor)),
     ("deinit_declaration", Action::Local),
     ("subscript_declaration", Action::Local),
-    ("property_declaration", Action::Handle(property)),
-    ("protocol_property_declaration", Action::Handle(property)),
+    ("property_declaration", Action::HandleGlobal(property)),
+    ("protocol_property_declaration", Action::HandleGlobal(property)),
     ("typealias_declaration", define(Type)),
     ("associatedtype_declaration", define(Type)),
     ("enum_entry", Action::Handle(enum_entry)),
@@ -82,9 +82,6 @@ fn last_identifier(name: Node<'_>) -> Node<'_> {
 }
 
 fn property(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
-    if visitor.is_local() {
-        return Children::Visit;
-    }
     let kind = if visitor.is_in_type() { Property } else { Variable };
     for pattern in children_in_field(node, NAME) {
         let name = pattern.child_by_field_name("bound_identifier");

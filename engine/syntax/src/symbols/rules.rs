@@ -32,6 +32,8 @@ pub(crate) enum Action {
     /// A definition with its name in the field [`NAME`], unless it is local.
     DefineGlobal(SymbolKind),
     Handle(Handler),
+    /// Like `Handle`, for a node that defines nothing if it is local.
+    HandleGlobal(Handler),
     /// For a function that serves several kinds of symbols.
     HandleAs(fn(&mut Visitor<'_>, Node<'_>, SymbolKind) -> Children, SymbolKind),
 }

@@ -77,11 +77,11 @@ impl<'a> Visitor<'a> {
             Action::Visit => Children::Visit,
             Action::Local => Children::VisitLocal,
             Action::Skip => Children::Skip,
-            Action::DefineGlobal(_) if self.is_local() => Children::Visit,
+            Action::DefineGlobal(_) | Action::HandleGlobal(_) if self.is_local() => Children::Visit,
             Action::Define(kind) | Action::DefineGlobal(kind) => {
                 self.define(kind, node.child_by_field_name(NAME), node)
             }
-            Action::Handle(handler) => handler(self, node),
+            Action::Handle(handler) | Action::HandleGlobal(handler) => handler(self, node),
             Action::HandleAs(handler, kind) => handler(self, node, kind),
         }
     }
