@@ -1,6 +1,8 @@
 //! TypeScript, with and without JSX.
 
 use tree_sitter::Node;
+use tree_sitter_language::LanguageFn;
+use tree_sitter_typescript::{HIGHLIGHTS_QUERY, LANGUAGE_TSX, LANGUAGE_TYPESCRIPT};
 
 use super::children;
 use super::javascript::{self, field, unquoted};
@@ -9,33 +11,21 @@ use crate::symbols::SymbolKind;
 use crate::symbols::rules::{Action, Children, NAME, Rule, define};
 use crate::symbols::visitor::Visitor;
 
-pub(crate) static GRAMMAR: Grammar = Grammar {
-    languages: &["TypeScript"],
-    dialects: &[],
-    parser: tree_sitter_typescript::LANGUAGE_TYPESCRIPT,
-    strategy: Strategy::Plain,
-    rules: &[javascript::SHARED_RULES, RULES],
-    fallback: &javascript::FALLBACK,
-    highlights: &[
-        tree_sitter_typescript::HIGHLIGHTS_QUERY,
-        tree_sitter_javascript::HIGHLIGHT_QUERY,
-    ],
-    cache: Cache::new(),
-};
+pub(crate) static GRAMMAR: Grammar = grammar(&["TypeScript"], LANGUAGE_TYPESCRIPT);
+pub(crate) static TSX: Grammar = grammar(&["TSX"], LANGUAGE_TSX);
 
-pub(crate) static TSX: Grammar = Grammar {
-    languages: &["TSX"],
-    dialects: &[],
-    parser: tree_sitter_typescript::LANGUAGE_TSX,
-    strategy: Strategy::Plain,
-    rules: &[javascript::SHARED_RULES, RULES],
-    fallback: &javascript::FALLBACK,
-    highlights: &[
-        tree_sitter_typescript::HIGHLIGHTS_QUERY,
-        tree_sitter_javascript::HIGHLIGHT_QUERY,
-    ],
-    cache: Cache::new(),
-};
+const fn grammar(languages: &'static [&'static str], parser: LanguageFn) -> Grammar {
+    Grammar {
+        languages,
+        dialects: &[],
+        parser,
+        strategy: Strategy::Plain,
+        rules: &[javascript::SHARED_RULES, RULES],
+        fallback: &javascript::FALLBACK,
+        highlights: &[HIGHLIGHTS_QUERY, tree_sitter_javascript::HIGHLIGHT_QUERY],
+        cache: Cache::new(),
+    }
+}
 
 const RULES: &[Rule] = &[
     ("function_signature", define(SymbolKind::Function)),
