@@ -9,7 +9,7 @@ use std::ops::{ControlFlow, Range};
 use tree_sitter::Tree;
 
 use crate::symbols::visitor::NODES_BETWEEN_CHECKS;
-use crate::symbols::{Symbol, SymbolKind, SymbolList};
+use crate::symbols::{Symbol, SymbolKind, SymbolList, positions};
 
 /// Limit on the nesting of containers that is checked.
 const MAX_NESTING: usize = 64;
@@ -37,8 +37,7 @@ impl ParseErrors {
             }
             let node = cursor.node();
             if node.has_error() && (depth == 1 || depth == 0 && node.is_error()) {
-                let position = |at| u32::try_from(at).unwrap_or(u32::MAX);
-                errors.ranges.push(position(node.start_byte())..position(node.end_byte()));
+                errors.ranges.push(positions(&node.byte_range()));
             }
             if node.is_error() {
                 errors.skipped_bytes += node.byte_range().len();
@@ -71,28 +70,23 @@ pub(super) fn add_missed(
     limit: usize,
 ) {
     found.truncated |= declared.truncated;
-    let symbols = &mut found.symbols;
     let known: HashMap<u32, u32> =
-        symbols.iter().zip(0..).map(|(symbol, index)| (symbol.name.start, index)).collect();
-    let first_added = symbols.len();
-    // Maps each symbol of `declared` to its index in `symbols`, or to its container's index if it was not added.
+        found.symbols.iter().zip(0..).map(|(symbol, index)| (symbol.name.start, index)).collect();
+    let first_added = found.symbols.len();
+    // Maps each symbol of `declared` to its index in `found`, or to its container's index if it was not added.
     let mut indexes: Vec<Option<u32>> = Vec::with_capacity(declared.symbols.len());
-    for mut symbol in declared.symbols {
+    for symbol in declared.symbols {
         let container = symbol.container.and_then(|index| indexes.get(index as usize).copied()?);
         let resolved = if let Some(&index) = known.get(&symbol.name.start) {
             if let Some(container) = container.filter(|&at| at as usize >= first_added) {
-                adopt(symbols, index, container, symbol.kind);
+                adopt(&mut found.symbols, index, container, symbol.kind);
             }
             Some(index)
         } else if !errors.contains(symbol.name.start) {
             container
-        } else if symbols.len() >= limit {
-            found.truncated = true;
-            return;
         } else {
-            symbol.container = container;
-            symbols.push(symbol);
-            u32::try_from(symbols.len() - 1).ok()
+            let Some(index) = found.push(Symbol { container, ..symbol }, limit) else { return };
+            Some(index)
         };
         indexes.push(resolved);
     }

@@ -13,7 +13,7 @@ use super::declaration;
 use super::lexer::{Lexed, Lexer, SavedState, is_word};
 use super::output::Span;
 use super::words;
-use crate::symbols::Symbol;
+use crate::symbols::{Symbol, position};
 use statement::{Statement, Token};
 
 /// C++ that is prepared for the grammar, and the macros that were found while preparing it.
@@ -58,11 +58,6 @@ enum Scope {
     Named(Span),
     Enumerators,
     Other,
-}
-
-/// Converts an offset to `u32`. Contents have at most 4 GiB.
-fn position(at: usize) -> u32 {
-    u32::try_from(at).unwrap_or(u32::MAX)
 }
 
 const MAX_MODULE_NAME: usize = 256;

@@ -3,6 +3,7 @@
 use super::lexer::is_word;
 use super::output::{Output, Span};
 use super::words;
+use crate::symbols::position;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Token {
@@ -179,10 +180,6 @@ pub(super) fn arguments(content: &[u8], parens: Span) -> impl Iterator<Item = Sp
         start += position(argument.len()) + 1;
         Span { start: at, end: at + position(length) }
     })
-}
-
-fn position(length: usize) -> u32 {
-    u32::try_from(length).unwrap_or(u32::MAX)
 }
 
 fn argument(content: &[u8], parens: Span, index: usize) -> Option<Span> {

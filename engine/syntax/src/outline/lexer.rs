@@ -1,7 +1,7 @@
 //! Splits C and C++ into words and punctuation. Skips comments and preprocessor lines.
 
 use super::output::Span;
-use crate::symbols::{Symbol, SymbolKind};
+use crate::symbols::{Symbol, SymbolKind, position};
 
 /// A token, with only the distinctions that the outline needs.
 #[derive(Clone, Copy, Debug)]
@@ -87,11 +87,6 @@ static WORD: [bool; 256] = {
 
 pub(super) fn is_word(byte: u8) -> bool {
     WORD[usize::from(byte)]
-}
-
-/// Converts an offset to `u32`. Contents have at most 4 GiB.
-fn position(at: usize) -> u32 {
-    u32::try_from(at).unwrap_or(u32::MAX)
 }
 
 impl<'a> Lexer<'a> {

@@ -12,12 +12,13 @@ mod functional;
 mod script;
 
 use std::collections::{HashMap, HashSet};
+use std::ops::Range;
 use std::sync::OnceLock;
 
 use regex::bytes::{Captures, Regex, RegexBuilder, RegexSet, RegexSetBuilder};
 
 use crate::languages::Language;
-use crate::symbols::{Symbol, SymbolKind, SymbolList};
+use crate::symbols::{Symbol, SymbolKind, SymbolList, positions};
 use comments::{Comments, Lines};
 use extents::Extents;
 
@@ -229,7 +230,7 @@ impl Patterns {
             content,
             limit,
             has_clauses: self.syntax.has_clauses,
-            found: SymbolList { symbols: Vec::new(), truncated: false },
+            found: SymbolList::default(),
             scopes: Vec::new(),
             list: None,
             seen: HashSet::new(),
@@ -354,7 +355,7 @@ impl<'a> Collector<'a> {
         &mut self,
         declaration: &Declaration,
         captures: &Captures<'_>,
-        line: std::ops::Range<usize>,
+        line: Range<usize>,
         column: usize,
     ) -> bool {
         let mut groups = captures.iter().skip(1).flatten();
@@ -371,9 +372,8 @@ impl<'a> Collector<'a> {
             self.scopes.pop();
         }
         self.list = self.list.filter(|&list| column > list);
-        let kind_of = |found: &SymbolList, at: u32| found.symbols.get(at as usize).map(|s| s.kind);
         let container = self.scopes.last().map(|scope| scope.symbol);
-        let container_kind = container.and_then(|at| kind_of(&self.found, at));
+        let container_kind = self.found.kind(container);
         if declaration.position == Position::Member
             && !container_kind.is_some_and(SymbolKind::is_type)
         {
@@ -384,22 +384,12 @@ impl<'a> Collector<'a> {
         if is_local && is_value {
             return true;
         }
-        let in_file =
-            |range: std::ops::Range<usize>| line.start + range.start..line.start + range.end;
+        let in_file = |range: Range<usize>| line.start + range.start..line.start + range.end;
         let container = match owner {
             Some(owner) => self.owner(in_file(owner.range()), &line),
             None => container,
         };
-        let kind = match declaration.kind {
-            SymbolKind::Function
-                if container
-                    .and_then(|at| kind_of(&self.found, at))
-                    .is_some_and(SymbolKind::is_type) =>
-            {
-                SymbolKind::Method
-            }
-            kind => kind,
-        };
+        let kind = self.found.member_kind(container, declaration.kind);
         let name = in_file(name.range());
         let text = self.content.get(name.clone()).unwrap_or_default();
         if text.is_empty() || text == b"_" {
@@ -423,13 +413,7 @@ impl<'a> Collector<'a> {
 
     /// Adds each further name that `regex` finds in a line. If the line's first symbol is a type, they become its
     /// members.
-    fn declare_extra(
-        &mut self,
-        kind: SymbolKind,
-        regex: &Regex,
-        text: &[u8],
-        line: &std::ops::Range<usize>,
-    ) {
+    fn declare_extra(&mut self, kind: SymbolKind, regex: &Regex, text: &[u8], line: &Range<usize>) {
         let mut symbols = self.found.symbols.iter().enumerate().rev();
         let is_here = |symbol: &Symbol| symbol.extent.start as usize == line.start;
         let first = symbols.by_ref().take_while(|(_, symbol)| is_here(symbol)).last();
@@ -453,11 +437,7 @@ impl<'a> Collector<'a> {
 
     /// Returns the container of an out-of-line definition, such as `Account` in `Account:close`. Adds a symbol for the
     /// container if the file has none.
-    fn owner(
-        &mut self,
-        name: std::ops::Range<usize>,
-        line: &std::ops::Range<usize>,
-    ) -> Option<u32> {
+    fn owner(&mut self, name: Range<usize>, line: &Range<usize>) -> Option<u32> {
         let text = self.content.get(name.clone())?;
         if let Some(known) = self.owners.get(text) {
             return Some(*known);
@@ -470,21 +450,12 @@ impl<'a> Collector<'a> {
     fn add(
         &mut self,
         kind: SymbolKind,
-        name: std::ops::Range<usize>,
+        name: Range<usize>,
         container: Option<u32>,
-        line: &std::ops::Range<usize>,
+        line: &Range<usize>,
     ) -> Option<u32> {
-        if self.found.symbols.len() >= self.limit {
-            self.found.truncated = true;
-            return None;
-        }
-        let range = |range: std::ops::Range<usize>| {
-            Some(u32::try_from(range.start).ok()?..u32::try_from(range.end).ok()?)
-        };
-        let index = u32::try_from(self.found.symbols.len()).ok()?;
-        let (name, extent) = (range(name)?, range(line.clone())?);
-        self.found.symbols.push(Symbol { name, kind, container, extent });
-        Some(index)
+        let (name, extent) = (positions(&name), positions(line));
+        self.found.push(Symbol { name, kind, container, extent }, self.limit)
     }
 }
 

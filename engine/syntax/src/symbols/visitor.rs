@@ -6,16 +6,15 @@ use std::ops::{ControlFlow, Range};
 use tree_sitter::{Node, Tree};
 
 use super::rules::{Action, Children, NAME, Table};
-use super::{Symbol, SymbolKind, SymbolList};
+use super::{Symbol, SymbolKind, SymbolList, positions};
 
 /// Number of nodes between two calls of `checkpoint`.
 pub(crate) const NODES_BETWEEN_CHECKS: u32 = 4096;
 
 pub(crate) struct Visitor<'a> {
     content: &'a [u8],
-    symbols: Vec<Symbol>,
+    found: SymbolList,
     max_symbols: usize,
-    truncated: bool,
     scopes: Vec<Scope>,
     seen: HashSet<(Option<u32>, &'a [u8])>,
     types: HashMap<&'a [u8], u32>,
@@ -39,9 +38,8 @@ pub(crate) fn visit(
 ) -> ControlFlow<(), SymbolList> {
     let mut visitor = Visitor {
         content,
-        symbols: Vec::new(),
+        found: SymbolList::default(),
         max_symbols,
-        truncated: false,
         scopes: vec![Scope::default()],
         seen: HashSet::new(),
         types: HashMap::new(),
@@ -49,7 +47,7 @@ pub(crate) fn visit(
     let mut cursor = tree.walk();
     let mut depth = 0;
     let mut nodes = 0u32;
-    'walk: while !visitor.truncated {
+    'walk: while !visitor.found.truncated {
         nodes += 1;
         if nodes.is_multiple_of(NODES_BETWEEN_CHECKS) {
             checkpoint()?;
@@ -68,7 +66,7 @@ pub(crate) fn visit(
             visitor.leave(depth);
         }
     }
-    ControlFlow::Continue(SymbolList { symbols: visitor.symbols, truncated: visitor.truncated })
+    ControlFlow::Continue(visitor.found)
 }
 
 impl<'a> Visitor<'a> {
@@ -95,8 +93,7 @@ impl<'a> Visitor<'a> {
             Children::Visit => return true,
             Children::VisitLocal => scope.local = true,
             Children::VisitIn(symbol) => {
-                let kind = self.symbols.get(symbol as usize).map(|symbol| symbol.kind);
-                scope.local = kind.is_some_and(SymbolKind::is_callable);
+                scope.local = self.found.kind(Some(symbol)).is_some_and(SymbolKind::is_callable);
                 scope.container = Some(symbol);
             }
         }
@@ -123,20 +120,12 @@ impl<'a> Visitor<'a> {
         self.scope().container
     }
 
-    fn container_kind(&self) -> Option<SymbolKind> {
-        let index = self.container()? as usize;
-        self.symbols.get(index).map(|symbol| symbol.kind)
-    }
-
     pub(crate) fn is_in_type(&self) -> bool {
-        self.container_kind().is_some_and(SymbolKind::is_type)
+        self.found.kind(self.container()).is_some_and(SymbolKind::is_type)
     }
 
     pub(crate) fn enclosing_type(&self) -> Option<u32> {
-        let is_type = |index: &u32| {
-            let symbol = self.symbols.get(*index as usize);
-            symbol.is_some_and(|symbol| symbol.kind.is_type())
-        };
+        let is_type = |index: &u32| self.found.kind(Some(*index)).is_some_and(SymbolKind::is_type);
         let mut containers = self.scopes.iter().rev().filter_map(|scope| scope.container);
         containers.find(is_type)
     }
@@ -147,10 +136,8 @@ impl<'a> Visitor<'a> {
     }
 
     pub(crate) fn name(&self, symbol: u32) -> &'a [u8] {
-        self.symbols
-            .get(symbol as usize)
-            .and_then(|symbol| self.content.get(bytes(&symbol.name)))
-            .unwrap_or_default()
+        let symbol = self.found.symbols.get(symbol as usize);
+        symbol.and_then(|symbol| self.content.get(bytes(&symbol.name))).unwrap_or_default()
     }
 
     /// Adds a definition with the name in the node `name`. Definitions inside become its members.
@@ -203,24 +190,9 @@ impl<'a> Visitor<'a> {
         if text.is_empty() || text == b"_" {
             return None;
         }
-        if self.symbols.len() >= self.max_symbols {
-            self.truncated = true;
-            return None;
-        }
-        let owner = container.and_then(|index| self.symbols.get(index as usize));
-        let kind = match kind {
-            SymbolKind::Function if owner.is_some_and(|owner| owner.kind.is_type()) => {
-                SymbolKind::Method
-            }
-            kind => kind,
-        };
-        let index = u32::try_from(self.symbols.len()).ok()?;
-        self.symbols.push(Symbol {
-            name: range(name)?,
-            kind,
-            container,
-            extent: range(extent.byte_range())?,
-        });
+        let kind = self.found.member_kind(container, kind);
+        let (name, extent) = (positions(&name), positions(&extent.byte_range()));
+        let index = self.found.push(Symbol { name, kind, container, extent }, self.max_symbols)?;
         if kind.is_type() {
             self.types.insert(text, index);
         }
@@ -233,10 +205,10 @@ impl<'a> Visitor<'a> {
         match self.types.get(self.text(name)) {
             Some(&index) => Some(index),
             None => {
+                let outer = self.found.kind(self.container());
                 let is_namespace =
-                    |kind| matches!(kind, SymbolKind::Namespace | SymbolKind::Module);
-                let container =
-                    self.container().filter(|_| self.container_kind().is_some_and(is_namespace));
+                    matches!(outer, Some(SymbolKind::Namespace | SymbolKind::Module));
+                let container = self.container().filter(|_| is_namespace);
                 self.add_to(container, SymbolKind::Impl, name.byte_range(), name)
             }
         }
@@ -245,8 +217,4 @@ impl<'a> Visitor<'a> {
 
 pub(crate) fn bytes(range: &Range<u32>) -> Range<usize> {
     range.start as usize..range.end as usize
-}
-
-fn range(range: Range<usize>) -> Option<Range<u32>> {
-    Some(u32::try_from(range.start).ok()?..u32::try_from(range.end).ok()?)
 }

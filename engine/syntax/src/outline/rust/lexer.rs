@@ -2,6 +2,7 @@
 
 use super::super::lexer::is_word;
 use super::super::output::Span;
+use crate::symbols::position;
 
 /// A token, with only the distinctions that the outline needs.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -30,11 +31,6 @@ static PLAIN: [bool; 256] = {
 pub(super) struct Lexer<'a> {
     content: &'a [u8],
     at: usize,
-}
-
-/// Converts an offset to `u32`. Contents have at most 4 GiB.
-fn position(at: usize) -> u32 {
-    u32::try_from(at).unwrap_or(u32::MAX)
 }
 
 impl<'a> Lexer<'a> {
