@@ -40,7 +40,7 @@ pub(super) struct Head {
     pub(super) start: u32,
     pub(super) keyword: Span,
     pub(super) tag: Option<Span>,
-    pub(super) is_enum: bool,
+    pub(super) level: Level,
 }
 
 impl Token {
@@ -108,7 +108,7 @@ pub(super) fn aggregate_head(content: &[u8], tokens: &[Token]) -> Option<Head> {
         start: tokens.first().and_then(|token| token.start()).unwrap_or(keyword.start),
         keyword,
         tag,
-        is_enum: keyword.of(content) == b"enum",
+        level: if keyword.of(content) == b"enum" { Level::Enumerators } else { Level::Members },
     })
 }
 

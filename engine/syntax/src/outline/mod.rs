@@ -68,14 +68,10 @@ impl Outline {
     }
 }
 
-#[derive(Clone, Copy, PartialEq)]
-enum Scope {
-    /// `extern "C" {`, which the outline omits.
-    Linkage,
-    /// The body of a struct or union.
-    Members { is_typedef: bool },
-    /// The body of an enum.
-    Enumerators { is_typedef: bool },
+/// The body of a struct, union or enum. At [`Level::File`], it is `extern "C" {`, which the outline omits.
+struct Scope {
+    level: Level,
+    is_typedef: bool,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -143,11 +139,7 @@ impl Builder<'_> {
     }
 
     fn level(&self) -> Level {
-        match self.scopes.last() {
-            Some(Scope::Members { .. }) => Level::Members,
-            Some(Scope::Enumerators { .. }) => Level::Enumerators,
-            Some(Scope::Linkage) | None => Level::File,
-        }
+        self.scopes.last().map_or(Level::File, |scope| scope.level)
     }
 
     /// `EXPORT_SYMBOL(x)` needs no semicolon: a word on the next line starts a new statement.
@@ -188,13 +180,10 @@ impl Builder<'_> {
             let is_typedef = declaration::is_typedef(content, &self.tokens);
             self.end_body(at);
             self.output.aggregate(content, &head, is_typedef, at);
-            self.scopes.push(match head.is_enum {
-                true => Scope::Enumerators { is_typedef },
-                false => Scope::Members { is_typedef },
-            });
+            self.scopes.push(Scope { level: head.level, is_typedef });
             self.reset();
         } else if declaration::is_linkage(&self.tokens) {
-            self.scopes.push(Scope::Linkage);
+            self.scopes.push(Scope { level: Level::File, is_typedef: false });
             self.abandon();
         } else {
             let end = self.lexer.skip_body(at);
@@ -203,28 +192,15 @@ impl Builder<'_> {
     }
 
     fn close(&mut self, at: u32) {
-        match self.scopes.last() {
-            None => {}
-            Some(Scope::Linkage) => {
+        match self.level() {
+            Level::File => {
                 self.scopes.pop();
+                return self.abandon();
             }
-            Some(&Scope::Members { is_typedef }) => {
-                self.statement(Tail::Semicolon(at));
-                self.close_aggregate(at, is_typedef);
-                return;
-            }
-            Some(&Scope::Enumerators { is_typedef }) => {
-                self.enumerator(at);
-                self.close_aggregate(at, is_typedef);
-                return;
-            }
+            Level::Members => self.statement(Tail::Semicolon(at)),
+            Level::Enumerators => self.enumerator(at),
         }
-        self.abandon();
-    }
-
-    fn close_aggregate(&mut self, at: u32, is_typedef: bool) {
-        self.scopes.pop();
-        self.reset();
+        let is_typedef = self.scopes.pop().is_some_and(|scope| scope.is_typedef);
         self.output.verbatim_byte(b'}', at);
         self.state = StatementState { after_body: true, is_typedef, ..StatementState::default() };
     }
@@ -291,7 +267,7 @@ impl Builder<'_> {
     fn close_all(&mut self) {
         let end = self.lexer.end();
         while let Some(scope) = self.scopes.pop() {
-            if scope != Scope::Linkage {
+            if scope.level != Level::File {
                 self.output.literal(b"};", end);
             }
         }
