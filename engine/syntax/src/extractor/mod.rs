@@ -223,13 +223,7 @@ impl Extractor {
             }
             _ => self.find(grammar, outline.text(), limits, budget)?,
         };
-        for symbol in &mut parsed.found.symbols {
-            outline.map_symbol(symbol);
-        }
-        for part in &mut parsed.errors.ranges {
-            *part = outline.map_range(part);
-        }
-        parsed.found.symbols.extend(outline.into_macros());
+        outline.locate(&mut parsed.found.symbols, &mut parsed.errors.ranges);
         Ok(parsed)
     }
 

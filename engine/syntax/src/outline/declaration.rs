@@ -306,7 +306,8 @@ struct Declarator {
 
 /// Returns the name in one declarator. The tokens of a statement's first declarator begin with the type.
 fn declarator(context: &Context<'_>, tokens: &[Token], has_type: bool) -> Option<Declarator> {
-    let mut names = Names::new(context.content, has_type);
+    let mut names =
+        Names { content: context.content, has_type, tag_next: false, words: Vec::new() };
     let mut index = 0;
     while let Some(&token) = tokens.get(index) {
         let next = tokens.get(index + 1).copied();
@@ -342,7 +343,8 @@ fn declarator(context: &Context<'_>, tokens: &[Token], has_type: bool) -> Option
                     has_parameters,
                 });
             }
-            (Token::Star(_), _) => names.star(),
+            // The words before a star were a type.
+            (Token::Star(_), _) => names.found_type(),
             (Token::Brackets, _) => break,
             _ => {}
         }
@@ -407,11 +409,7 @@ struct Names<'a> {
     words: Vec<Span>,
 }
 
-impl<'a> Names<'a> {
-    fn new(content: &'a [u8], has_type: bool) -> Self {
-        Self { content, has_type, tag_next: false, words: Vec::new() }
-    }
-
+impl Names<'_> {
     fn word(&mut self, word: Span) {
         let text = word.of(self.content);
         if words::is_qualifier(text) {
@@ -431,11 +429,6 @@ impl<'a> Names<'a> {
     fn found_type(&mut self) {
         self.has_type = true;
         self.words.clear();
-    }
-
-    /// Handles `*`. Drops the earlier words, which were a type.
-    fn star(&mut self) {
-        self.found_type();
     }
 
     /// Returns the words that can be the name, without the type.

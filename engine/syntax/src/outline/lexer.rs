@@ -41,6 +41,7 @@ enum Conditional {
 /// Limit on searches to the end of the file for a bracket that is never closed.
 const MAX_UNCLOSED: u32 = 16;
 
+#[derive(Default)]
 pub(super) struct Lexer<'a> {
     content: &'a [u8],
     at: usize,
@@ -64,7 +65,7 @@ const MAX_PREFIX: usize = 3;
 static PLAIN_IN_BRACES: [bool; 256] = all_bytes_except(b"{}\"'/\n");
 static PLAIN_IN_OTHERS: [bool; 256] = all_bytes_except(b"()[]\"'/\n");
 
-const fn all_bytes_except(special: &[u8]) -> [bool; 256] {
+pub(super) const fn all_bytes_except(special: &[u8]) -> [bool; 256] {
     let mut plain = [true; 256];
     let mut index = 0;
     while index < special.len() {
@@ -91,18 +92,7 @@ pub(super) fn is_word(byte: u8) -> bool {
 
 impl<'a> Lexer<'a> {
     pub(super) fn new(content: &'a [u8], max_macros: usize) -> Self {
-        Self {
-            content,
-            at: 0,
-            line_start: true,
-            conditionals: Vec::new(),
-            macros: Vec::new(),
-            max_macros,
-            raw_strings: Vec::new(),
-            unclosed: 0,
-            by_column: false,
-            is_cpp: false,
-        }
+        Self { content, max_macros, line_start: true, ..Self::default() }
     }
 
     /// Creates a lexer for C++, which has raw strings and numbers with apostrophes.

@@ -55,16 +55,15 @@ impl Outline {
         regular::read(self.text(), max_symbols)
     }
 
-    pub(crate) fn map_symbol(&self, symbol: &mut Symbol) {
-        self.output.map_symbol(symbol);
-    }
-
-    pub(crate) fn map_range(&self, range: &Range<u32>) -> Range<u32> {
-        self.output.map_range(range)
-    }
-
-    pub(crate) fn into_macros(self) -> Vec<Symbol> {
-        self.macros
+    /// Converts symbols and errors in [`Self::text`] to those in the content, and adds the macros.
+    pub(crate) fn locate(self, symbols: &mut Vec<Symbol>, errors: &mut [Range<u32>]) {
+        for symbol in symbols.iter_mut() {
+            self.output.map_symbol(symbol);
+        }
+        for range in errors {
+            *range = self.output.map_range(range);
+        }
+        symbols.extend(self.macros);
     }
 }
 
@@ -126,7 +125,10 @@ impl Builder<'_> {
             Lexed::Byte(b';', at) => self.end(at),
             Lexed::Byte(b',', at) => self.comma(at),
             Lexed::Byte(b'=', _) => self.state.in_value = true,
-            Lexed::Byte(b':', _) => self.state.in_value = !self.is_enum_head(),
+            Lexed::Byte(b':', _) => {
+                self.state.in_value =
+                    !declaration::is_enum_head(self.lexer.content(), &self.tokens);
+            }
             Lexed::Byte(b'*', at) => self.push(Token::Star(at)),
             Lexed::Byte(..) => {}
         }
@@ -161,11 +163,6 @@ impl Builder<'_> {
                 _ => Token::Brackets,
             });
         }
-    }
-
-    /// Whether a colon would precede the type of an enumeration: `enum name : u8 {`.
-    fn is_enum_head(&self) -> bool {
-        declaration::is_enum_head(self.lexer.content(), &self.tokens)
     }
 
     fn open(&mut self, at: u32) {

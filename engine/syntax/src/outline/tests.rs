@@ -143,7 +143,7 @@ fn braces_that_cannot_be_counted() {
 fn macros_are_found_everywhere() {
     let code = "#define A 1\n# define B(x) \\\n  x\nint f(void) {\n#define C\n}\nint a[] = {\n#  define D 2\n};\n#ifdef X\n#else\n#define E /* a\n b */ 1\n#endif\n#define\n#undef F\n";
     let names: Vec<&str> = Outline::of(code.as_bytes(), 100)
-        .into_macros()
+        .macros
         .iter()
         .map(|symbol| &code[symbol.name.start as usize..symbol.name.end as usize])
         .collect();

@@ -1,6 +1,6 @@
 //! Splits Rust into words, literals, punctuation and groups. Skips comments.
 
-use super::super::lexer::is_word;
+use super::super::lexer::{all_bytes_except, is_word};
 use super::super::output::Span;
 use crate::symbols::position;
 
@@ -17,16 +17,7 @@ pub(super) enum Lexed {
 const MAX_ESCAPE: usize = 16;
 
 /// Bytes that can be skipped while looking for a group's closing bracket.
-static PLAIN: [bool; 256] = {
-    let mut plain = [true; 256];
-    let special = b"{}()[]\"'/#";
-    let mut index = 0;
-    while index < special.len() {
-        plain[special[index] as usize] = false;
-        index += 1;
-    }
-    plain
-};
+static PLAIN: [bool; 256] = all_bytes_except(b"{}()[]\"'/#");
 
 pub(super) struct Lexer<'a> {
     content: &'a [u8],
