@@ -42,7 +42,6 @@ pub(crate) fn unwrap_macros(content: &[u8]) -> Unwrapped<'_> {
         structs: Vec::new(),
         scopes: Vec::new(),
         macros: 0,
-        unfinished: false,
         start: None,
     };
     while let Some(lexed) = pass.lexer.next() {
@@ -66,8 +65,6 @@ struct Pass<'a> {
     scopes: Vec<Scope>,
     /// Number of open scopes that belong to macros.
     macros: usize,
-    /// The last item had no semicolon before its scope ended.
-    unfinished: bool,
     /// Start of a possible macro name, as in `std::thread_local!`.
     start: Option<u32>,
 }
@@ -101,16 +98,12 @@ impl Pass<'_> {
     fn take(&mut self, lexed: Lexed) {
         match lexed {
             Lexed::Word(word) => self.word(word),
-            Lexed::Byte(b'}' | b')' | b']', at) => self.close(at),
+            Lexed::Byte(b'}' | b')' | b']', at) => self.close(at, b" "),
             Lexed::Byte(b'#', at) => self.attribute(at),
             Lexed::Byte(b'!', at) => self.bang(at),
             Lexed::Byte(open @ (b'{' | b'(' | b'['), at) => self.group(open, at),
             Lexed::Byte(b':', at) => self.discard(at),
-            Lexed::Byte(_, at) => {
-                self.start = None;
-                self.discard(at);
-            }
-            Lexed::Literal(at) => {
+            Lexed::Byte(_, at) | Lexed::Literal(at) => {
                 self.start = None;
                 self.discard(at);
             }
@@ -210,12 +203,12 @@ impl Pass<'_> {
         self.scopes.push(scope);
     }
 
-    fn close(&mut self, at: u32) {
+    /// `filler` replaces a macro's bracket. It is a semicolon if the last item has no end.
+    fn close(&mut self, at: u32, filler: &[u8]) {
         self.start = None;
-        let unfinished = std::mem::take(&mut self.unfinished);
         if self.scopes.pop() == Some(Scope::Macro) {
             self.macros -= 1;
-            self.put(at, if unfinished { b";" } else { b" " });
+            self.put(at, filler);
         }
     }
 
@@ -227,7 +220,7 @@ impl Pass<'_> {
         while let Some(next) = self.lexer.next() {
             match next {
                 Lexed::Byte(b';', _) => return,
-                Lexed::Byte(b'}' | b')' | b']', at) => return self.close_unfinished(at),
+                Lexed::Byte(b'}' | b')' | b']', at) => return self.close(at, b";"),
                 Lexed::Byte(b'{', _) if end == ItemEnd::Block => {
                     return self.open(Scope::Items);
                 }
@@ -256,12 +249,6 @@ impl Pass<'_> {
         }
     }
 
-    /// Closes a scope whose last item has no end.
-    fn close_unfinished(&mut self, at: u32) {
-        self.unfinished = true;
-        self.close(at);
-    }
-
     /// Reads `struct Flags: u32 { const A = 1; }`, the syntax of `bitflags!`, after its colon. The closest valid syntax
     /// is a trait with constants.
     fn flags(&mut self, word: Span, name: Option<Span>, colon: u32) {
@@ -275,7 +262,7 @@ impl Pass<'_> {
                     self.blank(colon, at);
                     return self.open(Scope::Items);
                 }
-                Lexed::Byte(b'}' | b')' | b']', at) => return self.close_unfinished(at),
+                Lexed::Byte(b'}' | b')' | b']', at) => return self.close(at, b";"),
                 Lexed::Byte(b';', _) => return,
                 _ => {}
             }
@@ -306,7 +293,7 @@ impl Pass<'_> {
             self.put(equals, b":u");
         }
         if let Some(at) = closed {
-            self.close_unfinished(at);
+            self.close(at, b";");
         }
     }
 }
