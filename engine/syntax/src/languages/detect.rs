@@ -51,24 +51,28 @@ pub fn detect(path: &[u8], content: &[u8]) -> Option<Language> {
         return Some(language);
     }
     let name = base_name(path);
-    let mut candidates = Candidates::default();
-    candidates.narrow(by_file_name(name));
-    if let Some(language) = candidates.only() {
+    let mut candidates = by_file_name(name).to_vec();
+    if let [language] = candidates[..] {
         return Some(language);
     }
-    candidates.narrow(shebang::languages(content));
-    if let Some(language) = candidates.only() {
+    narrow(&mut candidates, shebang::languages(content));
+    if let [language] = candidates[..] {
         return Some(language);
     }
     let (extension, languages) = by_extension(name);
     if !is_generic(&extension) {
-        candidates.narrow(languages);
+        narrow(&mut candidates, languages);
     }
-    match candidates.languages() {
-        [] => by_content(name, content).or_else(|| by_rule(&extension, content)),
-        [language] => Some(*language),
-        several => Some(disambiguate(&extension, several, content)),
+    if let [language] = candidates[..] {
+        return Some(language);
     }
+    if candidates.is_empty()
+        && let Some(language) = by_content(name, content)
+    {
+        return Some(language);
+    }
+    narrow(&mut candidates, &heuristics::languages(&extension, content));
+    most_common(&extension, &candidates)
 }
 
 /// Returns whether a search for a language may find a file that has no modeline and no `#!`, or `None` if its name
@@ -84,31 +88,13 @@ pub fn name_allows(path: &[u8], wanted: Language) -> Option<bool> {
     is_known.then_some(is_allowed)
 }
 
-/// Languages that are still possible; empty until a strategy has found any.
-#[derive(Default)]
-struct Candidates {
-    found: Vec<Language>,
-}
-
-impl Candidates {
-    fn languages(&self) -> &[Language] {
-        &self.found
-    }
-
-    fn only(&self) -> Option<Language> {
-        match *self.found {
-            [language] => Some(language),
-            _ => None,
-        }
-    }
-
-    /// Keeps only candidates that are in `languages`, unless none would remain.
-    fn narrow(&mut self, languages: &[Language]) {
-        if self.found.is_empty() {
-            self.found = languages.to_vec();
-        } else if self.found.iter().any(|language| languages.contains(language)) {
-            self.found.retain(|language| languages.contains(language));
-        }
+/// Keeps only candidates that are in `languages`, unless none would remain. There are no candidates until a strategy
+/// has found any.
+fn narrow(candidates: &mut Vec<Language>, languages: &[Language]) {
+    if candidates.is_empty() {
+        candidates.extend_from_slice(languages);
+    } else if candidates.iter().any(|language| languages.contains(language)) {
+        candidates.retain(|language| languages.contains(language));
     }
 }
 
@@ -156,30 +142,12 @@ fn by_content(name: &[u8], content: &[u8]) -> Option<Language> {
     (is_manual && is_roff()).then(|| Language::from_name("Roff Manpage")).flatten()
 }
 
-/// Detects the language by content rules, for extensions that many formats share.
-fn by_rule(extension: &str, content: &[u8]) -> Option<Language> {
-    let found = heuristics::languages(extension, content);
-    (!found.is_empty()).then(|| most_common(extension, &found))
-}
-
-fn disambiguate(extension: &str, candidates: &[Language], content: &[u8]) -> Language {
-    let found = heuristics::languages(extension, content);
-    let narrowed: Vec<Language> =
-        candidates.iter().copied().filter(|language| found.contains(language)).collect();
-    match narrowed[..] {
-        [] => most_common(extension, candidates),
-        [language] => language,
-        _ => most_common(extension, &narrowed),
-    }
-}
-
-/// Prefers languages with this main extension, then the most common one, then the first by name. `candidates` must not
-/// be empty.
-fn most_common(extension: &str, candidates: &[Language]) -> Language {
+/// Prefers languages with this main extension, then the most common one, then the first by name.
+fn most_common(extension: &str, candidates: &[Language]) -> Option<Language> {
     let rank = |language: &Language| {
         let common = COMMON.iter().position(|name| *name == language.name());
         let primary = TABLE.is_primary(*language, extension.as_bytes());
         (!primary, common.unwrap_or(usize::MAX), *language)
     };
-    candidates.iter().copied().min_by_key(rank).unwrap_or(candidates[0])
+    candidates.iter().copied().min_by_key(rank)
 }
