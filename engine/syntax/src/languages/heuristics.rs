@@ -1,6 +1,5 @@
 //! Distinguishes languages with the same extension by linguist's content rules.
 
-use std::collections::HashMap;
 use std::sync::{LazyLock, OnceLock};
 
 use regex::bytes::{Regex, RegexBuilder};
@@ -10,7 +9,8 @@ use super::Language;
 
 static DATA: &str = include_str!("data/heuristics.json");
 
-static BLOCKS: LazyLock<Blocks> = LazyLock::new(|| Blocks::parse(DATA));
+static BLOCKS: LazyLock<Vec<Block>> =
+    LazyLock::new(|| serde_json::from_str(DATA).unwrap_or_default());
 
 /// Number of bytes that the rules examine. Linguist examines 50 KiB, but the rules run for every header file of a
 /// repository, and the result differs only for files with a very long preface.
@@ -37,23 +37,6 @@ struct Condition {
     compiled: OnceLock<Option<Regex>>,
 }
 
-struct Blocks {
-    blocks: Vec<Block>,
-    by_extension: HashMap<String, usize>,
-}
-
-impl Blocks {
-    fn parse(data: &str) -> Self {
-        let blocks: Vec<Block> = serde_json::from_str(data).unwrap_or_default();
-        let by_extension = blocks
-            .iter()
-            .enumerate()
-            .flat_map(|(index, block)| block.extensions.iter().map(move |e| (e.clone(), index)))
-            .collect();
-        Self { blocks, by_extension }
-    }
-}
-
 impl Condition {
     fn regex(&self) -> Option<&Regex> {
         let pattern = self.pattern.as_ref().or(self.not.as_ref())?;
@@ -74,13 +57,14 @@ fn compile(pattern: &str) -> Option<Regex> {
 /// Returns the languages of the first matching rule for this lower-case extension. There are none if no rule matches or
 /// exists.
 pub(super) fn languages(extension: &str, content: &[u8]) -> Vec<Language> {
-    let Some(&index) = BLOCKS.by_extension.get(extension) else {
+    let applies = |block: &&Block| block.extensions.iter().any(|known| known == extension);
+    let Some(block) = BLOCKS.iter().find(applies) else {
         return Vec::new();
     };
     let content = content.strip_prefix(b"\xEF\xBB\xBF").unwrap_or(content);
     let content = &content[..content.len().min(MAX_EXAMINED)];
     let is_met = |rule: &&Rule| rule.all.iter().all(|condition| condition.is_met(content));
-    BLOCKS.blocks[index]
+    block
         .rules
         .iter()
         .find(is_met)
@@ -94,8 +78,8 @@ mod tests {
 
     #[test]
     fn every_pattern_compiles_and_every_language_exists() {
-        assert!(BLOCKS.blocks.len() > 100);
-        for block in &BLOCKS.blocks {
+        assert!(BLOCKS.len() > 100);
+        for block in BLOCKS.iter() {
             for rule in &block.rules {
                 for name in &rule.languages {
                     assert!(Language::from_name(name).is_some(), "{name}");

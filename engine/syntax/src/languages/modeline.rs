@@ -3,7 +3,6 @@
 use memchr::memmem;
 
 use super::Language;
-use super::table::{TABLE, folded};
 
 /// Number of lines at each end of a file in which a modeline is looked for.
 const LINES: usize = 5;
@@ -13,20 +12,12 @@ const SCOPE: usize = 2048;
 pub(super) fn language(content: &[u8]) -> Option<Language> {
     let head = &content[..content.len().min(SCOPE)];
     let tail = &content[content.len().saturating_sub(SCOPE)..];
-    let first = lines(head).take(LINES);
+    let first = head.split(|&byte| byte == b'\n').take(LINES);
     let last = tail.rsplit(|&byte| byte == b'\n').take(LINES + 1);
     first.chain(last).find_map(|line| {
         let mode = emacs(line).or_else(|| vim(line))?;
-        by_alias(std::str::from_utf8(mode).ok()?)
+        Language::from_name(std::str::from_utf8(mode).ok()?)
     })
-}
-
-fn lines(text: &[u8]) -> impl Iterator<Item = &[u8]> {
-    text.split(|&byte| byte == b'\n')
-}
-
-fn by_alias(mode: &str) -> Option<Language> {
-    TABLE.by_name.get(&folded(mode)).copied()
 }
 
 /// Reads modelines such as `-*- mode: ruby -*-` and `-*- ruby -*-`.

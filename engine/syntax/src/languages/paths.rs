@@ -6,27 +6,17 @@ use regex::bytes::{Regex, RegexBuilder};
 
 use super::base_name;
 
-static DOCUMENTATION: LazyLock<Option<Regex>> =
-    LazyLock::new(|| any_of(include_str!("data/documentation.txt")));
-
-/// Compiles one expression that matches if any line of `patterns` does.
-fn any_of(patterns: &str) -> Option<Regex> {
-    let alternatives: Vec<String> = patterns
-        .lines()
-        .filter(|line| !line.is_empty())
-        .map(|line| format!("(?:{line})"))
-        .collect();
+/// One expression that matches if any line of the list does.
+static DOCUMENTATION: LazyLock<Option<Regex>> = LazyLock::new(|| {
+    let patterns = include_str!("data/documentation.txt").lines().filter(|line| !line.is_empty());
+    let alternatives: Vec<String> = patterns.map(|line| format!("(?:{line})")).collect();
     RegexBuilder::new(&alternatives.join("|")).unicode(false).build().ok()
-}
-
-fn matches(regex: &Option<Regex>, path: &[u8]) -> bool {
-    regex.as_ref().is_some_and(|regex| regex.is_match(path))
-}
+});
 
 /// Returns whether `path` is documentation, by linguist's `documentation.yml`.
 #[must_use]
 pub fn is_documentation(path: &[u8]) -> bool {
-    matches(&DOCUMENTATION, path)
+    DOCUMENTATION.as_ref().is_some_and(|regex| regex.is_match(path))
 }
 
 /// Names of folders with tests, in lower case.
