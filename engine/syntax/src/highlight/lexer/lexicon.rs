@@ -22,6 +22,8 @@
 use std::collections::HashMap;
 use std::sync::{Arc, LazyLock};
 
+use serde::Deserialize;
+
 use crate::highlight::style::Style;
 
 const SOURCES: [&str; 3] = [
@@ -32,7 +34,8 @@ const SOURCES: [&str; 3] = [
 
 pub static LEXICONS: LazyLock<Lexicons> = LazyLock::new(Lexicons::parse);
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum Flag {
     /// A name before `(` is a function.
     Calls,
@@ -150,7 +153,8 @@ impl Lexicon {
             }
             "flags" => {
                 for name in arguments {
-                    self.flags |= 1 << flag(name)? as u16;
+                    let flag: Flag = serde_json::from_value(name.into()).ok()?;
+                    self.flags |= 1 << flag as u16;
                 }
             }
             _ => return None,
@@ -186,26 +190,6 @@ fn style(name: &str) -> Option<Style> {
         "type" => Style::Type,
         "function" => Style::Function,
         "attribute" => Style::Attribute,
-        _ => return None,
-    })
-}
-
-fn flag(name: &str) -> Option<Flag> {
-    Some(match name {
-        "calls" => Flag::Calls,
-        "capitals" => Flag::Capitals,
-        "characters" => Flag::Characters,
-        "commands" => Flag::Commands,
-        "fences" => Flag::Fences,
-        "heredocs" => Flag::Heredocs,
-        "ignores-case" => Flag::IgnoresCase,
-        "prefixes" => Flag::Prefixes,
-        "prose" => Flag::Prose,
-        "scripts" => Flag::Scripts,
-        "sections" => Flag::Sections,
-        "tags" => Flag::Tags,
-        "underlines" => Flag::Underlines,
-        "yaml" => Flag::Yaml,
         _ => return None,
     })
 }
