@@ -55,7 +55,8 @@ pub(super) struct Matcher {
     text: PatternText,
     pub(super) readings: Vec<Reading>,
     pub(super) tokens: Tokens,
-    literals: Vec<String>,
+    /// Texts that every match contains, the longest first.
+    pub(super) literals: Vec<String>,
     pub(super) variables: BTreeSet<String>,
     repeats_variable: bool,
 }
@@ -74,11 +75,6 @@ impl Matcher {
         }
         let (literals, tokens) = (shared(&texts), Tokens::new(grammar, &trees, code));
         Ok(Self { grammar, text, readings, tokens, literals, variables, repeats_variable })
-    }
-
-    /// Returns texts that every match contains, the longest first.
-    pub(super) fn literals(&self) -> &[String] {
-        &self.literals
     }
 
     pub(super) fn describe(&self) -> String {

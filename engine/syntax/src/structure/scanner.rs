@@ -29,7 +29,7 @@ const BEFORE_REGEX: [&[u8]; 14] = [
 const MAX_LOOK_BACK: usize = 256;
 
 #[derive(Clone, Copy, PartialEq)]
-enum Dialect {
+pub(super) enum Dialect {
     C,
     Rust,
     Go,
@@ -38,23 +38,28 @@ enum Dialect {
     JavaScript,
 }
 
+impl Dialect {
+    pub(super) fn of(grammar: &str) -> Option<Self> {
+        Some(match grammar {
+            "C" | "C++" => Self::C,
+            "Rust" => Self::Rust,
+            "Go" => Self::Go,
+            "Java" => Self::Java,
+            "Python" => Self::Python,
+            "TypeScript" | "JavaScript" | "TSX" => Self::JavaScript,
+            _ => return None,
+        })
+    }
+}
+
 /// The grammars whose regions do not depend on later lines.
 pub(super) const SEQUENTIAL: [&str; 7] = ["C", "C++", "Rust", "Go", "Java", "Python", "TypeScript"];
 
 /// Returns `None` if the text needs a parser. `grammar` is the name of its grammar.
 pub(super) fn scan(grammar: &str, text: &[u8], until: usize) -> Option<Regions> {
     let has = |part: &[u8]| memmem::find(text, part).is_some();
-    let dialect = match grammar {
-        "C" | "C++" => Dialect::C,
-        "Rust" => Dialect::Rust,
-        "Go" => Dialect::Go,
-        "Java" => Dialect::Java,
-        "Python" => Dialect::Python,
-        "TypeScript" | "JavaScript" | "TSX" => Dialect::JavaScript,
-        _ => return None,
-    };
     let mut scanner = Scanner {
-        dialect,
+        dialect: Dialect::of(grammar)?,
         text,
         until,
         at: 0,

@@ -77,8 +77,9 @@ impl Shape {
             };
             return Err(ShapeError { message, position: 0..code.len() });
         }
-        let texts = |one| BTreeSet::from_iter(Matcher::literals(one).iter().map(String::as_str));
-        let literals = shared(&Vec::from_iter(matchers.iter().map(texts)));
+        let texts =
+            matchers.iter().map(|one| BTreeSet::from_iter(one.literals.iter().map(String::as_str)));
+        let literals = shared(&Vec::from_iter(texts));
         let variables = matchers.iter().flat_map(|one| one.variables.iter().cloned()).collect();
         Ok(Self { matchers, literals, variables, is_for_all_languages: languages.is_empty() })
     }

@@ -9,22 +9,13 @@ use std::ops::Range;
 use memchr::memmem;
 
 use super::regions::Region;
-use super::scanner::{self, is_word};
+use super::scanner::{self, Dialect, is_word};
 
 /// Words that may continue a statement in a new line, after `;` or `}`.
 const CONTINUATIONS: [&[u8]; 7] =
     [b"else", b"while", b"catch", b"finally", b"instanceof", b"as", b"in"];
 /// Limit on nested braces.
 const MAX_DEPTH: usize = 256;
-
-#[derive(Clone, Copy, PartialEq)]
-enum Dialect {
-    Go,
-    Java,
-    JavaScript,
-    Python,
-    Rust,
-}
 
 pub(super) struct Statement {
     /// Includes the end of the last line.
@@ -38,14 +29,7 @@ pub(super) struct Statement {
 /// Returns the outermost statements with the anchor, in order. Returns `None` if the language has no rules here, or the
 /// brackets are not balanced.
 pub(super) fn with_anchor(grammar: &str, file: &[u8], anchor: &str) -> Option<Vec<Statement>> {
-    let dialect = match grammar {
-        "Go" => Dialect::Go,
-        "Java" => Dialect::Java,
-        "JavaScript" | "TypeScript" | "TSX" => Dialect::JavaScript,
-        "Python" => Dialect::Python,
-        "Rust" => Dialect::Rust,
-        _ => return None,
-    };
+    let dialect = Dialect::of(grammar).filter(|dialect| *dialect != Dialect::C)?;
     let (open, outer, found) = Default::default();
     let mut splitter = Splitter { dialect, file, open, outer, found, last: 0 };
     let mut anchors = memmem::find_iter(file, anchor);
@@ -173,7 +157,7 @@ impl Splitter<'_> {
         let before = self.file[..at].trim_ascii_end();
         match self.dialect {
             Dialect::Go => before.ends_with(b"struct") || before.ends_with(b"interface"),
-            Dialect::Java | Dialect::JavaScript => false,
+            Dialect::C | Dialect::Java | Dialect::JavaScript => false,
             Dialect::Python => true,
             Dialect::Rust => {
                 let name = before.iter().rev().take_while(|byte| is_word(**byte)).count();
@@ -214,7 +198,7 @@ impl Splitter<'_> {
         let may_be_followed = match self.dialect {
             Dialect::Go => true,
             Dialect::Python => false,
-            Dialect::Java | Dialect::JavaScript | Dialect::Rust => self.last == b';',
+            Dialect::C | Dialect::Java | Dialect::JavaScript | Dialect::Rust => self.last == b';',
         };
         self.found.push(Statement { range: start..end, wrapper, may_be_followed });
     }
