@@ -220,19 +220,7 @@ impl<'a> Builder<'a> {
         let is_too_deep = |parent| self.file.enclosing(parent).nth(MAX_SCOPE_DEPTH).is_some();
         let parent = parent.map(|parent| if is_too_deep(parent) { ROOT } else { parent });
         self.scope = self.file.scopes.len() as ScopeId;
-        self.file.scopes.push(Scope {
-            parent,
-            kind,
-            name: None,
-            shared_as: None,
-            is_mixin: false,
-            is_const: false,
-            type_parameters: Vec::new(),
-            bases: Vec::new(),
-            interfaces: Vec::new(),
-            globs: Vec::new(),
-            lambda_type: None,
-        });
+        self.file.scopes.push(Scope { parent, kind, ..Scope::default() });
         self.scope
     }
 
