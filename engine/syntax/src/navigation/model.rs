@@ -318,6 +318,10 @@ impl ParsedFile {
         &self.exprs[id as usize]
     }
 
+    pub(crate) fn signature(&self, id: ExprId) -> Option<&Signature> {
+        if let Expr::Function(signature) = self.expr(id) { Some(signature.as_ref()) } else { None }
+    }
+
     /// Returns a scope and those around it, the innermost first.
     pub(crate) fn enclosing(&self, scope: ScopeId) -> impl Iterator<Item = ScopeId> {
         std::iter::successors(Some(scope), |&inner| self.scope(inner).parent)

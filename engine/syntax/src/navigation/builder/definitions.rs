@@ -12,10 +12,7 @@ use crate::navigation::model::{
 impl Builder<'_> {
     pub(crate) fn bind(&mut self, name: &str, start: Option<u32>, value: ExprId) -> BindingId {
         let (id, name) = (self.file.bindings.len() as BindingId, self.intern(name));
-        let generics = match self.file.expr(value) {
-            Expr::Function(signature) => Some(signature.scope),
-            _ => None,
-        };
+        let generics = self.file.signature(value).map(|it| it.scope);
         self.file.bindings.push(Binding {
             name,
             start,
@@ -249,9 +246,6 @@ impl Builder<'_> {
     }
 
     pub(crate) fn result_of(&self, function: ExprId) -> ExprId {
-        match self.file.expr(function) {
-            Expr::Function(signature) => signature.result,
-            _ => UNKNOWN,
-        }
+        self.file.signature(function).map_or(UNKNOWN, |it| it.result)
     }
 }

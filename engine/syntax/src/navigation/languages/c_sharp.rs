@@ -8,7 +8,7 @@ use super::{DEFAULT, Members, Rules};
 use crate::SymbolKind::{Class, Enum, EnumMember, Function, Interface, Property, Struct, Type};
 use crate::navigation::builder::{Builder, MaybeNode};
 use crate::navigation::model::{
-    EXTERNAL, Expr, ExprId, INDEX, INNER, ITEM, ROOT, Role, ScopeKind, Space, UNKNOWN,
+    EXTERNAL, ExprId, INDEX, INNER, ITEM, ROOT, Role, ScopeKind, Space, UNKNOWN,
 };
 
 pub(super) static RULES: Rules = Rules {
@@ -212,10 +212,7 @@ fn declaration(b: &mut Builder<'_>, node: Node<'_>) {
                 b.define(own, Some(kind), if explicit.is_some() { EXPLICIT } else { space }, value);
             let is_prototype = has_modifier(b, node, "partial") && node.field("body").is_none();
             b.set_role(binding.filter(|_| is_prototype), Role::Declaration);
-            let receiver = match b.file.expr(value) {
-                Expr::Function(signature) => signature.receiver,
-                _ => None,
-            };
+            let receiver = b.file.signature(value).and_then(|it| it.receiver);
             b.change(binding, |it| it.receiver = receiver);
             b.current().is_mixin |= receiver.is_some();
         }

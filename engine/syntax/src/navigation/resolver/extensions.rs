@@ -4,7 +4,7 @@ use super::infer::generic_object;
 use super::lookup::{Hit, MAX_BASES};
 use super::{FileNo, Meaning, Place, Query, Resolver, Value, Wanted};
 use crate::navigation::files::Paths;
-use crate::navigation::model::{Expr, ExprId, Role, ScopeId, ScopeKind, UNKNOWN};
+use crate::navigation::model::{ExprId, Role, ScopeId, ScopeKind, UNKNOWN};
 
 /// The scope in which a name is written.
 type Site = (FileNo, ScopeId);
@@ -157,11 +157,8 @@ impl Resolver<'_> {
         }
         found.retain(|&(_, place)| {
             let Some(binding) = self.binding(place) else { return false };
-            let takes_arguments =
-                match (self.loaded[place.file].parsed.expr(binding.value), query.arguments) {
-                    (Expr::Function(signature), Some(count)) => signature.accepts(count.into()),
-                    _ => true,
-                };
+            let call = self.loaded[place.file].parsed.signature(binding.value).zip(query.arguments);
+            let takes_arguments = call.is_none_or(|(it, count)| it.accepts(count.into()));
             binding.receiver.is_some()
                 && binding.space.meets(query.space)
                 && takes_arguments

@@ -323,10 +323,8 @@ impl Resolver<'_> {
     }
 
     fn parameter_count(&self, place: Place) -> Option<usize> {
-        match self.loaded[place.file].parsed.expr(self.binding(place)?.value) {
-            Expr::Function(signature) => Some(signature.parameters.len()),
-            _ => None,
-        }
+        let signature = self.loaded[place.file].parsed.signature(self.binding(place)?.value)?;
+        Some(signature.parameters.len())
     }
 
     fn implicit_implementations(

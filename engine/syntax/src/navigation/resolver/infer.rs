@@ -205,10 +205,7 @@ impl Resolver<'_> {
     }
 
     pub(super) fn signature(&self, file: FileNo, function: ExprId) -> Signature {
-        match self.loaded[file].parsed.expr(function) {
-            Expr::Function(signature) => Signature::clone(signature),
-            _ => Signature::default(),
-        }
+        self.loaded[file].parsed.signature(function).cloned().unwrap_or_default()
     }
 
     pub(super) fn property(&mut self, file: FileNo, function: ExprId, query: Query<'_>) -> Meaning {

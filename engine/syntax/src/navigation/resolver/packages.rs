@@ -8,7 +8,7 @@ use super::{Confidence, FileNo, Place, Resolver, Wanted};
 use crate::languages::is_vendored;
 use crate::navigation::files::{FileId, Paths, ancestors, folder, join, last_component};
 use crate::navigation::imports::{Import, Manifest, manifest_names};
-use crate::navigation::model::{Expr, ScopeKind};
+use crate::navigation::model::ScopeKind;
 
 /// Limit on the manifests that are tried for an import, in its own repository and again in all others.
 const MAX_MANIFESTS: usize = 4;
@@ -110,10 +110,8 @@ impl Resolver<'_> {
             let (parsed, binding) = (&self.loaded[place.file].parsed, self.binding(place)?);
             let scope =
                 Some(parsed.scope(binding.scope)).filter(|it| it.kind != ScopeKind::Block)?;
-            let parameters = match parsed.expr(binding.value) {
-                Expr::Function(it) if parsed.rules.has_overloads => it.parameters.len(),
-                _ => 0,
-            };
+            let overload = parsed.signature(binding.value).filter(|_| parsed.rules.has_overloads);
+            let parameters = overload.map_or(0, |it| it.parameters.len());
             let names = (parsed.name(binding.name), scope.name.map(|it| parsed.name(it)));
             Some((parsed.rules.extensions, names, binding.kind, parameters))
         };
