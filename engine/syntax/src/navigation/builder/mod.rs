@@ -185,6 +185,12 @@ impl<'a> Builder<'a> {
         self.read(node)
     }
 
+    /// Reads a variable's initial value. Returns the `declared` type, or else that of the value.
+    pub(crate) fn read_initial(&mut self, node: Option<Node<'_>>, declared: ExprId) -> ExprId {
+        let value = self.read_as(node, declared);
+        if declared == UNKNOWN { value } else { declared }
+    }
+
     /// Returns the type that the context expects of a node. Must be called before any of its children is read.
     pub(crate) fn expected(&self, node: Node<'_>) -> ExprId {
         if self.expected.0 == node.id() { self.expected.1 } else { UNKNOWN }

@@ -338,12 +338,8 @@ fn declare(b: &mut Builder<'_>, node: Node<'_>, declarator: Node<'_>, declared: 
     if signature.is_some() && signature.field("declarator") == own && !node.is("type_definition") {
         return define_function(b, node, (own, signature), declared);
     }
-    let initial = b.read_as(declarator.field("value"), declared);
-    let value = match signature {
-        Some(_) => function(b, signature, declared, None),
-        None if declared == UNKNOWN => initial,
-        None => declared,
-    };
+    let initial = b.read_initial(declarator.field("value"), declared);
+    let value = if signature.is_some() { function(b, signature, declared, None) } else { initial };
     if !own.is_some_and(|it| it.kind().ends_with("identifier")) || own.is("qualified_identifier") {
         b.read(own);
     } else if node.is("type_definition") {

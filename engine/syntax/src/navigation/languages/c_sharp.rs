@@ -270,14 +270,9 @@ fn declaration(b: &mut Builder<'_>, node: Node<'_>) {
             for declarator in node.parts().filter(|it| it.is("variable_declarator")) {
                 let own = declarator.field("name");
                 b.read(declarator.part("tuple_pattern"));
-                let value =
-                    b.read_as(declarator.parts().last().filter(|it| Some(*it) != own), declared);
-                b.variable(
-                    own,
-                    VALUE,
-                    if declared == UNKNOWN { value } else { declared },
-                    declarator.start_byte(),
-                );
+                let initial = declarator.parts().last().filter(|it| Some(*it) != own);
+                let value = b.read_initial(initial, declared);
+                b.variable(own, VALUE, value, declarator.start_byte());
             }
         }
         "declaration_expression" | "declaration_pattern" | "catch_declaration" => {

@@ -214,13 +214,8 @@ fn import(b: &mut Builder<'_>, node: Node<'_>) {
 }
 
 fn variable(b: &mut Builder<'_>, node: Node<'_>, declared: ExprId) {
-    let value = b.read_as(node.field("value"), declared);
-    b.variable(
-        node.field("name"),
-        VALUE,
-        if declared == UNKNOWN { value } else { declared },
-        node.start_byte(),
-    );
+    let value = b.read_initial(node.field("value"), declared);
+    b.variable(node.field("name"), VALUE, value, node.start_byte());
 }
 
 fn type_parameters(b: &mut Builder<'_>, node: Node<'_>) {

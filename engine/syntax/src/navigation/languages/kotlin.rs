@@ -73,7 +73,7 @@ fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
         }
         "constructor_invocation" => {
             let class = b.read(node.first());
-            arguments(b, (class, UNKNOWN), node.part("value_arguments"));
+            arguments(b, class, node.part("value_arguments"));
             class
         }
         "string_literal" | "multiline_string_literal" => string(b, node),
@@ -176,7 +176,7 @@ fn declaration(b: &mut Builder<'_>, node: Node<'_>) {
         "enum_entry" => {
             let this = b.this();
             b.define(node.part("identifier"), Some(EnumMember), VALUE, this);
-            arguments(b, (this, UNKNOWN), node.part("value_arguments"));
+            arguments(b, this, node.part("value_arguments"));
             b.object(vec![this], |b| _ = b.read(node.part("class_body")));
         }
         "type_alias" => {
@@ -197,7 +197,7 @@ fn declaration(b: &mut Builder<'_>, node: Node<'_>) {
         }
         "constructor_delegation_call" => {
             let class = if node.has_token("this") { b.this() } else { b.base() };
-            arguments(b, (class, UNKNOWN), node.part("value_arguments"));
+            arguments(b, class, node.part("value_arguments"));
         }
         "property_declaration" | "when_subject" => property(b, node, b.scope),
         "setter" => b.inside(ScopeKind::Block, |b| {
@@ -329,7 +329,7 @@ fn class(b: &mut Builder<'_>, node: Node<'_>) {
         for (specifier, base) in specifiers().zip(b.current().bases.clone()) {
             b.within(initializers, |b| match specifier.kind() {
                 "constructor_invocation" => {
-                    _ = arguments(b, (base, UNKNOWN), specifier.part("value_arguments"))
+                    _ = arguments(b, base, specifier.part("value_arguments"))
                 }
                 "explicit_delegation" => _ = b.read(specifier.parts().nth(1)),
                 _ => {}
@@ -491,13 +491,8 @@ fn this(b: &mut Builder<'_>, label: Option<Node<'_>>) -> ExprId {
     receivers.into_iter().rfold(UNKNOWN, |outer, inner| b.or(inner, outer))
 }
 
-/// Reads the arguments in parentheses. A named one may also be a property of `copied`.
-fn arguments(
-    b: &mut Builder<'_>,
-    (callee, copied): (ExprId, ExprId),
-    list: Option<Node<'_>>,
-) -> Vec<ExprId> {
-    let callee = b.or(callee, copied);
+/// Reads the arguments in parentheses.
+fn arguments(b: &mut Builder<'_>, callee: ExprId, list: Option<Node<'_>>) -> Vec<ExprId> {
     let mut values = Vec::new();
     for (index, argument) in list.parts().enumerate() {
         let name = argument.first().filter(|_| argument.has_token("="));
@@ -529,8 +524,9 @@ fn call(b: &mut Builder<'_>, outer: Node<'_>) -> ExprId {
     if !types.is_empty() {
         callee = b.apply(callee, &types);
     }
-    let copied = of.filter(|_| own == "copy").unwrap_or(UNKNOWN);
-    let mut values = arguments(b, (callee, copied), node.part("value_arguments"));
+    // A named argument of `copy` may also be a property of the copied value.
+    let owner = b.or(callee, of.filter(|_| own == "copy").unwrap_or(UNKNOWN));
+    let mut values = arguments(b, owner, node.part("value_arguments"));
     b.count_arguments(callee, values.len() + usize::from(lambda.is_some()));
     b.read(node.part("annotated_lambda").filter(|_| node != outer));
     let mut standard = of.filter(|_| matches!(own, "also" | "apply" | "copy")).unwrap_or(UNKNOWN);

@@ -368,22 +368,17 @@ fn call(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
 
 fn bases(b: &mut Builder<'_>, node: Node<'_>) -> Vec<ExprId> {
     type_parameters(b, node);
-    let bases = node
-        .field("superclasses")
-        .parts()
-        .map(|it| (b.text(it.field("value").unwrap_or(it)).to_owned(), it));
-    let bases: Vec<_> = bases.collect();
-    // These base classes have no members of interest, and would make every missing member look external.
-    let is_marker = |name: &str| {
-        matches!(
-            name.rsplit('.').next(),
-            Some("object" | "Generic" | "Protocol" | "ABC" | "ABCMeta")
-        )
-    };
-    let read = bases.iter().map(|(name, base)| {
-        (annotation(b, Some(*base)), is_marker(name) || base.is("keyword_argument"))
-    });
-    read.filter(|(_, is_marker)| !is_marker).map(|(base, _)| base).collect()
+    let mut bases = Vec::new();
+    for base in node.field("superclasses").parts() {
+        let value = annotation(b, Some(base));
+        let name = b.text(base.field("value").unwrap_or(base)).rsplit('.').next();
+        // These base classes have no members of interest, and would make every missing member look external.
+        let is_marker = matches!(name, Some("object" | "Generic" | "Protocol" | "ABC" | "ABCMeta"));
+        if !is_marker && !base.is("keyword_argument") {
+            bases.push(value);
+        }
+    }
+    bases
 }
 
 fn type_parameters(b: &mut Builder<'_>, node: Node<'_>) {
