@@ -17,8 +17,8 @@
 //! | … | the sealed message, and a tag of 16 bytes |
 //!
 //! Everything before the message is authenticated too. Many networks drop IP fragments, so a message of more than
-//! 1 KiB is sent in pieces of that size. Earlier releases read only two halves. They take each piece for a first half
-//! whose last half was lost, and so ignore it without a warning.
+//! 1 KiB is sent in pieces of that size. Nodes of 0.3.0 and earlier send two halves instead. These are read too, so that
+//! a starting node learns the release of such nodes and refuses to join them.
 //!
 //! A process that has just started does not remember earlier packets, so for two minutes it would accept recorded ones.
 //! This is harmless, because heartbeats and the versions of values only grow.
@@ -51,30 +51,8 @@ const MAX_SESSIONS: usize = 4_096;
 /// Size of the replay window: a packet may arrive this many packets late.
 const WINDOW: u64 = 128;
 
-/// The bit of the counter that stands for [`Framing::Pieces`].
+/// The bit of the counter that is set if the sender divides large messages into pieces instead of halves.
 const USES_PIECES: u64 = 1 << 63;
-
-/// How a sender divides large messages.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Framing {
-    Pieces,
-    /// All that earlier releases read.
-    Halves,
-}
-
-impl Framing {
-    fn of_counter(counter: u64) -> Self {
-        if counter & USES_PIECES == 0 { Self::Halves } else { Self::Pieces }
-    }
-
-    /// Returns the best framing that the sender of an opened packet reads. A half does not tell, as every release sends
-    /// halves.
-    pub(super) fn of_sender(packet: &[u8]) -> Option<Self> {
-        let header = Header::read(packet.first_chunk()?);
-        let framing = Self::of_counter(header.counter);
-        (framing == Self::Pieces || header.part == Fragment::Whole as u8).then_some(framing)
-    }
-}
 
 type KeyId = [u8; 4];
 type SessionId = [u8; 16];
@@ -227,28 +205,21 @@ impl Sealer {
         Ok(Self { counter: USES_PIECES, ..Self::new(key, cluster)? })
     }
 
-    pub(super) fn fits_one_packet(message: &[u8]) -> bool {
-        message.len() <= PIECE_BYTES
-    }
-
     /// Seals a message in one packet, or in several if it is large.
     pub fn seal(&mut self, message: &[u8], now_ms: u64) -> Result<Vec<Vec<u8>>, SealError> {
         if message.len() > 2 * MAX_PAYLOAD {
             return Err(SealError::TooLarge(message.len()));
         }
-        if Self::fits_one_packet(message) {
+        if message.len() <= PIECE_BYTES {
             return Ok(vec![self.packet(message, Fragment::Whole, now_ms)?]);
         }
-        match Framing::of_counter(self.counter) {
-            Framing::Pieces => pieces::split(message)
-                .map(|piece| self.packet(&piece, Fragment::First, now_ms))
-                .collect(),
-            Framing::Halves => {
-                let (first, last) = message.split_at(message.len() / 2);
-                let first = self.packet(first, Fragment::First, now_ms)?;
-                Ok(vec![first, self.packet(last, Fragment::Last, now_ms)?])
-            }
+        if self.counter & USES_PIECES != 0 {
+            let seal = |piece: Vec<u8>| self.packet(&piece, Fragment::First, now_ms);
+            return pieces::split(message).map(seal).collect();
         }
+        let (first, last) = message.split_at(message.len() / 2);
+        let first = self.packet(first, Fragment::First, now_ms)?;
+        Ok(vec![first, self.packet(last, Fragment::Last, now_ms)?])
     }
 
     fn packet(&mut self, text: &[u8], part: Fragment, now_ms: u64) -> Result<Vec<u8>, SealError> {
@@ -384,9 +355,7 @@ impl Session {
         self.pieces.expire(self.highest);
         match part {
             Fragment::Whole => Some(text),
-            Fragment::First if Framing::of_counter(counter) == Framing::Pieces => {
-                self.pieces.add(counter, &text)
-            }
+            Fragment::First if counter & USES_PIECES != 0 => self.pieces.add(counter, &text),
             Fragment::First => {
                 self.half = Some((counter, text));
                 None

@@ -1,6 +1,5 @@
 //! Sends and receives chitchat's messages as sealed datagrams.
 
-use std::collections::HashMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -18,87 +17,32 @@ use uuid::Uuid;
 
 use super::codec::{Decoder, Encoder};
 use super::counters::AtomicCounters;
-use super::seal::{ClusterKeys, Framing, Opener, Rejection, SealError, Sealer};
+use super::seal::{ClusterKeys, Opener, Rejection, SealError, Sealer};
 
 const LARGEST: usize = 65_535;
 /// Maximum number of received messages that wait for chitchat.
 const MAX_QUEUED: usize = 256;
 /// Delay after an error of the socket.
 const PAUSE: Duration = Duration::from_millis(100);
-/// How long a silent peer's framing is remembered. A node of another release may have taken its address.
-const FRAMING_MEMORY_MS: u64 = 300_000;
-/// Maximum number of peers whose framing is remembered.
-const MAX_FRAMINGS: usize = 4_096;
 
-/// The keys in use and the framing of each peer, shared by the sender and the receiver.
+/// The keys in use, shared by the sender and the receiver.
 pub struct Seals {
     cluster: Uuid,
-    sealers: Mutex<Sealers>,
+    sealer: Mutex<Sealer>,
     opener: Mutex<Opener>,
-    /// With the time of the packet that showed it.
-    framings: Mutex<HashMap<SocketAddr, (Framing, u64)>>,
-}
-
-struct Sealers {
-    pieces: Sealer,
-    halves: Sealer,
-}
-
-impl Sealers {
-    fn new(keys: &ClusterKeys, cluster: Uuid) -> Result<Self, SealError> {
-        let pieces = Sealer::in_pieces(&keys.current, cluster)?;
-        Ok(Self { pieces, halves: Sealer::new(&keys.current, cluster)? })
-    }
 }
 
 impl Seals {
     pub fn new(keys: &ClusterKeys, cluster: Uuid) -> Result<Self, SealError> {
-        let sealers = Mutex::new(Sealers::new(keys, cluster)?);
-        let opener = Mutex::new(Opener::new(keys, cluster));
-        Ok(Self { cluster, sealers, opener, framings: Mutex::default() })
+        let sealer = Mutex::new(Sealer::in_pieces(&keys.current, cluster)?);
+        Ok(Self { cluster, sealer, opener: Mutex::new(Opener::new(keys, cluster)) })
     }
 
     pub fn replace(&self, keys: &ClusterKeys) -> Result<(), SealError> {
-        let sealers = Sealers::new(keys, self.cluster)?;
-        *self.sealers.lock() = sealers;
+        let sealer = Sealer::in_pieces(&keys.current, self.cluster)?;
+        *self.sealer.lock() = sealer;
         self.opener.lock().replace_keys(keys);
         Ok(())
-    }
-
-    /// A peer that has not been heard gets a large message in both framings. chitchat tolerates duplicates.
-    fn seal(&self, message: &[u8], to: SocketAddr, now_ms: u64) -> Result<Vec<Vec<u8>>, SealError> {
-        let mut sealers = self.sealers.lock();
-        if Sealer::fits_one_packet(message) {
-            return sealers.pieces.seal(message, now_ms);
-        }
-        let known = self.framings.lock().get(&canonical(to)).copied();
-        match known.filter(|(_, heard)| heard.abs_diff(now_ms) < FRAMING_MEMORY_MS) {
-            Some((Framing::Pieces, _)) => sealers.pieces.seal(message, now_ms),
-            Some((Framing::Halves, _)) => sealers.halves.seal(message, now_ms),
-            None => {
-                // The pieces go first, because the system may refuse to send a half.
-                let mut packets = sealers.pieces.seal(message, now_ms)?;
-                packets.extend(sealers.halves.seal(message, now_ms)?);
-                Ok(packets)
-            }
-        }
-    }
-
-    fn open(
-        &self,
-        packet: &[u8],
-        from: SocketAddr,
-        now_ms: u64,
-    ) -> Result<Option<Vec<u8>>, Rejection> {
-        let message = self.opener.lock().open(packet, now_ms)?;
-        if let Some(framing) = Framing::of_sender(packet) {
-            let mut framings = self.framings.lock();
-            if framings.len() >= MAX_FRAMINGS {
-                framings.clear();
-            }
-            framings.insert(from, (framing, now_ms));
-        }
-        Ok(message)
     }
 }
 
@@ -164,8 +108,9 @@ impl SealedSocket {
             return Ok(0);
         }
         let message = self.encoder.encode(envelope).await?;
+        let packets = self.seals.sealer.lock().seal(&message, now_ms())?;
         let mut bytes = 0;
-        for packet in self.seals.seal(&message, to, now_ms())? {
+        for packet in packets {
             bytes += self.socket.send_to(&packet, reachable(&self.socket, to)).await?;
             self.counting.sent(packet.len());
         }
@@ -225,7 +170,8 @@ impl Reader {
     }
 
     async fn take(&mut self, packet: &[u8], from_addr: SocketAddr) {
-        let message = match self.seals.open(packet, from_addr, now_ms()) {
+        let opened = self.seals.opener.lock().open(packet, now_ms());
+        let message = match opened {
             Ok(message) => message,
             Err(reason) => return self.counting.refused(reason, from_addr),
         };
@@ -270,30 +216,4 @@ fn canonical(from: SocketAddr) -> SocketAddr {
 fn now_ms() -> u64 {
     let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_peer_gets_the_framing_of_its_release() {
-        let keys = ClusterKeys::without_secret(Uuid::nil());
-        let [ours, theirs] = [(); 2].map(|()| Seals::new(&keys, Uuid::nil()).unwrap());
-        let (peer, large) = (SocketAddr::from(([127, 0, 0, 1], 1)), [0; 5000]);
-        let packets_after = |heard: Vec<Vec<u8>>| {
-            for packet in heard {
-                ours.open(&packet, peer, 0).unwrap();
-            }
-            ours.seal(&large, peer, 0).unwrap().len()
-        };
-        let (pieces, halves) = (5, 2);
-        assert_eq!(packets_after(Vec::new()), pieces + halves);
-        let mut earlier = Sealer::new(&keys.current, Uuid::nil()).unwrap();
-        for message in [&large[..], b"small"] {
-            assert_eq!(packets_after(earlier.seal(b"small", 0).unwrap()), halves);
-            assert_eq!(packets_after(theirs.seal(message, peer, 0).unwrap()), pieces);
-        }
-        assert_eq!(ours.seal(&large, peer, FRAMING_MEMORY_MS).unwrap().len(), pieces + halves);
-    }
 }
