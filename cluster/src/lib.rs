@@ -50,6 +50,7 @@ pub mod health;
 pub mod name;
 pub mod peers;
 pub mod placement;
+mod replay;
 pub mod router;
 pub mod shard_map;
 pub mod supervisor;

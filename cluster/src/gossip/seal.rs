@@ -25,7 +25,6 @@
 
 mod pieces;
 
-use std::collections::{HashMap, VecDeque};
 use std::fmt;
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
@@ -34,6 +33,7 @@ use thiserror::Error;
 use uuid::Uuid;
 
 use self::pieces::{PIECE_BYTES, Pieces};
+use crate::replay::{KeyId, ReplayWindow, SessionId, Sessions};
 
 const VERSION: u8 = 1;
 const HEADER: usize = 46;
@@ -46,16 +46,11 @@ const MAX_PAYLOAD: usize = DATAGRAM - HEADER - TAG;
 pub const MIN_KEY_BYTES: usize = 32;
 /// Maximum difference between a packet's timestamp and this node's clock, in milliseconds.
 pub const MAX_SKEW_MS: u64 = 120_000;
-/// Maximum number of sending processes whose replay windows are kept. Only authenticated senders get a window.
-const MAX_SESSIONS: usize = 4_096;
 /// Size of the replay window: a packet may arrive this many packets late.
 const WINDOW: u64 = 128;
 
 /// The bit of the counter that is set if the sender divides large messages into pieces instead of halves.
 const USES_PIECES: u64 = 1 << 63;
-
-type KeyId = [u8; 4];
-type SessionId = [u8; 16];
 
 /// The secret that all nodes of a cluster share. `Debug` does not show it.
 #[derive(Clone)]
@@ -245,16 +240,12 @@ impl Sealer {
 pub struct Opener {
     keys: Vec<ClusterKey>,
     cluster: [u8; 8],
-    sessions: HashMap<(KeyId, SessionId), Session>,
-    /// The keys of `sessions`, oldest first.
-    known: VecDeque<(KeyId, SessionId)>,
+    sessions: Sessions<Session>,
 }
 
 struct Session {
     key: LessSafeKey,
-    highest: u64,
-    /// Bit `n`: whether packet `highest - n` has arrived.
-    window: u128,
+    window: ReplayWindow,
     /// The first half of a message, and its counter.
     half: Option<(u64, Vec<u8>)>,
     pieces: Pieces,
@@ -264,15 +255,15 @@ impl Opener {
     pub fn new(keys: &ClusterKeys, cluster: Uuid) -> Self {
         let keys = [keys.current.clone()].into_iter().chain(keys.other.clone()).collect();
         let cluster = cluster_tag(cluster);
-        Self { keys, cluster, sessions: HashMap::new(), known: VecDeque::new() }
+        Self { keys, cluster, sessions: Sessions::new() }
     }
 
     /// Replaces the keys. The replay windows of keys that remain in use are kept.
     pub fn replace_keys(&mut self, keys: &ClusterKeys) {
         self.keys = [keys.current.clone()].into_iter().chain(keys.other.clone()).collect();
         let stays = |key: &KeyId| self.keys.iter().any(|known| known.id == *key);
-        self.sessions.retain(|(key, _), _| stays(key));
-        self.known.retain(|(key, _)| stays(key));
+        self.sessions.states.retain(|(key, _), _| stays(key));
+        self.sessions.known.retain(|(key, _)| stays(key));
     }
 
     /// Opens a packet and returns its message; `None` while other packets of the message are missing.
@@ -293,14 +284,10 @@ impl Opener {
         }
         let key = self.keys.iter().find(|key| key.id == header.key).ok_or(Rejection::Key)?;
         let place = (header.key, header.session);
-        let fresh = match self.sessions.get(&place) {
-            Some(_) => None,
-            None => Some(key.of_session(&header.session).map_err(|_| Rejection::Forged)?),
-        };
-        let session_key = match (&fresh, self.sessions.get(&place)) {
-            (Some(key), _) => key,
-            (None, Some(session)) => &session.key,
-            (None, None) => return Err(Rejection::Forged),
+        let mut fresh = None;
+        let session_key: &LessSafeKey = match self.sessions.states.get(&place) {
+            Some(session) => &session.key,
+            None => fresh.insert(key.of_session(&header.session).map_err(|_| Rejection::Forged)?),
         };
         let mut text = sealed.to_vec();
         let aad = Aad::from(&packet[..HEADER]);
@@ -312,47 +299,20 @@ impl Opener {
             return Err(Rejection::Clock);
         }
         if let Some(key) = fresh {
-            self.remember(place, key);
+            let (window, pieces) = (ReplayWindow::new(WINDOW), Pieces::default());
+            self.sessions.get_or_insert(place, || Session { key, window, half: None, pieces });
         }
-        let session = self.sessions.get_mut(&place).ok_or(Rejection::Forged)?;
-        session.record_packet(header.counter)?;
+        let session = self.sessions.states.get_mut(&place).ok_or(Rejection::Forged)?;
+        if !session.window.record(header.counter) {
+            return Err(Rejection::Replayed);
+        }
         Ok(session.reassemble(header.counter, part, text))
-    }
-
-    fn remember(&mut self, place: (KeyId, SessionId), key: LessSafeKey) {
-        if self.known.len() == MAX_SESSIONS
-            && let Some(oldest) = self.known.pop_front()
-        {
-            self.sessions.remove(&oldest);
-        }
-        self.known.push_back(place);
-        self.sessions.insert(
-            place,
-            Session { key, highest: 0, window: 0, half: None, pieces: Pieces::default() },
-        );
     }
 }
 
 impl Session {
-    /// Records a packet's counter, and refuses a packet that was seen before or is older than the replay window.
-    fn record_packet(&mut self, counter: u64) -> Result<(), Rejection> {
-        if counter > self.highest {
-            let ahead = counter - self.highest;
-            self.window = if ahead < WINDOW { self.window << ahead } else { 0 };
-            self.window |= 1;
-            self.highest = counter;
-            return Ok(());
-        }
-        let behind = self.highest - counter;
-        if behind >= WINDOW || self.window >> behind & 1 == 1 {
-            return Err(Rejection::Replayed);
-        }
-        self.window |= 1 << behind;
-        Ok(())
-    }
-
     fn reassemble(&mut self, counter: u64, part: Fragment, text: Vec<u8>) -> Option<Vec<u8>> {
-        self.pieces.expire(self.highest);
+        self.pieces.expire(self.window.highest);
         match part {
             Fragment::Whole => Some(text),
             Fragment::First if counter & USES_PIECES != 0 => self.pieces.add(counter, &text),
@@ -429,6 +389,7 @@ fn nonce(counter: u64) -> Nonce {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::replay::MAX_SESSIONS;
 
     const NOW: u64 = 1_795_000_000_000;
 
@@ -551,7 +512,8 @@ mod tests {
             let mut sealer = Sealer::new(&key(1), cluster()).unwrap();
             opener.open(&one(&mut sealer, b"x"), NOW).unwrap();
         }
-        assert_eq!((opener.sessions.len(), opener.known.len()), (MAX_SESSIONS, MAX_SESSIONS));
+        let sessions = opener.sessions;
+        assert_eq!((sessions.states.len(), sessions.known.len()), (MAX_SESSIONS, MAX_SESSIONS));
     }
 
     #[test]

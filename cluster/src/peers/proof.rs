@@ -11,7 +11,6 @@
 //! The body is not signed: only TLS protects it from changes on the way. A receiver forgets accepted proofs when it
 //! restarts, so it may accept a proof of the last two minutes again.
 
-use std::collections::{HashMap, VecDeque};
 use std::fmt::Write;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -23,18 +22,13 @@ use super::PeersError;
 use super::guard::Refusal;
 use crate::gossip::seal::{ClusterKey, ClusterKeys, MAX_SKEW_MS};
 use crate::name::NodeName;
+use crate::replay::{KeyId, ReplayWindow, SessionId, Sessions};
 
 const VERSION: &str = "1";
 const PURPOSE: &[u8] = b"aeterna peer 1";
 const MAX_PROOF_BYTES: usize = 192;
-/// Maximum number of calling processes whose replay windows are kept. Only authenticated callers get a window.
-const MAX_SESSIONS: usize = 4_096;
-/// Size of the replay window in words of 64 calls. Calls of one process may arrive out of order by up to [`WINDOW`].
-const WINDOW_WORDS: usize = 64;
-const WINDOW: u64 = 64 * WINDOW_WORDS as u64;
-
-type KeyId = [u8; 4];
-type SessionId = [u8; 16];
+/// Size of the replay window: a call may arrive this many calls late.
+const WINDOW: u64 = 4_096;
 
 /// The signed facts about a call.
 #[derive(Clone, Copy, Debug)]
@@ -93,14 +87,14 @@ impl Prover {
 
 pub(super) struct Verifier {
     keys: Vec<(KeyId, hmac::Key)>,
-    sessions: Mutex<Sessions>,
+    sessions: Mutex<Sessions<ReplayWindow>>,
 }
 
 impl Verifier {
     pub fn new(keys: &ClusterKeys) -> Result<Self, PeersError> {
         let keys = [&keys.current].into_iter().chain(&keys.other);
         let keys = keys.map(|key| Ok((key.id(), derived(key)?))).collect::<Result<_, _>>()?;
-        Ok(Self { keys, sessions: Mutex::default() })
+        Ok(Self { keys, sessions: Mutex::new(Sessions::new()) })
     }
 
     /// Accepts a proof that is valid, recent and new.
@@ -113,7 +107,8 @@ impl Verifier {
             return Err(Refusal::Clock);
         }
         let mut sessions = self.sessions.lock();
-        match sessions.of((proof.key, proof.session)).record_call(proof.counter) {
+        let session = (proof.key, proof.session);
+        match sessions.get_or_insert(session, || ReplayWindow::new(WINDOW)).record(proof.counter) {
             true => Ok(()),
             false => Err(Refusal::Replayed),
         }
@@ -123,79 +118,6 @@ impl Verifier {
 fn derived(key: &ClusterKey) -> Result<hmac::Key, PeersError> {
     let bytes = key.derive(PURPOSE).map_err(|_| PeersError::Library)?;
     Ok(hmac::Key::new(hmac::HMAC_SHA256, &bytes))
-}
-
-#[derive(Default)]
-struct Sessions {
-    windows: HashMap<(KeyId, SessionId), ReplayWindow>,
-    /// The sessions in the order in which they were first seen.
-    known: VecDeque<(KeyId, SessionId)>,
-}
-
-impl Sessions {
-    fn of(&mut self, session: (KeyId, SessionId)) -> &mut ReplayWindow {
-        if !self.windows.contains_key(&session) {
-            if self.known.len() == MAX_SESSIONS
-                && let Some(oldest) = self.known.pop_front()
-            {
-                self.windows.remove(&oldest);
-            }
-            self.known.push_back(session);
-        }
-        self.windows.entry(session).or_default()
-    }
-}
-
-/// Records which of a process's recent calls have arrived, to refuse replays.
-struct ReplayWindow {
-    highest: u64,
-    /// A ring: bit `counter % WINDOW` for each of the last [`WINDOW`] counters.
-    seen: Box<[u64; WINDOW_WORDS]>,
-}
-
-impl Default for ReplayWindow {
-    fn default() -> Self {
-        Self { highest: 0, seen: Box::new([0; WINDOW_WORDS]) }
-    }
-}
-
-impl ReplayWindow {
-    /// Records a call. Returns whether it is new.
-    fn record_call(&mut self, counter: u64) -> bool {
-        if counter > self.highest {
-            let skipped = (self.highest + 1)..counter;
-            match counter - self.highest >= WINDOW {
-                true => *self.seen = [0; WINDOW_WORDS],
-                false => skipped.for_each(|skipped| self.set(skipped, false)),
-            }
-            self.highest = counter;
-            self.set(counter, true);
-            return true;
-        }
-        let is_new = self.highest - counter < WINDOW && !self.get(counter);
-        if is_new {
-            self.set(counter, true);
-        }
-        is_new
-    }
-
-    fn place(counter: u64) -> (usize, u64) {
-        let bit = counter % WINDOW;
-        ((bit / 64) as usize, 1 << (bit % 64))
-    }
-
-    fn get(&self, counter: u64) -> bool {
-        let (word, bit) = Self::place(counter);
-        self.seen[word] & bit != 0
-    }
-
-    fn set(&mut self, counter: u64, is_seen: bool) {
-        let (word, bit) = Self::place(counter);
-        match is_seen {
-            true => self.seen[word] |= bit,
-            false => self.seen[word] &= !bit,
-        }
-    }
 }
 
 struct Proof {
@@ -251,6 +173,7 @@ pub(super) fn is_name(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::replay::MAX_SESSIONS;
 
     const NOW: u64 = 1_795_000_000_000;
 
@@ -323,15 +246,11 @@ mod tests {
 
     #[test]
     fn a_large_jump_clears_the_replay_window() {
-        let mut window = ReplayWindow::default();
-        assert!(window.record_call(5) && !window.record_call(5));
-        assert!(window.record_call(5 + WINDOW) && !window.record_call(5), "it could have come");
-        assert!(window.record_call(6) && !window.record_call(6));
-        assert!(
-            window.record_call(u64::MAX)
-                && !window.record_call(u64::MAX)
-                && window.record_call(u64::MAX - 1)
-        );
+        let mut window = ReplayWindow::new(WINDOW);
+        assert!(window.record(5) && !window.record(5));
+        assert!(window.record(5 + WINDOW) && !window.record(5), "it could have come");
+        assert!(window.record(6) && !window.record(6));
+        assert!(window.record(u64::MAX) && !window.record(u64::MAX) && window.record(u64::MAX - 1));
     }
 
     #[test]
@@ -370,6 +289,6 @@ mod tests {
             assert_eq!(verifier.verify(&proof, &claim(), NOW), Ok(()));
         }
         let sessions = verifier.sessions.lock();
-        assert_eq!((sessions.windows.len(), sessions.known.len()), (MAX_SESSIONS, MAX_SESSIONS));
+        assert_eq!((sessions.states.len(), sessions.known.len()), (MAX_SESSIONS, MAX_SESSIONS));
     }
 }

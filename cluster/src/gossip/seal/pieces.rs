@@ -87,7 +87,8 @@ mod tests {
             packets.remove(lost % 3);
             assert!(packets.iter().all(|packet| opener.open(packet, 0) == Ok(None)));
         }
-        assert!(opener.sessions.values().all(|session| session.pieces.0.len() <= WINDOW as usize));
+        let mut sessions = opener.sessions.states.values();
+        assert!(sessions.all(|session| session.pieces.0.len() <= WINDOW as usize));
     }
 
     #[test]
