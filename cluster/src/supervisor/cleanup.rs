@@ -8,19 +8,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_backoff::Backoff;
-use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
+use super::HostError;
 #[cfg(feature = "mistakes")]
 use super::mistakes::deletes_at_once;
 use super::reconciler::Mode;
 use super::retention::Retention;
-use super::rules::Rules;
+use super::run::Shared;
 use super::view::PeersView;
-use super::{HostError, MembershipApi, ShardHost};
 use crate::gossip::HoldingsView;
 use crate::name::{NodeName, ShardId};
-use crate::router::Router;
 use crate::shard_map::ShardMap;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -30,14 +28,6 @@ const GRACE_CHECKS: u32 = 8;
 /// Delays between attempts to delete a shard.
 const RETRIES: Backoff = Backoff::new(Duration::from_secs(4), Duration::from_secs(600));
 
-pub(super) struct Cleanup {
-    pub host: Arc<dyn ShardHost>,
-    pub router: Arc<Router>,
-    pub membership: Arc<dyn MembershipApi>,
-    pub mode: watch::Receiver<Mode>,
-    pub rules: Rules,
-}
-
 #[derive(Default)]
 struct SpareShard {
     checks: u32,
@@ -45,13 +35,13 @@ struct SpareShard {
     retry_at: Option<Instant>,
 }
 
-impl Cleanup {
-    pub async fn run(self) {
+impl Shared {
+    pub async fn clean_up(self: Arc<Self>) {
         let mut spare: BTreeMap<ShardId, SpareShard> = BTreeMap::new();
         let (mut has_stayed, mut retention) = (false, Retention::default());
         loop {
             sleep(CHECK_INTERVAL).await;
-            let now = self.state(has_stayed);
+            let now = self.cluster_state(has_stayed);
             has_stayed |= now.stays();
             let left_behind = self.host.left_behind();
             if left_behind.is_empty() {
@@ -59,7 +49,7 @@ impl Cleanup {
             }
             let is_retained = !left_behind.is_empty()
                 && now.can_take_shards()
-                && retention.observe(&now.map, now.me, &self.rules, Instant::now());
+                && retention.observe(&now.map, now.me, &self.config.rules, Instant::now());
             let shards =
                 left_behind.into_iter().filter(|shard| !is_retained && now.is_spare(*shard));
             spare = shards.map(|shard| (shard, spare.remove(&shard).unwrap_or_default())).collect();
@@ -75,13 +65,13 @@ impl Cleanup {
         }
     }
 
-    fn state(&self, has_stayed: bool) -> ClusterState<'_> {
+    fn cluster_state(&self, has_stayed: bool) -> ClusterState<'_> {
         ClusterState {
             me: self.router.me(),
             map: self.router.map(),
             peers: self.membership.peers(),
             holdings: self.membership.holdings(),
-            copies: self.rules.copies,
+            copies: self.config.rules.copies,
             is_stopping: *self.mode.borrow() == Mode::Close,
             has_stayed,
         }
@@ -90,7 +80,7 @@ impl Cleanup {
     /// Deletes a shard, unless it stops being spare while the host checks cold storage.
     async fn discard(&self, shard: ShardId, has_stayed: bool, is_first: bool) {
         let needed = async {
-            while self.state(has_stayed).is_spare(shard) {
+            while self.cluster_state(has_stayed).is_spare(shard) {
                 sleep(CHECK_INTERVAL).await;
             }
         };

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::reconciler::Mode;
-use super::run::{Supervisor, join_command};
+use super::run::Supervisor;
 use crate::consensus::RaftId;
 use crate::name::ShardId;
 use crate::shard_map::{Command, ShardMap};
@@ -38,7 +38,7 @@ impl Supervisor {
         let end = Instant::now() + deadline;
         let before = self.owned(&self.router().map());
         let handed_over = timeout_at(end, async {
-            self.begin_drain().await;
+            *self.shared.draining.lock().await = true;
             self.hand_over_all().await;
         });
         let handed_over = handed_over.await;
@@ -49,7 +49,7 @@ impl Supervisor {
             );
         }
         // Shards that no node has taken are at least uploaded.
-        self.set_mode(Mode::Close);
+        self.shared.mode.send_replace(Mode::Close);
         let closed = timeout_at(end, self.everything_closed()).await.is_ok();
         // Handing over the vote gets a little time even if the shards used up the deadline.
         let vote_end = (end + deadline / 10).min(Instant::now() + VOTE_TIMEOUT);
@@ -68,7 +68,7 @@ impl Supervisor {
     /// Clears the leaving mark that [`Self::drain`] set on this node's name. Call it when this node stops because a
     /// newer node has the same name; otherwise the newer node gets no shards.
     pub async fn release_name(&self) {
-        let Some(join) = join_command(self.router().me(), self.membership()) else { return };
+        let Some(join) = self.shared.join_command() else { return };
         if let Err(error) = self.proposals().propose(&join, PROPOSE_DEADLINE).await {
             tracing::warn!(%error, "the newer node with the same name gets no shards until it is restarted");
         }
@@ -126,7 +126,7 @@ impl Supervisor {
     }
 
     fn can_be_spared(&self, map: &ShardMap) -> bool {
-        let (raft, peers) = (self.consensus().status(), self.membership().peers());
+        let (raft, peers) = (self.shared.consensus.status(), self.shared.membership.peers());
         let stays = |id: RaftId| {
             let mut nodes = peers.iter().filter(|(_, peer)| peer.raft_id == Some(id));
             nodes.any(|(name, peer)| {
@@ -150,7 +150,7 @@ impl Supervisor {
     }
 
     fn can_be_taken(&self, map: &ShardMap) -> bool {
-        let peers = self.membership().peers();
+        let peers = self.shared.membership.peers();
         map.members().iter().any(|(name, member)| {
             let peer = peers.get(name);
             let takes = peer.is_some_and(|peer| peer.alive() && peer.ready && !peer.draining);
@@ -159,7 +159,7 @@ impl Supervisor {
     }
 
     async fn everything_closed(&self) {
-        while !self.host().held().is_empty() {
+        while !self.shared.host.held().is_empty() {
             sleep(POLL_INTERVAL).await;
         }
     }

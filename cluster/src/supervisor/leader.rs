@@ -7,16 +7,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::activity::Activity;
 use super::decide::{self, Action, Fitness, Situation, decide};
-use super::observations::Observations;
 use super::rules::Rules;
+use super::run::Shared;
 use super::view::{PeersView, RaftView};
-use super::{ConsensusApi, MembershipApi, ProposeFailure};
+use super::{ConsensusApi, ProposeFailure};
 use crate::gossip::HoldingsView;
 use crate::shard_map::Command;
 
@@ -66,21 +65,11 @@ impl Rest {
     }
 }
 
-pub(super) struct Leader {
-    pub consensus: Arc<dyn ConsensusApi>,
-    pub membership: Arc<dyn MembershipApi>,
-    pub activity: Arc<Activity>,
-    pub rules: Arc<Rules>,
-    /// Kept up to date on every node, so that a new leader can decide at once.
-    pub memory: Arc<Mutex<Observations>>,
-    pub tick: Duration,
-}
-
-impl Leader {
-    pub async fn run(self) {
+impl Shared {
+    pub async fn lead(self: Arc<Self>) {
         let (start, mut rest) = (Instant::now(), Rest::default());
         let mut change: Option<JoinHandle<()>> = None;
-        let mut ticks = interval(self.tick);
+        let mut ticks = interval(self.config.tick);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
@@ -99,7 +88,7 @@ impl Leader {
 
     /// Returns the actions that the current state needs. They may be carried out only once leadership is confirmed.
     fn decide(&self, start: Instant, is_confirmed: bool, rest: &mut Rest) -> Vec<Action> {
-        let mut memory = self.memory.lock();
+        let (mut memory, rules) = (self.memory.lock(), &self.config.rules);
         let map = Arc::clone(&self.consensus.watch_map().borrow());
         let (peers, raft) = (self.membership.peers(), self.consensus.status());
         let (holdings, now) = (self.membership.holdings(), start.elapsed());
@@ -108,16 +97,10 @@ impl Leader {
         }
         self.activity.set_leads(raft.leads);
         memory.set_reports(holdings, self.membership.space());
-        memory.observe_states((&*map, &*peers, &raft), now, &self.rules);
+        memory.observe_states((&*map, &*peers, &raft), now, rules);
         memory.learn_sizes(&map, &peers);
-        let situation = Situation {
-            map: &map,
-            peers: &peers,
-            raft: &raft,
-            memory: &memory,
-            rules: &self.rules,
-            now,
-        };
+        let situation =
+            Situation { map: &map, peers: &peers, raft: &raft, memory: &memory, rules, now };
         let fitness = decide::fitness(&situation);
         // A deaf follower starts one election, by which the last survivor forgets its dead leader. Further ones would
         // depose each new leader, if its packets still go out.
@@ -145,7 +128,7 @@ impl Leader {
             memory.set_balanced(now);
         }
         if actions.is_empty() && !memory.has_failure() {
-            rest.begin(now, &self.rules);
+            rest.begin(now, rules);
         }
         actions
     }
@@ -153,20 +136,17 @@ impl Leader {
     async fn carry_out(&self, actions: Vec<Action>, change: &mut Option<JoinHandle<()>>) {
         let started = Instant::now();
         // Changes of the group go first, since they run in a task and must not wait for many moves.
-        let (commands, changes): (Vec<Action>, Vec<Action>) =
-            actions.into_iter().partition(|action| matches!(action, Action::Propose(_)));
-        for action in changes.into_iter().chain(commands) {
-            let Action::Propose(command) = action else {
-                if change.as_ref().is_none_or(JoinHandle::is_finished) {
-                    let consensus = Arc::clone(&self.consensus);
-                    *change = Some(tokio::spawn(change_group(
-                        consensus,
-                        action,
-                        Arc::clone(&self.activity),
-                    )));
-                }
-                continue;
-            };
+        let mut commands = Vec::new();
+        for action in actions {
+            if let Action::Propose(command) = action {
+                commands.push(command);
+            } else if change.as_ref().is_none_or(JoinHandle::is_finished) {
+                let (consensus, activity) =
+                    (Arc::clone(&self.consensus), Arc::clone(&self.activity));
+                *change = Some(tokio::spawn(change_group(consensus, action, activity)));
+            }
+        }
+        for command in commands {
             match &command {
                 // Container runtimes split a line that lists hundreds of shards.
                 Command::Assign { assignments } if assignments.len() > LOGGED_ASSIGNMENTS => {

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
+use super::run::Shared;
 use super::view::PeersView;
-use super::{ConsensusApi, MembershipApi, PeerApi};
 use crate::name::NodeName;
 use crate::router::{NoNewerMap, Router};
 
@@ -24,20 +24,11 @@ const PAUSE: Duration = Duration::from_secs(2);
 
 /// Follows the log and the gossip concurrently, because a peer that does not answer must not delay updates from the
 /// log.
-pub(super) async fn run(
-    router: Arc<Router>,
-    consensus: Arc<dyn ConsensusApi>,
-    membership: Arc<dyn MembershipApi>,
-    peers: Arc<dyn PeerApi>,
-    tick: Duration,
-) {
-    tokio::join!(
-        follow_log(&router, &*consensus),
-        follow_gossip(&router, &*membership, &*peers, tick)
-    );
+pub(super) async fn run(shared: Arc<Shared>) {
+    tokio::join!(follow_log(&shared), follow_gossip(&shared));
 }
 
-async fn follow_log(router: &Router, consensus: &dyn ConsensusApi) {
+async fn follow_log(Shared { router, consensus, .. }: &Shared) {
     let mut log = consensus.watch_map();
     loop {
         let map = Arc::clone(&log.borrow_and_update());
@@ -48,17 +39,12 @@ async fn follow_log(router: &Router, consensus: &dyn ConsensusApi) {
     }
 }
 
-async fn follow_gossip(
-    router: &Router,
-    membership: &dyn MembershipApi,
-    peers: &dyn PeerApi,
-    tick: Duration,
-) {
+async fn follow_gossip(Shared { router, membership, peers, config, .. }: &Shared) {
     let mut seen = None;
     let mut retry_at: Option<Instant> = None;
     // When to log the next warning that the map is behind.
     let mut warn_at = None;
-    let mut ticks = interval(tick);
+    let mut ticks = interval(config.tick);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;

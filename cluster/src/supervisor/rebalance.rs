@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::ProposeFailure;
 use super::decide::{self, Situation};
-use super::run::Supervisor;
+use super::run::{Shared, Supervisor};
 use super::view::RaftView;
-use super::{PeersView, ProposeFailure};
 use crate::name::{NodeName, ShardId};
 use crate::placement::{self, Input, Plan};
 use crate::shard_map::{Command, Refusal};
@@ -76,15 +76,15 @@ impl Supervisor {
     }
 
     fn with_situation<T>(&self, inspect: impl FnOnce(&Situation) -> T) -> T {
-        let mut memory = self.memory().lock();
-        let (map, peers) = (self.router().map(), self.membership().peers());
+        let Shared { config, router, membership, memory, .. } = &*self.shared;
+        let mut memory = memory.lock();
+        let (map, peers) = (router.map(), membership.peers());
         // Read the sizes now, so that the plan agrees with the list of shards even if the leader's task has not read
         // them yet.
         memory.learn_sizes(&map, &peers);
-        memory.set_reports(self.membership().holdings(), self.membership().space());
-        let (peers, raft): (&PeersView, _) = (&peers, RaftView::default());
-        let (rules, now) = (self.rules(), memory.looked_at());
-        inspect(&Situation { map: &map, peers, raft: &raft, memory: &memory, rules, now })
+        memory.set_reports(membership.holdings(), membership.space());
+        let (raft, rules, now) = (RaftView::default(), &config.rules, memory.looked_at());
+        inspect(&Situation { map: &map, peers: &peers, raft: &raft, memory: &memory, rules, now })
     }
 }
 

@@ -8,22 +8,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_backoff::Backoff;
-use parking_lot::Mutex;
-use tokio::sync::{OnceCell, watch};
+use tokio::sync::OnceCell;
 use tokio::task::{Id, JoinError, JoinSet};
 use tokio::time::{Instant, sleep_until};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::activity::Activity;
 use super::proposals::Proposals;
+use super::run::Shared;
 use super::sizes::Sizes;
-use super::stand_ins::{self, StandIns};
+use super::stand_ins;
 use super::steps::{LocalShards, Step, closing_steps, next_steps};
 use super::swaps::{self, Swaps};
 use super::view::PeersView;
-use super::{HostError, HostedShard, HostedState, MembershipApi, ShardHost};
+use super::{HostError, HostedShard, HostedState};
 use crate::name::{Epoch, ShardId};
-use crate::router::Router;
 use crate::shard_map::{Command, Refusal, ShardMap};
 
 /// Maximum number of concurrent steps that cost little, such as closing a shard.
@@ -40,27 +38,6 @@ pub(super) enum Mode {
     Follow,
     /// Upload and close all shards, because this node stops.
     Close,
-}
-
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Limits {
-    pub activations: usize,
-    pub copies: usize,
-    pub hand_overs: usize,
-    pub tick: Duration,
-}
-
-pub(super) struct Reconciler {
-    pub host: Arc<dyn ShardHost>,
-    pub router: Arc<Router>,
-    pub membership: Arc<dyn MembershipApi>,
-    pub proposals: Arc<Proposals>,
-    pub activity: Arc<Activity>,
-    pub stand_ins: Arc<Mutex<StandIns>>,
-    pub limits: Limits,
-    /// Number of nodes that hold each shard, owner included.
-    pub copies: usize,
-    pub mode: watch::Receiver<Mode>,
 }
 
 type Finished = (ShardId, Step, Result<(), StepError>);
@@ -97,7 +74,7 @@ struct PassInputs {
     map_version: u64,
     mode: Mode,
     hears_leader: bool,
-    /// [`ShardHost::changes`] before `held` was listed.
+    /// [`super::ShardHost::changes`] before `held` was listed.
     changes: Option<u64>,
     held: Arc<[HostedShard]>,
     peers: Arc<PeersView>,
@@ -118,18 +95,18 @@ struct Retry {
     at: Instant,
 }
 
-impl Reconciler {
-    pub async fn run(mut self) {
+impl Shared {
+    pub async fn reconcile(self: Arc<Self>) {
         let mut memory = ReconcilerState::default();
         let mut tasks: JoinSet<Finished> = JoinSet::new();
-        let mut maps = self.router.watch();
+        let (mut maps, mut modes) = (self.router.watch(), self.mode.subscribe());
         loop {
             let map = Arc::clone(&maps.borrow_and_update());
             self.start_steps(&map, &mut memory, &mut tasks);
             let next = self.wake_at(&memory);
             tokio::select! {
                 changed = maps.changed() => if changed.is_err() { return },
-                changed = self.mode.changed() => if changed.is_err() { return },
+                changed = modes.changed() => if changed.is_err() { return },
                 Some(finished) = tasks.join_next_with_id() => self.finish(finished, &mut memory),
                 () = sleep_until(next) => {}
             }
@@ -140,10 +117,19 @@ impl Reconciler {
         }
     }
 
+    fn at_once(&self, step: Step) -> usize {
+        match step {
+            Step::Activate(_) if self.host.searches_while_restoring() => usize::MAX,
+            Step::Activate(_) | Step::Replicate(_) => self.config.activations_at_once.max(1),
+            Step::HandOver(_) | Step::Close => self.config.hand_overs_at_once.max(1),
+            Step::TellCopied(_) | Step::EndMove(_) | Step::Release => CHEAP_AT_ONCE,
+        }
+    }
+
     fn wake_at(&self, memory: &ReconcilerState) -> Instant {
         let now = Instant::now();
         let retries = memory.retries.values().map(|retry| retry.at).filter(|at| *at > now);
-        retries.chain([now + self.limits.tick]).min().unwrap_or(now + self.limits.tick)
+        retries.chain([now + self.config.tick]).min().unwrap_or(now + self.config.tick)
     }
 
     fn start_steps(
@@ -235,7 +221,7 @@ impl Reconciler {
             let running = || memory.busy.values().filter(|busy| same_kind(**busy, step)).count();
             if matches!(step, Step::EndMove(_)) && memory.swaps.contains(shard) {
                 swapped.push(shard);
-            } else if memory.stand_ins.contains(&shard) || running() < self.limits.at_once(step) {
+            } else if memory.stand_ins.contains(&shard) || running() < self.at_once(step) {
                 self.start(map, (shard, step), memory, tasks);
             }
         }
@@ -251,8 +237,12 @@ impl Reconciler {
         tasks: &mut JoinSet<Finished>,
     ) {
         let me = self.router.me();
-        let assignments =
-            memory.swaps.next_batch((map, me), shards, &memory.handed_over, self.copies);
+        let assignments = memory.swaps.next_batch(
+            (map, me),
+            shards,
+            &memory.handed_over,
+            self.config.rules.copies,
+        );
         if assignments.is_empty() {
             return;
         }
@@ -461,17 +451,6 @@ async fn propose_progress(proposals: &Proposals, command: Command) -> Result<(),
         // These two refusals mean that the move has already ended or was cancelled.
         None | Some(Ok(()) | Err(Refusal::StaleEpoch { .. } | Refusal::NotMoving(_))) => Ok(()),
         Some(Err(refusal)) => Err(super::ProposeFailure::Failed(refusal.to_string()).into()),
-    }
-}
-
-impl Limits {
-    fn at_once(&self, step: Step) -> usize {
-        match step {
-            Step::Activate(_) => self.activations,
-            Step::Replicate(_) => self.copies,
-            Step::HandOver(_) | Step::Close => self.hand_overs,
-            Step::TellCopied(_) | Step::EndMove(_) | Step::Release => CHEAP_AT_ONCE,
-        }
     }
 }
 

@@ -11,11 +11,9 @@ use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::activity::{Activity, SupervisorStatus};
-use super::cleanup::Cleanup;
-use super::leader::Leader;
 use super::observations::Observations;
 use super::proposals::Proposals;
-use super::reconciler::{Limits, Mode, Reconciler};
+use super::reconciler::Mode;
 use super::rules::Rules;
 use super::stand_ins::StandIns;
 use super::{ConsensusApi, MembershipApi, PeerApi, ShardHost, map_updates};
@@ -65,83 +63,60 @@ pub struct SupervisorParts {
 
 /// A node's supervisor. Dropping it aborts its tasks and their calls to the host at once, as a crash would.
 pub struct Supervisor {
-    parts: SupervisorParts,
-    proposals: Arc<Proposals>,
-    activity: Arc<Activity>,
-    rules: Arc<Rules>,
-    memory: Arc<Mutex<Observations>>,
-    stand_ins: Arc<Mutex<StandIns>>,
-    mode: watch::Sender<Mode>,
-    /// Whether the node is draining. The lock is held while the node proposes to rejoin, so that this proposal cannot
-    /// be committed after the proposal to leave.
-    draining: Arc<Draining>,
+    pub(super) shared: Arc<Shared>,
     failed: watch::Sender<Option<&'static str>>,
     tasks: Vec<AbortHandle>,
+}
+
+/// The state that a [`Supervisor`] and its tasks have in common.
+pub(super) struct Shared {
+    pub config: SupervisorConfig,
+    pub consensus: Arc<dyn ConsensusApi>,
+    pub membership: Arc<dyn MembershipApi>,
+    pub host: Arc<dyn ShardHost>,
+    pub peers: Arc<dyn PeerApi>,
+    pub router: Arc<Router>,
+    pub proposals: Arc<Proposals>,
+    pub activity: Arc<Activity>,
+    /// Kept up to date on every node, so that a new leader can decide at once.
+    pub memory: Mutex<Observations>,
+    pub stand_ins: Mutex<StandIns>,
+    pub mode: watch::Sender<Mode>,
+    /// Whether the node is draining. The lock is held while the node proposes to rejoin, so that this proposal cannot
+    /// be committed after the proposal to leave.
+    pub draining: tokio::sync::Mutex<bool>,
 }
 
 impl Supervisor {
     /// Starts the tasks. Must be called within a Tokio runtime.
     pub fn start(config: SupervisorConfig, parts: SupervisorParts) -> Self {
-        let SupervisorParts { consensus, membership, host, peers, router } = parts.clone();
+        let SupervisorParts { consensus, membership, host, peers, router } = parts;
         let me = router.me().clone();
         let proposals =
             Proposals::new(me, Arc::clone(&consensus), Arc::clone(&membership), Arc::clone(&peers));
-        let activity = Arc::new(Activity::default());
-        let mode = watch::Sender::new(Mode::Follow);
-        let draining = Arc::new(Draining::new(false));
-        let cleanup = Cleanup {
-            host: Arc::clone(&host),
-            router: Arc::clone(&router),
-            membership: Arc::clone(&membership),
-            mode: mode.subscribe(),
-            rules: config.rules.clone(),
-        };
-        let copies = config.activations_at_once.max(1);
-        let activations = if host.searches_while_restoring() { usize::MAX } else { copies };
-        let stand_ins = Arc::new(Mutex::new(StandIns::new(config.rules.heartbeat_timeout)));
-        let follower = Reconciler {
+        let shared = Arc::new(Shared {
+            stand_ins: Mutex::new(StandIns::new(config.rules.heartbeat_timeout)),
+            config,
+            consensus,
+            membership,
             host,
-            router: Arc::clone(&router),
-            membership: Arc::clone(&membership),
-            proposals: Arc::clone(&proposals),
-            activity: Arc::clone(&activity),
-            stand_ins: Arc::clone(&stand_ins),
-            limits: Limits {
-                activations,
-                copies,
-                hand_overs: config.hand_overs_at_once.max(1),
-                tick: config.tick,
-            },
-            copies: config.rules.copies,
-            mode: mode.subscribe(),
-        };
-        let rules = Arc::new(config.rules);
-        let memory = Arc::new(Mutex::new(Observations::default()));
-        let leader = Leader {
-            consensus: Arc::clone(&consensus),
-            membership: Arc::clone(&membership),
-            activity: Arc::clone(&activity),
-            rules: Arc::clone(&rules),
-            memory: Arc::clone(&memory),
-            tick: config.tick,
-        };
-        let home = Rejoin {
-            router: Arc::clone(&router),
-            consensus: Arc::clone(&consensus),
-            membership: Arc::clone(&membership),
-            proposals: Arc::clone(&proposals),
-            draining: Arc::clone(&draining),
-        };
-        let feed = map_updates::run(router, consensus, membership, peers, config.tick);
-        let failed = watch::Sender::new(None);
+            peers,
+            router,
+            proposals,
+            activity: Arc::default(),
+            memory: Mutex::default(),
+            mode: watch::Sender::new(Mode::Follow),
+            draining: tokio::sync::Mutex::new(false),
+        });
+        let (failed, share) = (watch::Sender::new(None), || Arc::clone(&shared));
         let tasks = vec![
-            spawn_monitored("the follower of the shard map", &failed, follower.run()),
-            spawn_monitored("the leader's decisions", &failed, leader.run()),
-            spawn_monitored("the feed of shard maps", &failed, feed),
-            spawn_monitored("the return after a restart", &failed, home.run()),
-            spawn_monitored("the deletion of moved shards", &failed, cleanup.run()),
+            spawn_monitored("the follower of the shard map", &failed, share().reconcile()),
+            spawn_monitored("the leader's decisions", &failed, share().lead()),
+            spawn_monitored("the feed of shard maps", &failed, map_updates::run(share())),
+            spawn_monitored("the return after a restart", &failed, share().rejoin()),
+            spawn_monitored("the deletion of moved shards", &failed, share().clean_up()),
         ];
-        Self { parts, proposals, activity, rules, memory, stand_ins, mode, draining, failed, tasks }
+        Self { shared, failed, tasks }
     }
 
     /// Waits until a task has panicked, and returns its name. The node should then be restarted.
@@ -153,86 +128,57 @@ impl Supervisor {
     }
 
     pub fn status(&self) -> SupervisorStatus {
-        self.activity.status()
+        self.shared.activity.status()
     }
 
     /// Returns the nodes that fail where others succeed, by the reports that this node has.
     #[doc(hidden)]
     pub fn impaired(&self) -> BTreeMap<NodeName, Impairment> {
-        self.memory.lock().health().impaired()
+        self.shared.memory.lock().health().impaired()
     }
 
     /// Returns whether the group has removed this node, although its own log still names it as a member.
     #[doc(hidden)]
     pub fn is_replaced(&self) -> bool {
-        self.proposals.is_replaced()
+        self.shared.proposals.is_replaced()
     }
 
     /// Returns whether no leader has been heard for a heartbeat timeout.
     #[doc(hidden)]
     pub fn lacks_leader(&self) -> bool {
-        self.stand_ins.lock().lacks_leader()
+        self.shared.stand_ins.lock().lacks_leader()
     }
 
     /// Returns the shards in which this node stands in, or is about to.
     #[doc(hidden)]
     pub fn stand_ins(&self) -> BTreeSet<ShardId> {
-        self.stand_ins.lock().shards.clone()
+        self.shared.stand_ins.lock().shards.clone()
     }
 
     /// Takes the catalog's epoch of each shard, which shows an owner without a leader that it was replaced.
     #[doc(hidden)]
     pub fn note_recorded_epochs(&self, epochs: Arc<BTreeMap<u32, u64>>) {
-        self.stand_ins.lock().recorded_epochs = epochs;
+        self.shared.stand_ins.lock().recorded_epochs = epochs;
     }
 
     /// Sets whether a majority is known to go on without this node, which then needs no stand-ins.
     #[doc(hidden)]
     pub fn set_excluded(&self, is_excluded: bool) {
-        self.stand_ins.lock().is_excluded = is_excluded;
+        self.shared.stand_ins.lock().is_excluded = is_excluded;
     }
 
     /// Replaces [`Rules::restart_grace`].
     #[doc(hidden)]
     pub fn set_restart_grace(&self, grace: Duration) {
-        self.memory.lock().restart_grace = Some(grace);
+        self.shared.memory.lock().restart_grace = Some(grace);
     }
 
     pub fn proposals(&self) -> &Arc<Proposals> {
-        &self.proposals
+        &self.shared.proposals
     }
 
     pub fn router(&self) -> &Arc<Router> {
-        &self.parts.router
-    }
-
-    pub(super) fn consensus(&self) -> &dyn ConsensusApi {
-        &*self.parts.consensus
-    }
-
-    pub(super) fn membership(&self) -> &dyn MembershipApi {
-        &*self.parts.membership
-    }
-
-    pub(super) fn host(&self) -> &dyn ShardHost {
-        &*self.parts.host
-    }
-
-    pub(super) fn rules(&self) -> &Rules {
-        &self.rules
-    }
-
-    pub(super) fn memory(&self) -> &Mutex<Observations> {
-        &self.memory
-    }
-
-    pub(super) fn set_mode(&self, mode: Mode) {
-        self.mode.send_replace(mode);
-    }
-
-    /// Marks the node as draining, which stops its proposals to rejoin.
-    pub(super) async fn begin_drain(&self) {
-        *self.draining.lock().await = true;
+        &self.shared.router
     }
 }
 
@@ -258,28 +204,18 @@ fn spawn_monitored(
     watching.abort_handle()
 }
 
-/// Returns the command that adds a node as a member and clears its leaving mark; `None` before gossip shows the node.
-pub(super) fn join_command(name: &NodeName, membership: &dyn MembershipApi) -> Option<Command> {
-    let peers = membership.peers();
-    let peer = peers.get(name)?;
-    let (node, zone) = (name.clone(), peer.zone.clone());
-    Some(Command::Join { node, zone, capacity: peer.capacity.max(1) })
-}
+impl Shared {
+    /// Returns the command that adds this node as a member and clears its leaving mark; `None` before gossip shows the
+    /// node.
+    pub fn join_command(&self) -> Option<Command> {
+        let (node, peers) = (self.router.me().clone(), self.membership.peers());
+        let peer = peers.get(&node)?;
+        Some(Command::Join { node, zone: peer.zone.clone(), capacity: peer.capacity.max(1) })
+    }
 
-type Draining = tokio::sync::Mutex<bool>;
-
-/// Proposes at every start that this node rejoins, even if the map does not mark it as leaving. A departure from before
-/// the restart may still be in the log of a future leader, and be committed long after this start.
-struct Rejoin {
-    router: Arc<Router>,
-    consensus: Arc<dyn ConsensusApi>,
-    membership: Arc<dyn MembershipApi>,
-    proposals: Arc<Proposals>,
-    draining: Arc<Draining>,
-}
-
-impl Rejoin {
-    async fn run(self) {
+    /// Proposes at every start that this node rejoins, even if the map does not mark it as leaving. A departure from
+    /// before the restart may still be in the log of a future leader, and be committed long after this start.
+    async fn rejoin(self: Arc<Self>) {
         let end = Instant::now() + REJOIN_PERIOD;
         let mut maps = self.router.watch();
         let (mut is_back, mut has_failed) = (false, false);
@@ -312,7 +248,7 @@ impl Rejoin {
     /// Proposes to rejoin, and returns whether the proposal was committed. After that, no departure from before the
     /// restart can still be applied.
     async fn join(&self, has_failed: &mut bool) -> bool {
-        let Some(join) = join_command(self.router.me(), &*self.membership) else { return false };
+        let Some(join) = self.join_command() else { return false };
         let joined = self.proposals.propose(&join, PROPOSE_DEADLINE).await;
         match &joined {
             // Retried every second, so only the first failure is a warning.
