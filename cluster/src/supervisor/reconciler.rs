@@ -40,7 +40,7 @@ pub(super) enum Mode {
     Close,
 }
 
-type Finished = (ShardId, Step, Result<(), StepError>);
+type StepResult = Result<(), StepError>;
 
 #[derive(Debug, thiserror::Error)]
 enum StepError {
@@ -55,6 +55,7 @@ enum StepError {
 /// State that is kept between two passes.
 #[derive(Default)]
 struct ReconcilerState {
+    tasks: JoinSet<StepResult>,
     handed_over: BTreeMap<ShardId, Epoch>,
     copied: BTreeMap<ShardId, Epoch>,
     busy: BTreeMap<ShardId, Step>,
@@ -98,21 +99,20 @@ struct Retry {
 impl Shared {
     pub async fn reconcile(self: Arc<Self>) {
         let mut memory = ReconcilerState::default();
-        let mut tasks: JoinSet<Finished> = JoinSet::new();
         let (mut maps, mut modes) = (self.router.watch(), self.mode.subscribe());
         loop {
             let map = Arc::clone(&maps.borrow_and_update());
-            self.start_steps(&map, &mut memory, &mut tasks);
+            self.start_steps(&map, &mut memory);
             let next = self.wake_at(&memory);
             tokio::select! {
                 changed = maps.changed() => if changed.is_err() { return },
                 changed = modes.changed() => if changed.is_err() { return },
-                Some(finished) = tasks.join_next_with_id() => self.finish(finished, &mut memory),
+                Some(ended) = memory.tasks.join_next_with_id() => self.finish(ended, &mut memory),
                 () = sleep_until(next) => {}
             }
             // A pass visits all shards, so the steps that end together share one.
-            while let Some(finished) = tasks.try_join_next_with_id() {
-                self.finish(finished, &mut memory);
+            while let Some(ended) = memory.tasks.try_join_next_with_id() {
+                self.finish(ended, &mut memory);
             }
         }
     }
@@ -132,12 +132,7 @@ impl Shared {
         retries.chain([now + self.config.tick]).min().unwrap_or(now + self.config.tick)
     }
 
-    fn start_steps(
-        &self,
-        map: &ShardMap,
-        memory: &mut ReconcilerState,
-        tasks: &mut JoinSet<Finished>,
-    ) {
+    fn start_steps(&self, map: &ShardMap, memory: &mut ReconcilerState) {
         // Before the shards are listed, so that the list shows what these releases have done.
         let ReconcilerState { interruptions, busy, .. } = &mut *memory;
         interruptions.retain(|shard, release| !release.is_finished() || busy.contains_key(shard));
@@ -181,7 +176,7 @@ impl Shared {
             inputs.held.iter().map(|held| (held.shard, held.clone())).collect();
         memory.learn(map, &held, &inputs.peers);
         if self.host.searches_while_restoring() {
-            self.take_over_copies(map, memory, tasks);
+            self.take_over_copies(map, memory);
             self.interrupt_restores(map, &held, memory);
         }
         memory.handed_over.retain(|shard, epoch| {
@@ -222,27 +217,16 @@ impl Shared {
             if matches!(step, Step::EndMove(_)) && memory.swaps.contains(shard) {
                 swapped.push(shard);
             } else if memory.stand_ins.contains(&shard) || running() < self.at_once(step) {
-                self.start(map, (shard, step), memory, tasks);
+                self.start(map, (shard, step), memory);
             }
         }
-        self.end_swaps(map, &swapped, memory, tasks);
+        self.end_swaps(map, &swapped, memory);
     }
 
     /// Proposes one command for all these shards. Each has a step that waits for it, so that it is retried like any other.
-    fn end_swaps(
-        &self,
-        map: &ShardMap,
-        shards: &[ShardId],
-        memory: &mut ReconcilerState,
-        tasks: &mut JoinSet<Finished>,
-    ) {
-        let me = self.router.me();
-        let assignments = memory.swaps.next_batch(
-            (map, me),
-            shards,
-            &memory.handed_over,
-            self.config.rules.copies,
-        );
+    fn end_swaps(&self, map: &ShardMap, shards: &[ShardId], memory: &mut ReconcilerState) {
+        let (me, copies) = (self.router.me(), self.config.rules.copies);
+        let assignments = memory.swaps.next_batch((map, me), shards, &memory.handed_over, copies);
         if assignments.is_empty() {
             return;
         }
@@ -256,41 +240,53 @@ impl Shared {
                 let (command, outcome) = &*batch;
                 let outcome = outcome.get_or_init(|| proposals.propose(command, PROPOSE_DEADLINE));
                 // The next map shows the cause of a refusal: a new epoch, or a removed node.
-                let result = outcome.await.as_ref().map(drop).map_err(|error| error.clone().into());
-                (shard, step, result)
+                outcome.await.as_ref().map(drop).map_err(|error| StepError::Propose(error.clone()))
             };
-            memory.busy.insert(shard, step);
-            self.activity.begin(shard, step);
-            memory.running.insert(tasks.spawn(ending).id(), shard);
+            self.spawn((shard, step), memory, ending);
         }
     }
 
-    fn start(
-        &self,
-        map: &ShardMap,
-        (shard, step): (ShardId, Step),
-        memory: &mut ReconcilerState,
-        tasks: &mut JoinSet<Finished>,
-    ) {
-        memory.busy.insert(shard, step);
-        self.activity.begin(shard, step);
+    fn start(&self, map: &ShardMap, (shard, step): (ShardId, Step), memory: &mut ReconcilerState) {
         let stands_in = memory.stand_ins.contains(&shard);
         match step {
             Step::Replicate(_) if stands_in => _ = memory.opened_as_stand_ins.insert(shard),
             Step::TellCopied(_) => {}
             _ => _ = memory.opened_as_stand_ins.remove(&shard),
         }
-        let task = tasks.spawn(self.step(map, (shard, step), stands_in));
-        memory.running.insert(task.id(), shard);
+        let (host, proposals) = (Arc::clone(&self.host), Arc::clone(&self.proposals));
+        tracing::debug!(%shard, ?step, map = map.version(), "a shard changes its owner");
+        self.spawn((shard, step), memory, async move {
+            match step {
+                Step::Activate(epoch) => host.activate(shard, epoch).await?,
+                Step::Replicate(epoch) if stands_in => host.stand_in(shard, epoch).await?,
+                Step::Replicate(epoch) => host.replicate(shard, epoch).await?,
+                Step::HandOver(_) => host.hand_over(shard).await?,
+                Step::Release => host.release(shard, false).await?,
+                Step::Close => host.release(shard, true).await?,
+                Step::TellCopied(seen) => {
+                    propose_progress(&proposals, Command::Copied { shard, seen }).await?;
+                }
+                Step::EndMove(seen) => {
+                    propose_progress(&proposals, Command::EndMove { shard, seen }).await?;
+                }
+            }
+            Ok::<(), StepError>(())
+        });
+    }
+
+    fn spawn(
+        &self,
+        (shard, step): (ShardId, Step),
+        memory: &mut ReconcilerState,
+        work: impl Future<Output = StepResult> + Send + 'static,
+    ) {
+        memory.busy.insert(shard, step);
+        self.activity.begin(shard, step);
+        memory.running.insert(memory.tasks.spawn(work).id(), shard);
     }
 
     /// Activates the shards that became this node's own while it copies them. The copying's result is then ignored.
-    fn take_over_copies(
-        &self,
-        map: &ShardMap,
-        memory: &mut ReconcilerState,
-        tasks: &mut JoinSet<Finished>,
-    ) {
+    fn take_over_copies(&self, map: &ShardMap, memory: &mut ReconcilerState) {
         for (shard, step) in memory.busy.clone() {
             if let (Step::Replicate(_), Some(entry)) = (step, map.shard(shard))
                 && entry.owner.as_ref() == Some(self.router.me())
@@ -298,7 +294,7 @@ impl Shared {
                 && !memory.stand_ins.contains(&shard)
             {
                 memory.running.retain(|_, running| *running != shard);
-                self.start(map, (shard, Step::Activate(entry.epoch)), memory, tasks);
+                self.start(map, (shard, Step::Activate(entry.epoch)), memory);
             }
         }
     }
@@ -371,50 +367,10 @@ impl Shared {
             || *self.mode.borrow() == Mode::Close
     }
 
-    fn step(
-        &self,
-        map: &ShardMap,
-        (shard, step): (ShardId, Step),
-        stands_in: bool,
-    ) -> impl Future<Output = Finished> + Send + use<> {
-        let (host, proposals) = (Arc::clone(&self.host), Arc::clone(&self.proposals));
-        tracing::debug!(%shard, ?step, map = map.version(), "a shard changes its owner");
-        async move {
-            let result = match step {
-                Step::Activate(epoch) => host.activate(shard, epoch).await.map_err(Into::into),
-                Step::Replicate(epoch) if stands_in => {
-                    host.stand_in(shard, epoch).await.map_err(Into::into)
-                }
-                Step::Replicate(epoch) => host.replicate(shard, epoch).await.map_err(Into::into),
-                Step::HandOver(_) => host.hand_over(shard).await.map_err(Into::into),
-                Step::Release => host.release(shard, false).await.map_err(Into::into),
-                Step::Close => host.release(shard, true).await.map_err(Into::into),
-                Step::TellCopied(seen) => {
-                    propose_progress(&proposals, Command::Copied { shard, seen }).await
-                }
-                Step::EndMove(seen) => {
-                    propose_progress(&proposals, Command::EndMove { shard, seen }).await
-                }
-            };
-            (shard, step, result)
-        }
-    }
-
-    fn finish(&self, finished: Result<(Id, Finished), JoinError>, memory: &mut ReconcilerState) {
-        let (shard, step, result) = match finished {
-            Ok((id, finished)) => {
-                if memory.running.remove(&id).is_none() {
-                    return;
-                }
-                finished
-            }
-            Err(error) => {
-                let Some(shard) = memory.running.remove(&error.id()) else { return };
-                let Some(step) = memory.busy.get(&shard).copied() else { return };
-                (shard, step, Err(StepError::Panicked))
-            }
-        };
-        memory.busy.remove(&shard);
+    fn finish(&self, ended: Result<(Id, StepResult), JoinError>, memory: &mut ReconcilerState) {
+        let (id, result) = ended.unwrap_or_else(|error| (error.id(), Err(StepError::Panicked)));
+        let Some(shard) = memory.running.remove(&id) else { return };
+        let Some(step) = memory.busy.remove(&shard) else { return };
         match result {
             Ok(()) => {
                 memory.succeeded(shard, step);
@@ -445,7 +401,7 @@ impl Shared {
     }
 }
 
-async fn propose_progress(proposals: &Proposals, command: Command) -> Result<(), StepError> {
+async fn propose_progress(proposals: &Proposals, command: Command) -> StepResult {
     let outcome = proposals.propose(&command, PROPOSE_DEADLINE).await?;
     match outcome.first() {
         // These two refusals mean that the move has already ended or was cancelled.
