@@ -1,6 +1,6 @@
 //! Records the supervisor's current steps and recent failures, for the cluster's status.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::time::SystemTime;
 
 use parking_lot::Mutex;
@@ -37,62 +37,46 @@ pub struct SupervisorStatus {
 }
 
 #[derive(Default)]
-pub(super) struct Activity {
-    inner: Mutex<ActivityLog>,
-}
-
-#[derive(Default)]
-struct ActivityLog {
-    doing: BTreeMap<ShardId, ActiveStep>,
-    failures: VecDeque<Failure>,
-    leads: bool,
-}
+pub(super) struct Activity(Mutex<SupervisorStatus>);
 
 impl Activity {
     pub fn begin(&self, shard: ShardId, step: Step) {
-        let mut inner = self.inner.lock();
-        let before = inner.doing.get(&shard).filter(|active| active.step == step);
+        let mut status = self.0.lock();
+        let before = status.doing.get(&shard).filter(|active| active.step == step);
         let failures = before.map_or(0, |active| active.failures);
         let since = before.map_or_else(SystemTime::now, |active| active.since);
-        inner.doing.insert(shard, ActiveStep { step, since, failures });
+        status.doing.insert(shard, ActiveStep { step, since, failures });
     }
 
     pub fn end(&self, shard: ShardId) {
-        self.inner.lock().doing.remove(&shard);
+        self.0.lock().doing.remove(&shard);
     }
 
     pub fn fail(&self, shard: ShardId, error: &str) {
-        let mut inner = self.inner.lock();
-        let Some(active) = inner.doing.get_mut(&shard) else { return };
+        let mut status = self.0.lock();
+        let Some(active) = status.doing.get_mut(&shard) else { return };
         active.failures = active.failures.saturating_add(1);
         let what = format!("shard {shard}, {:?}: {error}", active.step);
-        inner.note(&what);
+        status.note(&what);
     }
 
     pub fn note(&self, what: &str) {
-        self.inner.lock().note(what);
+        self.0.lock().note(what);
     }
 
     pub fn set_leads(&self, leads: bool) {
-        self.inner.lock().leads = leads;
+        self.0.lock().leads = leads;
     }
 
     pub fn status(&self) -> SupervisorStatus {
-        let inner = self.inner.lock();
-        let failures = inner.failures.iter().rev().cloned().collect();
-        SupervisorStatus { doing: inner.doing.clone(), failures, leads: inner.leads }
+        self.0.lock().clone()
     }
 }
 
-impl ActivityLog {
+impl SupervisorStatus {
     fn note(&mut self, what: &str) {
-        if self.failures.len() == FAILURES {
-            self.failures.pop_front();
-        }
-        self.failures.push_back(Failure { at: SystemTime::now(), what: shortened(what) });
+        let what = what.chars().take(FAILURE_LENGTH).collect();
+        self.failures.insert(0, Failure { at: SystemTime::now(), what });
+        self.failures.truncate(FAILURES);
     }
-}
-
-fn shortened(text: &str) -> String {
-    text.chars().take(FAILURE_LENGTH).collect()
 }
