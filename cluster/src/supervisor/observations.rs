@@ -44,10 +44,10 @@ pub struct Observations {
     lost_voters: BTreeMap<RaftId, Duration>,
     departure: Option<Departure>,
     sizes: Sizes,
-    reports: Reports,
+    pub(super) reports: Reports,
     balanced_at: Option<Duration>,
-    changes: Changes,
-    health: Verdicts,
+    pub(super) changes: Changes,
+    pub(super) health: Verdicts,
     /// Replaces [`Rules::restart_grace`].
     pub(super) restart_grace: Option<Duration>,
 }
@@ -139,14 +139,6 @@ impl Observations {
         space: BTreeMap<NodeName, Space>,
     ) {
         (self.reports.holdings, self.reports.space) = (holdings, space);
-    }
-
-    pub(super) fn reports(&self) -> &Reports {
-        &self.reports
-    }
-
-    pub(super) fn changes(&self) -> &Changes {
-        &self.changes
     }
 
     pub(super) fn learn_sizes(&mut self, map: &ShardMap, peers: &Arc<PeersView>) {
@@ -315,10 +307,6 @@ impl Observations {
     /// Returns whether a node is dead or impaired. Either loses its shards without handing them over.
     pub(super) fn is_out(&self, name: &NodeName) -> bool {
         self.is_dead(name) || self.health.is_impaired(name)
-    }
-
-    pub(super) fn health(&self) -> &Verdicts {
-        &self.health
     }
 
     pub(super) fn has_left(&self, name: &NodeName) -> bool {

@@ -134,7 +134,7 @@ impl Supervisor {
     /// Returns the nodes that fail where others succeed, by the reports that this node has.
     #[doc(hidden)]
     pub fn impaired(&self) -> BTreeMap<NodeName, Impairment> {
-        self.shared.memory.lock().health().impaired()
+        self.shared.memory.lock().health.impaired()
     }
 
     /// Returns whether the group has removed this node, although its own log still names it as a member.

@@ -21,8 +21,7 @@ pub(super) fn with_predecessors(
 ) -> Vec<NodeName> {
     let Situation { map, peers, memory, rules, .. } = situation;
     let planned = replicas.iter().chain([owner]);
-    if planned.filter(|name| memory.reports().has_copy(peers, name, number)).count() >= rules.copies
-    {
+    if planned.filter(|name| memory.reports.has_copy(peers, name, number)).count() >= rules.copies {
         return replicas;
     }
     // The end of a move takes the former owner out of the map.
@@ -31,7 +30,7 @@ pub(super) fn with_predecessors(
         *name != owner
             && map.members().contains_key(*name)
             && !memory.is_out(name)
-            && memory.reports().has_files(name, number)
+            && memory.reports.has_files(name, number)
     });
     replicas.extend(useful.cloned());
     replicas.sort_unstable();

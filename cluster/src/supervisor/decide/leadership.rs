@@ -36,11 +36,11 @@ pub(in crate::supervisor) fn fitness(situation: &Situation) -> Fitness {
         late += usize::from(peer.is_some_and(|peer| peer.alive() && peer.suspected));
         let votes =
             peer.is_some_and(|peer| peer.alive() && !peer.draining && peer.raft_id == Some(*id));
-        sound += usize::from(votes && !memory.health().is_impaired(&voter.name));
+        sound += usize::from(votes && !memory.health.is_impaired(&voter.name));
     }
     if dead * 2 > raft.voters.len() {
         Fitness::Deaf
-    } else if memory.health().is_impaired(&me.name) && sound * 2 > raft.voters.len() {
+    } else if memory.health.is_impaired(&me.name) && sound * 2 > raft.voters.len() {
         // Without that majority, this node's log might be the only one that can win an election.
         Fitness::Impaired
     } else if (dead + late) * 2 > raft.voters.len() {
@@ -54,6 +54,6 @@ pub(in crate::supervisor) fn fitness(situation: &Situation) -> Fitness {
 /// observations would look like pauses, in which the node cannot find that it is impaired.
 pub(super) fn has_hung_disk(situation: &Situation) -> bool {
     let Situation { raft, memory, .. } = situation;
-    let own = raft.voters.get(&raft.id).and_then(|me| memory.reports().holdings.get(&me.name));
+    let own = raft.voters.get(&raft.id).and_then(|me| memory.reports.holdings.get(&me.name));
     own.is_some_and(|report| report.has_hung_disk)
 }

@@ -16,6 +16,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 pub(super) use self::leadership::{Fitness, fitness};
+pub(super) use self::ownership::{checks_balance, context};
 use super::observations::Observations;
 use super::rules::Rules;
 use super::view::{PeersView, RaftView};
@@ -68,18 +69,10 @@ pub fn decide(situation: &Situation) -> Vec<Action> {
 
 /// Returns the input for placement in this situation, for a rebalance on request.
 pub fn placement_input(situation: &Situation) -> placement::Input {
-    ownership::input(situation)
+    ownership::input(situation, ownership::nodes(situation))
 }
 
 /// Returns the commands that carry out a plan, without the limit of [`Rules::moves_at_once`].
 pub fn carry_out(situation: &Situation, plan: placement::Plan) -> Vec<Command> {
     ownership::carry_out(situation, plan, usize::MAX)
-}
-
-pub(super) fn context(situation: &Situation) -> placement::Context {
-    ownership::context(situation)
-}
-
-pub(super) fn checks_balance(situation: &Situation) -> bool {
-    ownership::is_time_to_balance(situation)
 }

@@ -74,9 +74,9 @@ pub(super) fn owners(situation: &Situation) -> Vec<Command> {
     let mut plan = Plan::default();
     // Placement is expensive, and usually nothing has to change.
     if !is_settled(situation, &nodes) {
-        plan = placement::repair_in(&input_of(situation, nodes.clone()), &context(situation));
+        plan = placement::repair_in(&input(situation, nodes.clone()), &context(situation));
         let Situation { map, peers, memory, .. } = situation;
-        let swapped = swaps::successors(map, peers, &memory.reports().holdings);
+        let swapped = swaps::successors(map, peers, &memory.reports.holdings);
         let is_left_to_owner = |shard: ShardId| {
             let owner = map.shard(shard).and_then(|shard| shard.owner.as_ref());
             swapped.contains_key(&shard) && owner.is_some_and(|owner| !memory.is_out(owner))
@@ -88,7 +88,7 @@ pub(super) fn owners(situation: &Situation) -> Vec<Command> {
     // These come first, because they repeat the holders that the plan may change.
     let mut commands = assign(&returns::abandoned(situation));
     commands.extend(carry_out(situation, plan, room));
-    if commands.is_empty() && is_time_to_balance(situation) {
+    if commands.is_empty() && checks_balance(situation) {
         commands = carry_out(situation, balance(situation, nodes.clone()), room);
     }
     commands.extend(assign(&takeovers(situation)));
@@ -101,7 +101,7 @@ pub(super) fn owners(situation: &Situation) -> Vec<Command> {
 fn lacks_cold_storage(situation: &Situation) -> bool {
     let (mut failing, mut unchecked) = (0_usize, 0_usize);
     for (name, _) in situation.peers.iter().filter(|(_, peer)| peer.alive()) {
-        match situation.memory.reports().holdings.get(name) {
+        match situation.memory.reports.holdings.get(name) {
             Some(report) if !report.reaches_cold_storage => failing += 1,
             Some(report) if report.reaches_database && !report.has_passed_checks => unchecked += 1,
             Some(_) | None => return false,
@@ -110,16 +110,16 @@ fn lacks_cold_storage(situation: &Situation) -> bool {
     failing >= unchecked.max(1)
 }
 
-pub(super) fn context(situation: &Situation) -> Context {
+pub(in crate::supervisor) fn context(situation: &Situation) -> Context {
     let members = || situation.map.members().keys();
-    let reports = situation.memory.reports();
+    let reports = &situation.memory.reports;
     let stopping = situation.peers.iter().filter(|(_, peer)| peer.draining);
     Context {
         holdings: Arc::clone(&reports.holdings),
         space: reports.space.clone(),
         former_owners: situation.memory.former_owners(),
         moved: moved(situation),
-        successors: situation.memory.changes().successors.clone(),
+        successors: situation.memory.changes.successors.clone(),
         restarting: members()
             .filter(|name| returns::is_restarting(situation, name))
             .cloned()
@@ -140,7 +140,7 @@ fn moved(situation: &Situation) -> BTreeSet<ShardId> {
     }
     let shards = (0u32..).map(ShardId).zip(map.shards());
     let moving = shards.filter(|(_, shard)| shard.moving_to.is_some()).map(|(number, _)| number);
-    moving.chain(memory.changes().moved.keys().copied()).collect()
+    moving.chain(memory.changes.moved.keys().copied()).collect()
 }
 
 /// Returns whether a change is a move that must not begin yet.
@@ -154,7 +154,7 @@ fn must_wait(situation: &Situation, change: &Change) -> bool {
         // The map notes whose shard it was only if the departure is committed before the move ends.
         true => map.members().get(now).is_some_and(|member| !member.leaving),
         // The next owner could serve the shard only read-only.
-        false => !memory.reports().reaches_database(&change.owner),
+        false => !memory.reports.reaches_database(&change.owner),
     }
 }
 
@@ -162,7 +162,7 @@ fn must_wait(situation: &Situation, change: &Change) -> bool {
 /// death, the next owner fetches the commits that cold storage lacks.
 fn takeovers(situation: &Situation) -> Vec<Assignment> {
     let Situation { map, peers, memory, rules, now, .. } = situation;
-    let (reports, patience) = (memory.reports(), rules.disk_grace + rules.heartbeat_timeout);
+    let (reports, patience) = (&memory.reports, rules.disk_grace + rules.heartbeat_timeout);
     let copied = (0u32..).map(ShardId).zip(map.shards()).filter(|(_, shard)| shard.copied);
     let takeovers = copied.filter_map(|(number, shard)| {
         let (from, to) = (shard.owner.as_ref()?, shard.moving_to.clone()?);
@@ -180,7 +180,7 @@ fn takeovers(situation: &Situation) -> Vec<Assignment> {
 fn balance(situation: &Situation, mut nodes: Nodes) -> Plan {
     let is_steady = |name: &NodeName| {
         situation.memory.is_past_probation(name, situation.now, situation.rules)
-            && !situation.memory.health().is_suspect(name)
+            && !situation.memory.health.is_suspect(name)
     };
     let shards = situation.map.shards().iter();
     let holders: BTreeSet<&NodeName> =
@@ -193,7 +193,7 @@ fn balance(situation: &Situation, mut nodes: Nodes) -> Plan {
             node.state = NodeState::Full;
         }
     }
-    placement::rebalance_limited(&input_of(situation, nodes), &context(situation), BALANCED_AT_ONCE)
+    placement::rebalance_limited(&input(situation, nodes), &context(situation), BALANCED_AT_ONCE)
 }
 
 /// Returns whether every shard has the wanted number of holders, all of them may keep their copies, and no replica may have to
@@ -210,7 +210,7 @@ fn is_settled(situation: &Situation, nodes: &Nodes) -> bool {
     let holders = nodes.keys().filter(is_holder).count();
     let copies = situation.rules.copies.clamp(1, holders.max(1));
     situation.map.returning().is_empty()
-        && (copies == 1 || situation.memory.changes().moved.is_empty())
+        && (copies == 1 || situation.memory.changes.moved.is_empty())
         && situation.map.shards().iter().all(|shard| {
             let owner = shard.owner.as_ref();
             let target = shard.moving_to.as_ref().filter(|to| stays(to)).or(owner);
@@ -287,12 +287,7 @@ fn aborts(situation: &Situation, nodes: &Nodes) -> Vec<Command> {
         .collect()
 }
 
-/// Returns the input for placement, in which shards that are being moved count for their next owner.
-pub(super) fn input(situation: &Situation) -> Input {
-    input_of(situation, nodes(situation))
-}
-
-fn nodes(situation: &Situation) -> Nodes {
+pub(super) fn nodes(situation: &Situation) -> Nodes {
     let members = situation.map.members().iter();
     let mut nodes: Nodes = members
         .map(|(name, member)| {
@@ -312,7 +307,8 @@ fn nodes(situation: &Situation) -> Nodes {
     nodes
 }
 
-fn input_of(situation: &Situation, nodes: Nodes) -> Input {
+/// Returns the input for placement, in which shards that are being moved count for their next owner.
+pub(super) fn input(situation: &Situation, nodes: Nodes) -> Input {
     let shards = (0u32..).map(ShardId).zip(situation.map.shards());
     let shards = shards.map(|(number, shard)| placement::Shard {
         bytes: situation.memory.bytes(number),
@@ -355,13 +351,13 @@ fn state(situation: &Situation, name: &NodeName, member: &Member) -> NodeState {
 fn may_take(situation: &Situation, name: &NodeName) -> bool {
     let peer = situation.peers.get(name);
     peer.is_some_and(|peer| peer.alive() && peer.ready && !peer.full && !peer.suspected)
-        && situation.memory.reports().can_write(name)
-        && !situation.memory.health().is_suspect(name)
+        && situation.memory.reports.can_write(name)
+        && !situation.memory.health.is_suspect(name)
 }
 
 /// Returns whether a node has been unable to write for so long that it hands its shards over.
 fn is_unwritable(situation: &Situation, name: &NodeName) -> bool {
-    situation.memory.reports().is_unwritable_for(name, situation.rules.disk_grace, situation.now)
+    situation.memory.reports.is_unwritable_for(name, situation.rules.disk_grace, situation.now)
 }
 
 /// Returns whether a new cluster should wait for more nodes. A node gossips some time before it has the map and can join.
@@ -383,14 +379,14 @@ fn is_forming(situation: &Situation) -> bool {
 
 /// Returns whether a rebalancing check should run: the check is due, all nodes reach the database, and all shards are
 /// served and in their places.
-pub(super) fn is_time_to_balance(situation: &Situation) -> bool {
+pub(in crate::supervisor) fn checks_balance(situation: &Situation) -> bool {
     let Situation { map, peers, memory, rules, now, .. } = situation;
     if !rules.rebalance || !memory.is_balance_due(*now, rules) {
         return false;
     }
     if !map.returning().is_empty()
         || !returns::have_database(situation)
-        || !swaps::successors(map, peers, &memory.reports().holdings).is_empty()
+        || !swaps::successors(map, peers, &memory.reports.holdings).is_empty()
     {
         return false;
     }

@@ -44,16 +44,16 @@ fn grace(situation: &Situation, is_announced: bool) -> Duration {
 pub(super) fn have_database(situation: &Situation) -> bool {
     let Situation { peers, memory, .. } = situation;
     let mut working = peers.iter().filter(|(name, peer)| peer.alive() && !memory.is_out(name));
-    working.all(|(name, _)| memory.reports().reaches_database(name))
+    working.all(|(name, _)| memory.reports.reaches_database(name))
 }
 
 /// Returns whether a node gets its shards back after a restart. Without replicas, that takes a surplus copy, which is
 /// not kept for a node of an earlier release: it cannot report whether it has the files.
 fn may_return(situation: &Situation, name: &NodeName) -> bool {
     let Situation { peers, memory, rules, .. } = situation;
-    let is_earlier = peers.contains_key(name) && !memory.reports().holdings.contains_key(name);
+    let is_earlier = peers.contains_key(name) && !memory.reports.holdings.contains_key(name);
     !memory.is_flapping(name, rules)
-        && !memory.health().is_impaired(name)
+        && !memory.health.is_impaired(name)
         && (rules.copies > 1 || !is_earlier)
 }
 
@@ -67,9 +67,9 @@ pub(super) fn pending(situation: &Situation) -> BTreeMap<ShardId, Return> {
             && !is_restarting(situation, to)
             && peers.get(to).is_some_and(|peer| peer.ready && !peer.suspected)
             && shard.replicas.contains(to)
-            && !memory.health().is_suspect(to)
-            && memory.reports().can_write(to)
-            && memory.reports().has_copy(peers, to, number);
+            && !memory.health.is_suspect(to)
+            && memory.reports.can_write(to)
+            && memory.reports.has_copy(peers, to, number);
         (number, Return { to: to.clone(), is_due })
     });
     returns.collect()
@@ -99,6 +99,6 @@ fn is_expected(situation: &Situation, shard: &Shard, to: &NodeName) -> bool {
         && map.members().get(to).is_some_and(|member| !member.leaving)
         && !memory.is_dead(to)
         && !memory.starts_afresh(to)
-        && !memory.reports().is_unwritable_for(to, rules.disk_grace, *now);
+        && !memory.reports.is_unwritable_for(to, rules.disk_grace, *now);
     shard.pin != shard.owner && (is_back || is_restarting(situation, to))
 }

@@ -51,7 +51,7 @@ impl<'a> Place<'a> {
     fn of(situation: &Situation<'a>, name: &NodeName) -> Self {
         let Situation { peers, memory, .. } = *situation;
         let zone = peers.get(name).and_then(|peer| peer.zone.as_deref());
-        Self { zone, machine: memory.reports().machine(name) }
+        Self { zone, machine: memory.reports.machine(name) }
     }
 
     fn neighbours(self, others: &[Place]) -> Neighbours {
@@ -270,7 +270,7 @@ impl<'a> VoterState<'a> {
         });
         let memory = self.situation.memory;
         let doubts = |name: &NodeName| {
-            let may_fail = !memory.reports().can_write(name) || memory.health().is_suspect(name);
+            let may_fail = !memory.reports.can_write(name) || memory.health.is_suspect(name);
             (may_fail, has_just_returned(self.situation, name))
         };
         let best = candidates.min_by_key(|(_, name, _)| {
@@ -300,7 +300,7 @@ impl<'a> VoterState<'a> {
 /// Returns the wanted number of voters. It is two less than usual if only then no zone, or no machine, needs to have a
 /// majority.
 fn wanted_in_domains(situation: &Situation) -> usize {
-    let (members, reports) = (situation.map.members(), situation.memory.reports());
+    let (members, reports) = (situation.map.members(), &situation.memory.reports);
     let usual = wanted_voters(members.len());
     let zones = members.values().filter_map(|member| member.zone.as_deref());
     let machines = members.keys().filter_map(|name| reports.machine(name));
@@ -342,7 +342,7 @@ fn can_vote(situation: &Situation, name: &NodeName, peer: &PeerView, is_urgent: 
     peer.alive()
         && !peer.suspected
         && !peer.draining
-        && !situation.memory.health().is_impaired(name)
+        && !situation.memory.health.is_impaired(name)
         && member.is_some_and(|member| !member.leaving)
         && (is_urgent || !has_just_returned(situation, name))
 }

@@ -44,7 +44,7 @@ impl Disks {
     }
 
     fn impaired(&self) -> Vec<(NodeName, Impairment)> {
-        self.world.memory.health().impaired().into_iter().collect()
+        self.world.memory.health.impaired().into_iter().collect()
     }
 
     fn fitness(&self) -> Fitness {
