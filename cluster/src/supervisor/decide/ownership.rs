@@ -229,13 +229,25 @@ fn is_settled(situation: &Situation, nodes: &Nodes) -> bool {
 /// Returns the commands for a plan. Shards whose owner cannot hand them over are assigned at once; the others are
 /// moved, at most `room` of them.
 pub(super) fn carry_out(situation: &Situation, plan: Plan, room: usize) -> Vec<Command> {
+    let Situation { map, memory, .. } = situation;
+    let can_hand_over = |now: &NodeName| map.members().contains_key(now) && !memory.is_out(now);
     let (mut assignments, mut moves) = (Vec::new(), Vec::new());
-    for change in plan.changes {
-        let Some(shard) = situation.map.shard(change.shard) else { continue };
-        match owner_change(situation, shard, change) {
-            Some(OwnerChange::Assign(assignment)) => assignments.push(assignment),
-            Some(OwnerChange::Move(begin)) => moves.push(begin),
-            None => {}
+    for Change { shard: number, owner, replicas, .. } in plan.changes {
+        let Some(shard) = map.shard(number) else { continue };
+        let (seen, is_moving) = (shard.epoch, shard.moving_to.is_some());
+        match &shard.owner {
+            // The owner and the replicas change after the move.
+            Some(now) if is_moving && (*now == owner || can_hand_over(now)) => {}
+            Some(now) if *now != owner && can_hand_over(now) => {
+                moves.push(Command::BeginMove { shard: number, seen, to: owner });
+            }
+            now => {
+                let replicas =
+                    copies::with_predecessors(situation, (number, shard), &owner, replicas);
+                if now.as_ref() != Some(&owner) || replicas != shard.replicas {
+                    assignments.push(Assignment { shard: number, seen, owner, replicas });
+                }
+            }
         }
     }
     moves.truncate(room);
@@ -245,32 +257,6 @@ pub(super) fn carry_out(situation: &Situation, plan: Plan, room: usize) -> Vec<C
 fn assign(assignments: &[Assignment]) -> Vec<Command> {
     let parts = assignments.chunks(ASSIGNMENTS_AT_ONCE);
     parts.map(|part| Command::Assign { assignments: part.to_vec() }).collect()
-}
-
-enum OwnerChange {
-    Assign(Assignment),
-    Move(Command),
-}
-
-fn owner_change(situation: &Situation, shard: &Shard, change: Change) -> Option<OwnerChange> {
-    let Change { shard: number, owner, replicas, .. } = change;
-    let can_hand_over =
-        |now: &NodeName| situation.map.members().contains_key(now) && !situation.memory.is_out(now);
-    let seen = shard.epoch;
-    match &shard.owner {
-        Some(now) if *now != owner && can_hand_over(now) => {
-            let begin = Command::BeginMove { shard: number, seen, to: owner };
-            shard.moving_to.is_none().then_some(OwnerChange::Move(begin))
-        }
-        // The replicas change after the move.
-        Some(now) if *now == owner && shard.moving_to.is_some() => None,
-        now => {
-            let replicas = copies::with_predecessors(situation, (number, shard), &owner, replicas);
-            let changes = now.as_ref() != Some(&owner) || replicas != shard.replicas;
-            let assignment = Assignment { shard: number, seen, owner, replicas };
-            changes.then_some(OwnerChange::Assign(assignment))
-        }
-    }
 }
 
 /// Cancels moves to nodes that can no longer take shards.
