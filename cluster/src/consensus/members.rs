@@ -4,8 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use openraft::ChangeMembers;
-use openraft::error::ChangeMembershipError;
-use tokio::time::timeout;
 
 use super::limits::LAG_FOR_VOTE;
 use super::types::{RaftId, RaftNode};
@@ -117,11 +115,8 @@ impl Consensus {
             let nodes = membership.nodes().map(|(id, node)| (*id, node.clone()));
             Members { voters: membership.get_joint_config().clone(), nodes: nodes.collect() }
         });
-        let after = self.config.rpc_timeout;
-        let found: Members = match timeout(after, found).await {
-            Ok(found) => found.map_err(|error| ProposeError::Stopped(error.to_string()))?,
-            Err(_) => return Err(ProposeError::Timeout { after }),
-        };
+        let found = self.in_time(found).await?;
+        let found: Members = found.map_err(|error| ProposeError::Stopped(error.to_string()))?;
         if found.nodes.contains_key(&self.raft_id) {
             Ok(found)
         } else {
@@ -134,23 +129,7 @@ impl Consensus {
         change: ChangeMembers<RaftId, RaftNode>,
         retain: bool,
     ) -> Result<(), ProposeError> {
-        let after = self.config.rpc_timeout;
-        match timeout(after, self.raft.change_membership(change, retain)).await {
-            Ok(changed) => changed.map(drop).map_err(write_error),
-            Err(_) => Err(ProposeError::Timeout { after }),
-        }
-    }
-}
-
-pub(super) fn refused(error: ChangeMembershipError<RaftId>) -> ProposeError {
-    match error {
-        ChangeMembershipError::InProgress(error) => ProposeError::ChangeUnderWay(error.to_string()),
-        ChangeMembershipError::LearnerNotFound(error) => {
-            ProposeError::UnknownLearner(error.node_id)
-        }
-        // Unreachable, because removing the last voter is refused earlier.
-        ChangeMembershipError::EmptyMembership(error) => {
-            ProposeError::ChangeUnderWay(error.to_string())
-        }
+        let changed = self.in_time(self.raft.change_membership(change, retain)).await?;
+        changed.map(drop).map_err(write_error)
     }
 }

@@ -39,7 +39,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
-use openraft::error::{CheckIsLeaderError, ClientWriteError, ForwardToLeader, RaftError};
+use openraft::error::{
+    ChangeMembershipError, CheckIsLeaderError, ClientWriteError, ForwardToLeader, RaftError,
+};
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -280,17 +282,15 @@ impl Consensus {
 
     /// Confirms that this node leads, and that [`Self::map`] has everything that was acknowledged before this call.
     pub async fn confirm_leadership(&self) -> Result<(), ProposeError> {
-        let after = self.config.rpc_timeout;
-        match timeout(after, self.raft.ensure_linearizable()).await {
-            Ok(Ok(_)) => Ok(()),
-            Ok(Err(RaftError::Fatal(error))) => Err(ProposeError::Stopped(error.to_string())),
-            Ok(Err(RaftError::APIError(CheckIsLeaderError::ForwardToLeader(leader)))) => {
+        match self.in_time(self.raft.ensure_linearizable()).await? {
+            Ok(_) => Ok(()),
+            Err(RaftError::Fatal(error)) => Err(ProposeError::Stopped(error.to_string())),
+            Err(RaftError::APIError(CheckIsLeaderError::ForwardToLeader(leader))) => {
                 Err(not_leader(leader))
             }
-            Ok(Err(RaftError::APIError(CheckIsLeaderError::QuorumNotEnough(missing)))) => {
+            Err(RaftError::APIError(CheckIsLeaderError::QuorumNotEnough(missing))) => {
                 Err(ProposeError::NoQuorum(missing.to_string()))
             }
-            Err(_) => Err(ProposeError::Timeout { after }),
         }
     }
 
@@ -317,11 +317,13 @@ impl Consensus {
     }
 
     async fn write(&self, request: Request) -> Result<Outcome, ProposeError> {
+        let written = self.in_time(self.raft.client_write(request)).await?;
+        written.map(|response| response.data).map_err(write_error)
+    }
+
+    async fn in_time<T>(&self, answer: impl Future<Output = T>) -> Result<T, ProposeError> {
         let after = self.config.rpc_timeout;
-        match timeout(after, self.raft.client_write(request)).await {
-            Ok(written) => written.map(|response| response.data).map_err(write_error),
-            Err(_) => Err(ProposeError::Timeout { after }),
-        }
+        timeout(after, answer).await.map_err(|_| ProposeError::Timeout { after })
     }
 }
 
@@ -400,8 +402,12 @@ fn write_error(error: RaftError<RaftId, ClientWriteError<RaftId, RaftNode>>) -> 
     match error {
         RaftError::Fatal(error) => ProposeError::Stopped(error.to_string()),
         RaftError::APIError(ClientWriteError::ForwardToLeader(leader)) => not_leader(leader),
-        RaftError::APIError(ClientWriteError::ChangeMembershipError(error)) => {
-            members::refused(error)
-        }
+        RaftError::APIError(ClientWriteError::ChangeMembershipError(error)) => match error {
+            ChangeMembershipError::LearnerNotFound(error) => {
+                ProposeError::UnknownLearner(error.node_id)
+            }
+            // An empty membership cannot occur, because removing the last voter is refused earlier.
+            error => ProposeError::ChangeUnderWay(error.to_string()),
+        },
     }
 }
