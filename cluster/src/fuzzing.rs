@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 
 use crate::codec;
 use crate::consensus::MAX_MESSAGE_BYTES;
-use crate::consensus::fuzzing::{
+use crate::consensus::wire::{
     Append, AppendAnswer, Ballot, BallotAnswer, Chunk, ChunkAnswer, Envelope,
 };
 use crate::shard_map::{Command, Outcome, ShardMap};

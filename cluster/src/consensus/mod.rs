@@ -24,15 +24,7 @@ mod recover;
 mod status;
 mod store;
 mod types;
-mod wire;
-
-#[cfg(any(feature = "fuzzing", test))]
-pub(crate) mod fuzzing {
-    //! The message types that [`crate::fuzzing`] reads.
-    pub(crate) use super::wire::{
-        Append, AppendAnswer, Ballot, BallotAnswer, Chunk, ChunkAnswer, Envelope,
-    };
-}
+pub(crate) mod wire;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -123,9 +115,9 @@ impl Consensus {
         database: redb::Database,
         pace: Arc<dyn DiskScheduler>,
     ) -> Result<Self, ConsensusError> {
-        let store = Store::with(database);
+        let store = Store::paced(database, pace);
         let store = store.map_err(|error| ConsensusError::open(&config.folder, error))?;
-        Self::with_store(config, transport, store.paced(pace)).await
+        Self::with_store(config, transport, store).await
     }
 
     /// Like [`Self::open`], but on a store that is already open.
@@ -146,7 +138,7 @@ impl Consensus {
             return Err(ConsensusError::OtherDisk { found: cluster, wanted: config.cluster });
         }
         let machine = StateMachine::open(store.clone(), cluster, config.shards).await?;
-        let published = machine.published();
+        let published = machine.published.clone();
         let removed = watch::Sender::new(false);
         let incarnation = Arc::new(AtomicU32::new(incarnation));
         let network = Network {

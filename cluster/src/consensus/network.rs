@@ -140,7 +140,7 @@ impl MemberConnection {
         let Network { transport, cluster, incarnation, id, .. } = &self.network;
         let (cluster, incarnation) = (*cluster, incarnation.load(Ordering::Relaxed));
         let envelope = Envelope { cluster, incarnation, from: *id, to: self.target, body };
-        let payload = envelope.encode().map_err(CallError::TooLarge)?;
+        let payload = codec::encode(&envelope, MAX_MESSAGE_BYTES).map_err(CallError::TooLarge)?;
         let deadline = option.hard_ttl();
         let answer = transport.call(self.target, &self.node, kind, payload, deadline);
         let answer = answer.await.map_err(CallError::Transport)?;

@@ -108,7 +108,7 @@ impl Consensus {
         }
         let request: InstallSnapshotRequest<Types> = chunk.into();
         match self.raft.install_snapshot(request).await {
-            Ok(answer) => encode(&ChunkAnswer::from(answer)),
+            Ok(answer) => encode(&ChunkAnswer::Vote(answer.vote)),
             Err(RaftError::APIError(InstallSnapshotError::SnapshotMismatch(mismatch))) => {
                 encode(&ChunkAnswer::Again(mismatch))
             }

@@ -50,8 +50,9 @@ impl RaftDisk {
         pace: Arc<dyn DiskScheduler>,
     ) -> Result<Self, ConsensusError> {
         let folder = PathBuf::new();
-        let store = Store::with(database).map_err(|error| ConsensusError::open(&folder, error))?;
-        Ok(Self { folder, store: store.paced(pace) })
+        let store = Store::paced(database, pace);
+        let store = store.map_err(|error| ConsensusError::open(&folder, error))?;
+        Ok(Self { folder, store })
     }
 
     /// Reads the contents; `None` if the disk has never been in a group.

@@ -62,11 +62,15 @@ impl Status {
             members.insert(*id, node.clone());
         }
         let stopped = metrics.running_state.as_ref().err().map(ToString::to_string);
-        let role = match &stopped {
-            Some(_) => Role::Stopped,
+        let role = match metrics.state {
+            _ if stopped.is_some() => Role::Stopped,
             // While the node waits for disk space, the role in its metrics may be out of date.
-            None if store.is_full() => Role::Waiting,
-            None => role(metrics.state),
+            _ if store.is_full() => Role::Waiting,
+            ServerState::Learner => Role::Learner,
+            ServerState::Follower => Role::Follower,
+            ServerState::Candidate => Role::Candidate,
+            ServerState::Leader => Role::Leader,
+            ServerState::Shutdown => Role::Stopped,
         };
         let leader = metrics.current_leader;
         let leader = leader.filter(|_| !matches!(role, Role::Stopped | Role::Waiting));
@@ -99,15 +103,5 @@ impl Status {
 
     pub fn is_leader(&self) -> bool {
         self.role == Role::Leader
-    }
-}
-
-fn role(state: ServerState) -> Role {
-    match state {
-        ServerState::Learner => Role::Learner,
-        ServerState::Follower => Role::Follower,
-        ServerState::Candidate => Role::Candidate,
-        ServerState::Leader => Role::Leader,
-        ServerState::Shutdown => Role::Stopped,
     }
 }

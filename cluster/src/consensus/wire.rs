@@ -5,15 +5,12 @@
 use openraft::Vote as RaftVote;
 use openraft::error::SnapshotMismatch;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, VoteRequest, VoteResponse,
 };
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::limits::MAX_MESSAGE_BYTES;
 use super::types::{RaftId, SnapshotMeta, Types};
-use crate::codec::{self, CodecError};
 
 /// Message kind for log entries and heartbeats (Raft's `AppendEntries`).
 pub(crate) const APPEND: &str = "append";
@@ -66,12 +63,6 @@ pub(crate) enum ChunkAnswer {
     Again(SnapshotMismatch),
 }
 
-impl<T: Serialize> Envelope<T> {
-    pub fn encode(&self) -> Result<Vec<u8>, CodecError> {
-        codec::encode(self, MAX_MESSAGE_BYTES)
-    }
-}
-
 impl From<InstallSnapshotRequest<Types>> for Chunk {
     fn from(request: InstallSnapshotRequest<Types>) -> Self {
         let InstallSnapshotRequest { vote, meta, offset, data, done } = request;
@@ -83,12 +74,6 @@ impl From<Chunk> for InstallSnapshotRequest<Types> {
     fn from(chunk: Chunk) -> Self {
         let Chunk { vote, meta, offset, data, done } = chunk;
         Self { vote, meta, offset, data, done }
-    }
-}
-
-impl From<InstallSnapshotResponse<RaftId>> for ChunkAnswer {
-    fn from(response: InstallSnapshotResponse<RaftId>) -> Self {
-        Self::Vote(response.vote)
     }
 }
 

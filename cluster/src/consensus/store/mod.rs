@@ -119,27 +119,21 @@ impl Store {
         Ok(store)
     }
 
-    /// Opens a store in a database, and creates its tables if necessary.
-    pub fn with(database: Database) -> Result<Self, redb::Error> {
+    /// Opens a store in the database of a simulated disk, and creates its tables if necessary.
+    pub fn paced(database: Database, pace: Arc<dyn DiskScheduler>) -> Result<Self, redb::Error> {
         make_tables(&database)?;
-        Ok(Self::of(File::new(database, None)))
+        let file = Arc::new(File::new(database, None));
+        Ok(Self { file, committed: Arc::default(), pace: Some(pace) })
     }
 
-    /// Like [`Self::with`], but reopens the database after a write to a full disk has failed.
+    /// Opens a store that reopens its database after a write to a full disk has failed.
     pub fn with_opener(
         open: impl Fn() -> Result<Database, redb::Error> + Send + Sync + 'static,
     ) -> Result<Self, redb::Error> {
         let database = open()?;
         make_tables(&database)?;
-        Ok(Self::of(File::new(database, Some(Box::new(open)))))
-    }
-
-    fn of(file: File) -> Self {
-        Self { file: Arc::new(file), committed: Arc::default(), pace: None }
-    }
-
-    pub fn paced(self, pace: Arc<dyn DiskScheduler>) -> Self {
-        Self { pace: Some(pace), ..self }
+        let file = Arc::new(File::new(database, Some(Box::new(open))));
+        Ok(Self { file, committed: Arc::default(), pace: None })
     }
 
     /// Returns the stored identity. If there is none, stores `new` first.

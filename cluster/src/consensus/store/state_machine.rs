@@ -48,7 +48,7 @@ pub(crate) struct StateMachine {
     /// The cluster id and the number of shards that were claimed in cold storage. They must match those in the log.
     cluster: Uuid,
     shards: u32,
-    published: PublishedMap,
+    pub published: PublishedMap,
 }
 
 /// Builds a snapshot from a copy of the state, taken when the builder was created.
@@ -75,10 +75,6 @@ impl StateMachine {
     pub fn into_parts(self) -> (Option<LogId>, Membership, Option<Arc<ShardMap>>) {
         let AppliedState { applied, membership, map } = self.state;
         (applied, membership, map)
-    }
-
-    pub fn published(&self) -> PublishedMap {
-        self.published.clone()
     }
 
     fn state_of(&self, meta: &SnapshotMeta, bytes: &[u8]) -> Result<AppliedState, CodecError> {
