@@ -150,23 +150,10 @@ impl Facts {
             keys::DISK_FREE => self.disk_free = number(value, u64::MAX)?,
             keys::SHARDS_SERVING => self.shards_serving = number(value, u32::MAX)?,
             keys::RESTORES => self.restores = restores::read(value)?,
-            _ => self.read_sizes(key, value)?,
-        }
-        Some(())
-    }
-
-    fn read_sizes(&mut self, key: &str, value: &str) -> Option<()> {
-        let kinds = [
-            (keys::SHARD_SIZES, &mut self.shard_bytes),
-            (keys::READ_ONLY_SIZES, &mut self.read_only_bytes),
-        ];
-        for (kind, known) in kinds {
-            let Some(block) = key.strip_prefix(kind) else { continue };
-            let block: u32 = number(block, sizes::MAX_BLOCKS - 1)?;
-            let read = sizes::read(block, value)?;
-            let within = sizes::block(block);
-            known.retain(|shard, _| !within.contains(shard));
-            known.extend(read);
+            _ => {
+                read_sizes(keys::SHARD_SIZES, key, value, &mut self.shard_bytes)?;
+                read_sizes(keys::READ_ONLY_SIZES, key, value, &mut self.read_only_bytes)?;
+            }
         }
         Some(())
     }
@@ -182,6 +169,21 @@ pub(super) fn blocks_of(
     sizes: &BTreeMap<ShardId, u64>,
 ) -> impl Iterator<Item = (String, String)> + use<> {
     sizes::write(sizes).into_iter().map(move |(block, text)| (format!("{kind}{block}"), text))
+}
+
+/// Replaces the sizes of a block, if `key` has the prefix `kind`. An invalid value changes nothing.
+pub(super) fn read_sizes(
+    kind: &str,
+    key: &str,
+    value: &str,
+    known: &mut BTreeMap<ShardId, u64>,
+) -> Option<()> {
+    let Some(block) = key.strip_prefix(kind) else { return Some(()) };
+    let block = number(block, sizes::MAX_BLOCKS - 1)?;
+    let read = sizes::read(block, value)?;
+    known.retain(|shard, _| !sizes::block(block).contains(shard));
+    known.extend(read);
+    Some(())
 }
 
 /// Returns `value` if it is a printable ASCII word of at most `longest` bytes that is safe in logs, tables and URLs.

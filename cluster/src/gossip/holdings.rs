@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::facts::{BadFact, blocks_of, flag, number};
+use super::facts::{BadFact, blocks_of, flag, number, read_sizes};
 use super::{keys, sizes};
 use crate::name::{NodeName, ShardId};
 
@@ -175,45 +175,35 @@ impl Holdings {
     }
 
     fn read(&mut self, key: &str, value: &str) -> Option<()> {
-        if key == keys::CAN_WRITE {
-            self.can_write = flag(value)?;
-        } else if key == keys::HUNG_DISK {
-            self.has_hung_disk = flag(value)?;
-        } else if key == keys::DATABASE {
-            self.reaches_database = flag(value)?;
-        } else if key == keys::LACKS_CONNECTIONS {
-            self.lacks_connections = flag(value)?;
-        } else if key == keys::AWAITS_PASSWORD {
-            self.awaits_password = flag(value)?;
-        } else if key == keys::MAY_STAND_IN {
-            self.may_stand_in = flag(value)?;
-        } else if key == keys::SWAPS {
-            self.swaps = flag(value)?;
-        } else if key == keys::MACHINE {
-            let is_valid = value.len() <= MAX_MACHINE_BYTES && !value.contains(char::is_control);
-            self.machine = is_valid.then(|| (!value.is_empty()).then(|| value.to_owned()))?;
-        } else if let Some(block) = key.strip_prefix(keys::STAND_INS) {
-            read_shards(block, value, &mut self.stand_ins)?;
-        } else if key == keys::COLD_STORAGE {
-            self.reaches_cold_storage = flag(value)?;
-        } else if key == keys::PASSED_CHECKS {
-            self.has_passed_checks = flag(value)?;
-        } else if key == keys::CANNOT_CALL && value == TOO_MANY {
-            (self.cannot_call, self.cannot_call_many) = (BTreeSet::new(), true);
-        } else if key == keys::CANNOT_CALL {
-            let names = value.split_terminator(',').map(|name| name.parse::<NodeName>().ok());
-            self.set_cannot_call(names.collect::<Option<_>>()?);
-        } else if let Some(block) = key.strip_prefix(keys::INCOMPLETE) {
-            read_shards(block, value, &mut self.incomplete_copies)?;
-        } else if let Some(block) = key.strip_prefix(keys::COPIES) {
-            read_shards(block, value, &mut self.copies)?;
-        } else if let Some(block) = key.strip_prefix(keys::SEARCHED) {
-            read_shards(block, value, &mut self.searched_while_restoring)?;
-        } else if let Some(block) = key.strip_prefix(keys::DISK_BYTES) {
-            let block = number(block, sizes::MAX_BLOCKS - 1)?;
-            let read = sizes::read(block, value)?;
-            self.disk_bytes.retain(|shard, _| !sizes::block(block).contains(shard));
-            self.disk_bytes.extend(read);
+        match key {
+            keys::CAN_WRITE => self.can_write = flag(value)?,
+            keys::HUNG_DISK => self.has_hung_disk = flag(value)?,
+            keys::DATABASE => self.reaches_database = flag(value)?,
+            keys::LACKS_CONNECTIONS => self.lacks_connections = flag(value)?,
+            keys::AWAITS_PASSWORD => self.awaits_password = flag(value)?,
+            keys::MAY_STAND_IN => self.may_stand_in = flag(value)?,
+            keys::SWAPS => self.swaps = flag(value)?,
+            keys::COLD_STORAGE => self.reaches_cold_storage = flag(value)?,
+            keys::PASSED_CHECKS => self.has_passed_checks = flag(value)?,
+            keys::MACHINE => {
+                let is_valid =
+                    value.len() <= MAX_MACHINE_BYTES && !value.contains(char::is_control);
+                self.machine = is_valid.then(|| (!value.is_empty()).then(|| value.to_owned()))?;
+            }
+            keys::CANNOT_CALL if value == TOO_MANY => {
+                (self.cannot_call, self.cannot_call_many) = (BTreeSet::new(), true);
+            }
+            keys::CANNOT_CALL => {
+                let names = value.split_terminator(',').map(|name| name.parse::<NodeName>().ok());
+                self.set_cannot_call(names.collect::<Option<_>>()?);
+            }
+            _ => {
+                read_shards(keys::COPIES, key, value, &mut self.copies)?;
+                read_shards(keys::SEARCHED, key, value, &mut self.searched_while_restoring)?;
+                read_shards(keys::INCOMPLETE, key, value, &mut self.incomplete_copies)?;
+                read_shards(keys::STAND_INS, key, value, &mut self.stand_ins)?;
+                read_sizes(keys::DISK_BYTES, key, value, &mut self.disk_bytes)?;
+            }
         }
         Some(())
     }
@@ -237,8 +227,9 @@ fn write_shards(
     })
 }
 
-/// Replaces the shards of a block. An invalid value changes nothing.
-fn read_shards(block: &str, text: &str, shards: &mut BTreeSet<ShardId>) -> Option<()> {
+/// Replaces the shards of a block, if `key` has the prefix `kind`. An invalid value changes nothing.
+fn read_shards(kind: &str, key: &str, text: &str, shards: &mut BTreeSet<ShardId>) -> Option<()> {
+    let Some(block) = key.strip_prefix(kind) else { return Some(()) };
     let block = number(block, sizes::MAX_BLOCKS - 1)?;
     if text.len() > DIGITS_PER_BLOCK {
         return None;
