@@ -17,7 +17,7 @@ use super::config::{GossipConfig, GossipError};
 use super::counters::{AtomicCounters, Counters};
 use super::facts::Facts;
 use super::holdings::{Holdings, HoldingsView};
-use super::observe::{Liveness, NodeSample, Observer, Peer};
+use super::observe::{Liveness, NodeSample, Observer, PHI_THRESHOLD, Peer};
 use super::resolve::{Resolve, SystemResolver};
 use super::seal::{ClusterKeys, SealError};
 use super::seeds::Seed;
@@ -26,8 +26,6 @@ use super::transport::{SealedTransport, Seals};
 use super::{discovery, keys};
 use crate::name::NodeName;
 
-/// The phi above which chitchat's failure detector treats a node as dead. Searches then avoid it.
-const PHI_THRESHOLD: f64 = 8.0;
 /// Number of heartbeat intervals that are remembered for each node.
 const PHI_WINDOW: usize = 200;
 /// Number of peers to which an urgent change is sent immediately. These peers spread it further.
@@ -116,19 +114,12 @@ impl Membership {
         let chitchat_config = chitchat_config(&config, address);
         let handle = spawn_chitchat(chitchat_config, entries, &transport).await.map_err(ended)?;
         let chitchat = handle.chitchat();
-        let observer = Observer::new(
-            handle.chitchat_id().clone(),
-            config.interval,
-            config.heartbeat_timeout,
-            PHI_THRESHOLD,
-            Arc::clone(&counting),
-        );
-        let (watcher, peers, superseded) =
-            PeerWatcher::new(observer, Arc::clone(&chitchat), config.interval).await;
-        let holdings = watcher.holdings.subscribe();
-        tokio::spawn(
-            watcher.run(config.interval.min(config.heartbeat_timeout / MIN_READS_PER_TIMEOUT)),
-        );
+        let (me, timeout) = (handle.chitchat_id().clone(), config.heartbeat_timeout);
+        let observer = Observer::new(me, config.interval, timeout, Arc::clone(&counting));
+        let watcher = PeerWatcher::new(observer, Arc::clone(&chitchat), config.interval).await;
+        let (peers, holdings) = (watcher.peers.subscribe(), watcher.holdings.subscribe());
+        let superseded = watcher.superseded.subscribe();
+        tokio::spawn(watcher.run(config.interval.min(timeout / MIN_READS_PER_TIMEOUT)));
         let membership = Self {
             handle: Arc::new(handle),
             chitchat,
@@ -234,19 +225,13 @@ impl Membership {
         let peers = Arc::clone(&self.peers.borrow());
         let others = peers.values().filter(|peer| peer.name != self.name && !peer.gone());
         let others: Vec<SocketAddr> = others.map(|peer| peer.gossip).collect();
-        let Some(first) = others.len().checked_sub(1).map(|last| self.rotating_index(last)) else {
-            return;
-        };
+        let sent = usize::try_from(self.counting.read().packets_sent).unwrap_or_default();
+        // The first peer changes with the number of packets sent.
+        let Some(first) = sent.checked_rem(others.len()) else { return };
         for address in others.iter().cycle().skip(first).take(others.len().min(URGENT_FANOUT)) {
             // If chitchat has ended, `failed` reports it.
             let _ = self.handle.gossip(*address);
         }
-    }
-
-    /// Returns an index in `0..=last` that advances with the number of packets sent.
-    fn rotating_index(&self, last: usize) -> usize {
-        let sent = self.counting.read().packets_sent;
-        usize::try_from(sent).unwrap_or_default() % (last + 1)
     }
 
     pub fn counters(&self) -> Counters {
@@ -357,29 +342,18 @@ impl PeerWatcher {
         mut observer: Observer,
         chitchat: Arc<Mutex<Chitchat>>,
         interval: Duration,
-    ) -> (Self, watch::Receiver<Peers>, watch::Receiver<bool>) {
+    ) -> Self {
         let changed = Arc::new(Notify::new());
-        let (samples, listener) = {
+        let (samples, _listener) = {
             let chitchat = chitchat.lock().await;
             let notify = Arc::clone(&changed);
             let listener = chitchat.subscribe_event("", move |_| notify.notify_one());
             (read_state(&chitchat, &observer, Duration::ZERO), listener)
         };
-        let first = Arc::new(observer.observe(Instant::now(), samples));
-        let (peers, peers_watch) = watch::channel(first);
-        let (superseded, superseded_watch) = watch::channel(false);
+        let peers = watch::Sender::new(Arc::new(observer.observe(Instant::now(), samples)));
         let holdings = watch::Sender::new(Arc::new(observer.holdings().clone()));
-        let watcher = Self {
-            observer,
-            chitchat,
-            interval,
-            changed,
-            _listener: listener,
-            peers,
-            holdings,
-            superseded,
-        };
-        (watcher, peers_watch, superseded_watch)
+        let superseded = watch::Sender::new(false);
+        Self { observer, chitchat, interval, changed, _listener, peers, holdings, superseded }
     }
 
     async fn run(mut self, steady_pause: Duration) {

@@ -19,6 +19,9 @@ use super::holdings::{Holdings, HoldingsView};
 use super::keys;
 use crate::name::NodeName;
 
+/// The phi above which chitchat's failure detector treats a node as dead. Searches then avoid it.
+pub const PHI_THRESHOLD: f64 = 8.0;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Liveness {
     /// Other nodes gossip about the node, but its heartbeat has not been seen to grow, and the timeout has not passed.
@@ -79,7 +82,6 @@ pub struct NodeSample {
 pub struct Observer {
     me: ChitchatId,
     heartbeat_timeout: Duration,
-    phi_threshold: f64,
     counting: Arc<AtomicCounters>,
     clock: RunningClock,
     /// No node is suspected before its heartbeat is this old.
@@ -113,14 +115,12 @@ impl Observer {
         me: ChitchatId,
         interval: Duration,
         heartbeat_timeout: Duration,
-        phi_threshold: f64,
         counting: Arc<AtomicCounters>,
     ) -> Self {
         let longest = (4 * interval).max(Duration::from_secs(1)).min(heartbeat_timeout / 2);
         Self {
             me,
             heartbeat_timeout,
-            phi_threshold,
             counting,
             clock: RunningClock { last: None, elapsed: Duration::ZERO, longest },
             min_suspicion_age: (4 * interval).min(heartbeat_timeout / 2),
@@ -152,7 +152,7 @@ impl Observer {
         self.observations += 1;
         self.holdings.clear();
         let mut known = std::mem::take(&mut self.known);
-        let mut peers: BTreeMap<NodeName, (Rank, Peer)> = BTreeMap::new();
+        let mut peers: BTreeMap<NodeName, Peer> = BTreeMap::new();
         for sample in &samples {
             if !known.contains_key(&sample.id) {
                 known.insert(sample.id.clone(), TrackedNode::new(sample, now, &self.counting));
@@ -161,18 +161,17 @@ impl Observer {
             known.seen = self.observations;
             known.take(sample, now, &self.counting);
             let Some(peer) = self.peer(sample, known, now) else { continue };
-            let rank = Rank::of(&peer);
-            if peers.get(&peer.name).is_none_or(|(other, _)| rank > *other) {
+            if peers.get(&peer.name).is_none_or(|other| rank(&peer) > rank(other)) {
                 match &known.holdings {
                     Some(holdings) => self.holdings.insert(peer.name.clone(), Arc::clone(holdings)),
                     None => self.holdings.remove(&peer.name),
                 };
-                peers.insert(peer.name.clone(), (rank, peer));
+                peers.insert(peer.name.clone(), peer);
             }
         }
         known.retain(|_, known| known.seen == self.observations);
         self.known = known;
-        peers.into_iter().map(|(name, (_, peer))| (name, peer)).collect()
+        peers
     }
 
     fn peer(&mut self, sample: &NodeSample, known: &TrackedNode, now: Duration) -> Option<Peer> {
@@ -194,10 +193,11 @@ impl Observer {
         if !known.facts.complete() {
             return None;
         }
-        let phi = sample.detection_timeout.filter(|timeout| !is_me && !timeout.is_zero()).map(
-            |timeout| heartbeat_age.as_secs_f64() / timeout.as_secs_f64() * self.phi_threshold,
-        );
-        let improbable = sample.suspected || phi.is_some_and(|phi| phi > self.phi_threshold);
+        let phi = sample
+            .detection_timeout
+            .filter(|timeout| !is_me && !timeout.is_zero())
+            .map(|timeout| heartbeat_age.as_secs_f64() / timeout.as_secs_f64() * PHI_THRESHOLD);
+        let improbable = sample.suspected || phi.is_some_and(|phi| phi > PHI_THRESHOLD);
         let late = heartbeat_age > self.min_suspicion_age && improbable;
         Some(Peer {
             name,
@@ -258,17 +258,8 @@ impl TrackedNode {
 
 /// Sort key that chooses between several generations of one node: the highest wins, unless it is gone and a lower one
 /// is alive. After a node's clock was set back, a newer start has a lower generation.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Rank {
-    present: bool,
-    generation: u64,
-    gossip: SocketAddr,
-}
-
-impl Rank {
-    fn of(peer: &Peer) -> Self {
-        Self { present: !peer.gone(), generation: peer.generation, gossip: peer.gossip }
-    }
+fn rank(peer: &Peer) -> (bool, u64, SocketAddr) {
+    (!peer.gone(), peer.generation, peer.gossip)
 }
 
 /// A clock that stops while this process does not run.
@@ -322,7 +313,7 @@ mod tests {
         fn new(me: &str, generation: u64) -> Self {
             let counting = Arc::new(AtomicCounters::default());
             let me = id(me, generation);
-            let observer = Observer::new(me, INTERVAL, TIMEOUT, 8.0, Arc::clone(&counting));
+            let observer = Observer::new(me, INTERVAL, TIMEOUT, Arc::clone(&counting));
             Self { observer, counting, now: Instant::now() }
         }
 

@@ -46,21 +46,16 @@ impl SystemResolver {
         builder.build().map_err(failed)
     }
 
-    #[cfg(test)]
     fn builder(&self) -> Result<Builder, ResolveError> {
-        use hickory_resolver::config::{ConnectionConfig, NameServerConfig, ResolverConfig};
-        let Some(server) = self.server else {
-            return TokioResolver::builder_tokio().map_err(failed);
-        };
-        let mut connection = ConnectionConfig::udp();
-        connection.port = server.port();
-        let server = NameServerConfig::new(server.ip(), true, vec![connection]);
-        let config = ResolverConfig::from_parts(None, Vec::new(), vec![server]);
-        Ok(TokioResolver::builder_with_config(config, Default::default()))
-    }
-
-    #[cfg(not(test))]
-    fn builder(&self) -> Result<Builder, ResolveError> {
+        #[cfg(test)]
+        if let Some(server) = self.server {
+            use hickory_resolver::config::{ConnectionConfig, NameServerConfig, ResolverConfig};
+            let mut connection = ConnectionConfig::udp();
+            connection.port = server.port();
+            let server = NameServerConfig::new(server.ip(), true, vec![connection]);
+            let config = ResolverConfig::from_parts(None, Vec::new(), vec![server]);
+            return Ok(TokioResolver::builder_with_config(config, Default::default()));
+        }
         TokioResolver::builder_tokio().map_err(failed)
     }
 }
