@@ -55,7 +55,8 @@ const USES_PIECES: u64 = 1 << 63;
 /// The secret that all nodes of a cluster share. `Debug` does not show it.
 #[derive(Clone)]
 pub struct ClusterKey {
-    id: KeyId,
+    /// An identifier that does not reveal the key.
+    pub(crate) id: KeyId,
     secret: Vec<u8>,
 }
 
@@ -85,19 +86,6 @@ impl ClusterKey {
         let derived = pseudo_random.expand(&[b"aeterna gossip 1"], &AES_256_GCM);
         Ok(LessSafeKey::new(UnboundKey::from(derived.map_err(|_| SealError::Library)?)))
     }
-}
-
-impl fmt::Debug for ClusterKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ClusterKey").finish_non_exhaustive()
-    }
-}
-
-impl ClusterKey {
-    /// Returns an identifier that does not reveal the key.
-    pub(crate) fn id(&self) -> [u8; 4] {
-        self.id
-    }
 
     /// Derives a key for a purpose other than gossip.
     pub(crate) fn derive(&self, purpose: &[u8]) -> Result<[u8; 32], SealError> {
@@ -107,6 +95,12 @@ impl ClusterKey {
         let derived = pseudo_random.expand(&purpose, hkdf::HKDF_SHA256);
         let filled = derived.and_then(|derived| derived.fill(&mut key));
         filled.map(|()| key).map_err(|_| SealError::Library)
+    }
+}
+
+impl fmt::Debug for ClusterKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ClusterKey").finish_non_exhaustive()
     }
 }
 

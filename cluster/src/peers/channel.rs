@@ -30,14 +30,9 @@ const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Clone)]
 pub struct PeerChannel {
-    channel: Channel,
-    stamp: CallSigner,
-}
-
-#[derive(Clone)]
-pub(super) struct CallSigner {
-    pub caller: Arc<Identity>,
-    pub to: http::HeaderValue,
+    pub(super) channel: Channel,
+    pub(super) caller: Arc<Identity>,
+    pub(super) to: http::HeaderValue,
 }
 
 pub(super) struct Identity {
@@ -68,20 +63,14 @@ pub(super) fn header(text: &str) -> Result<http::HeaderValue, PeersError> {
     http::HeaderValue::from_str(text).map_err(|_| PeersError::Library)
 }
 
-impl PeerChannel {
-    pub(super) fn new(channel: Channel, stamp: CallSigner) -> Self {
-        Self { channel, stamp }
-    }
-}
-
 impl fmt::Debug for PeerChannel {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("PeerChannel").field("to", &self.stamp.to).finish_non_exhaustive()
+        f.debug_struct("PeerChannel").field("to", &self.to).finish_non_exhaustive()
     }
 }
 
-impl CallSigner {
-    fn apply(&self, request: &mut http::Request<Body>) {
+impl PeerChannel {
+    fn sign(&self, request: &mut http::Request<Body>) {
         let Identity { cluster, cluster_header, from, name, prover, clock } = &*self.caller;
         let proof = prover.as_ref().and_then(|prover| {
             let to = self.to.to_str().ok()?;
@@ -109,7 +98,7 @@ impl Service<http::Request<Body>> for PeerChannel {
     }
 
     fn call(&mut self, mut request: http::Request<Body>) -> ResponseFuture {
-        self.stamp.apply(&mut request);
+        self.sign(&mut request);
         self.channel.call(request)
     }
 }

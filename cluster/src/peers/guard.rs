@@ -15,7 +15,7 @@ use tonic::codegen::{BoxFuture, Service, http};
 use tonic::server::NamedService;
 use uuid::Uuid;
 
-use super::proof::{self, Claim, Verifier};
+use super::proof::{Claim, Verifier};
 use super::{
     CLUSTER_HEADER, FROM_HEADER, PROOF_HEADER, PeersConfig, PeersError, TO_HEADER, WallClock,
 };
@@ -110,14 +110,14 @@ impl Guard {
     }
 
     pub fn refused(&self, reason: Refusal) -> u64 {
-        self.counter(reason).load(Ordering::Relaxed)
+        self.refused[reason as usize].load(Ordering::Relaxed)
     }
 
     /// Checks a call's metadata, and counts and logs a refusal.
     pub fn check(&self, method: &str, headers: &http::HeaderMap) -> Result<Caller, Refusal> {
         let caller = self.caller(method, headers);
         if let Err(refusal) = caller {
-            self.counter(refusal).fetch_add(1, Ordering::Relaxed);
+            self.refused[refusal as usize].fetch_add(1, Ordering::Relaxed);
             self.log(refusal, method);
         }
         caller
@@ -130,9 +130,7 @@ impl Guard {
         let (from, to) = (text(FROM_HEADER)?, text(TO_HEADER)?);
         let cluster = text(CLUSTER_HEADER)?.parse().map_err(|_| Refusal::Malformed)?;
         let caller = from.parse().map(Caller).map_err(|_| Refusal::Malformed)?;
-        if !proof::is_name(to) {
-            return Err(Refusal::Malformed);
-        }
+        to.parse::<NodeName>().map_err(|_| Refusal::Malformed)?;
         if let Some(verifier) = &self.verifier {
             let claim = Claim { cluster, from, to, method };
             verifier.verify(text(PROOF_HEADER)?, &claim, (self.clock)())?;
@@ -144,10 +142,6 @@ impl Guard {
             return Err(Refusal::Target);
         }
         Ok(caller)
-    }
-
-    fn counter(&self, reason: Refusal) -> &AtomicU64 {
-        &self.refused[reason as usize]
     }
 
     fn log(&self, reason: Refusal, method: &str) {

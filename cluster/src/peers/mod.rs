@@ -17,7 +17,6 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use aeterna_proto::node_client::NodeClient as GeneratedClient;
 use aeterna_proto::uploads_client::UploadsClient;
 use parking_lot::{Mutex, RwLock};
 use thiserror::Error;
@@ -32,7 +31,7 @@ pub use tls::PeerTls;
 
 use crate::gossip::seal::ClusterKeys;
 use crate::name::NodeName;
-use channel::{CallSigner, Identity};
+use channel::Identity;
 
 #[doc(hidden)]
 pub use crate::compat::peers::*;
@@ -51,7 +50,7 @@ const MAX_CHANNELS: usize = 2_048;
 /// A clock that returns milliseconds since 1970.
 pub type WallClock = Arc<dyn Fn() -> u64 + Send + Sync>;
 
-pub type NodeClient = GeneratedClient<PeerChannel>;
+pub type NodeClient = aeterna_proto::node_client::NodeClient<PeerChannel>;
 #[doc(hidden)]
 pub type SubmodulesClient = aeterna_proto::submodules_client::SubmodulesClient<PeerChannel>;
 
@@ -152,7 +151,7 @@ impl Peers {
 
     /// Returns a client for searches and forwarded requests. It connects on first use.
     pub fn node(&self, name: &NodeName, address: &str) -> Result<NodeClient, PeersError> {
-        let client = self.client(name, address, ChannelKind::Data)?;
+        let client = NodeClient::new(self.signed_channel(name, address, ChannelKind::Data)?);
         Ok(client
             .max_decoding_message_size(MAX_DATA_BYTES)
             .max_encoding_message_size(MAX_DATA_BYTES))
@@ -171,7 +170,7 @@ impl Peers {
 
     /// Returns a client for the Raft group, the shard map and proposals. It connects on first use.
     pub fn control(&self, name: &NodeName, address: &str) -> Result<NodeClient, PeersError> {
-        let client = self.client(name, address, ChannelKind::Control)?;
+        let client = NodeClient::new(self.signed_channel(name, address, ChannelKind::Control)?);
         Ok(client
             .max_decoding_message_size(MAX_CONTROL_BYTES)
             .max_encoding_message_size(MAX_CONTROL_BYTES))
@@ -197,15 +196,6 @@ impl Peers {
         self.addresses.read().get(name).cloned()
     }
 
-    fn client(
-        &self,
-        name: &NodeName,
-        address: &str,
-        purpose: ChannelKind,
-    ) -> Result<NodeClient, PeersError> {
-        Ok(GeneratedClient::new(self.signed_channel(name, address, purpose)?))
-    }
-
     fn signed_channel(
         &self,
         name: &NodeName,
@@ -214,8 +204,7 @@ impl Peers {
     ) -> Result<PeerChannel, PeersError> {
         let channel = self.channel(address, purpose)?;
         let to = channel::header(name.as_str())?;
-        let stamp = CallSigner { caller: Arc::clone(&self.identity), to };
-        Ok(PeerChannel::new(channel, stamp))
+        Ok(PeerChannel { channel, caller: Arc::clone(&self.identity), to })
     }
 
     fn channel(&self, address: &str, purpose: ChannelKind) -> Result<Channel, PeersError> {

@@ -21,7 +21,6 @@ use uuid::Uuid;
 use super::PeersError;
 use super::guard::Refusal;
 use crate::gossip::seal::{ClusterKey, ClusterKeys, MAX_SKEW_MS};
-use crate::name::NodeName;
 use crate::replay::{KeyId, ReplayWindow, SessionId, Sessions};
 
 const VERSION: &str = "1";
@@ -74,7 +73,7 @@ impl Prover {
     pub fn new(key: &ClusterKey) -> Result<Self, PeersError> {
         let mut session = SessionId::default();
         rand::fill(&mut session).map_err(|_| PeersError::Library)?;
-        Ok(Self { key_id: key.id(), key: derived(key)?, session, counter: AtomicU64::new(0) })
+        Ok(Self { key_id: key.id, key: derived(key)?, session, counter: AtomicU64::new(0) })
     }
 
     pub fn prove(&self, claim: &Claim, now_ms: u64) -> String {
@@ -93,7 +92,7 @@ pub(super) struct Verifier {
 impl Verifier {
     pub fn new(keys: &ClusterKeys) -> Result<Self, PeersError> {
         let keys = [&keys.current].into_iter().chain(&keys.other);
-        let keys = keys.map(|key| Ok((key.id(), derived(key)?))).collect::<Result<_, _>>()?;
+        let keys = keys.map(|key| Ok((key.id, derived(key)?))).collect::<Result<_, _>>()?;
         Ok(Self { keys, sessions: Mutex::new(Sessions::new()) })
     }
 
@@ -164,10 +163,6 @@ fn unhex<const N: usize>(text: &str) -> Option<[u8; N]> {
         *byte = digit(pair[0])? << 4 | digit(pair[1])?;
     }
     Some(bytes)
-}
-
-pub(super) fn is_name(text: &str) -> bool {
-    text.parse::<NodeName>().is_ok()
 }
 
 #[cfg(test)]
