@@ -337,11 +337,7 @@ impl Router {
         others.sort_by_key(|(name, peer)| {
             (unresponsive.contains(*name), std::cmp::Reverse(peer.map_version), peer.suspected)
         });
-        let node = |(name, peer): (&NodeName, &crate::supervisor::view::PeerView)| RaftNode {
-            name: name.clone(),
-            address: peer.grpc.clone(),
-        };
-        others.into_iter().take(MAX_NODES_ASKED).map(node).collect()
+        others.into_iter().take(MAX_NODES_ASKED).map(|(name, peer)| peer.node(name)).collect()
     }
 }
 

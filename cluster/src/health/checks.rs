@@ -163,10 +163,7 @@ impl Checks {
         let round: BTreeMap<_, _> =
             again.take(AT_ONCE).chain(others.skip(*turn).take(AT_ONCE)).collect();
         *turn += AT_ONCE;
-        let nodes = round.into_iter().map(|(name, peer)| {
-            (RaftNode { name: name.clone(), address: peer.grpc.clone() }, peer.generation)
-        });
-        nodes.collect()
+        round.into_iter().map(|(name, peer)| (peer.node(name), peer.generation)).collect()
     }
 
     fn note(&self, name: NodeName, generation: u64, since: Instant, answer: Result<(), String>) {

@@ -137,11 +137,7 @@ impl Proposals {
     fn others(&self) -> Vec<RaftNode> {
         let view = self.membership.peers();
         let others = view.iter().filter(|(name, peer)| **name != self.me && peer.alive());
-        let node = |name: &NodeName, address: &str| RaftNode {
-            name: name.clone(),
-            address: address.to_owned(),
-        };
-        others.map(|(name, peer)| node(name, &peer.grpc)).take(MAX_NODES_ASKED).collect()
+        others.map(|(name, peer)| peer.node(name)).take(MAX_NODES_ASKED).collect()
     }
 
     fn known(&self) -> Option<RaftNode> {

@@ -80,6 +80,10 @@ impl PeerView {
     pub fn gone(&self) -> bool {
         matches!(self.liveness, Liveness::Dead | Liveness::Left)
     }
+
+    pub(crate) fn node(&self, name: &NodeName) -> RaftNode {
+        RaftNode { name: name.clone(), address: self.grpc.clone() }
+    }
 }
 
 /// All nodes that gossip shows, this one included.

@@ -277,9 +277,7 @@ impl<'a> VoterState<'a> {
             let place = Place::of(self.situation, name);
             (doubts(name), !is_preferred(place), place.neighbours(&places), (*name).clone())
         });
-        best.map(|(id, name, peer)| {
-            (id, RaftNode { name: name.clone(), address: peer.grpc.clone() })
-        })
+        best.map(|(id, name, peer)| (id, peer.node(name)))
     }
 
     fn place(&self, id: RaftId) -> Place<'a> {
@@ -325,8 +323,7 @@ fn readdress(situation: &Situation) -> Option<Action> {
     let mut moved = members.filter_map(|(id, member)| {
         let peer = situation.peers.get(&member.name)?;
         let is_elsewhere = peer.alive() && peer.raft_id == Some(*id) && peer.grpc != member.address;
-        let member = RaftNode { name: member.name.clone(), address: peer.grpc.clone() };
-        is_elsewhere.then_some(Action::AddLearner { id: *id, member })
+        is_elsewhere.then(|| Action::AddLearner { id: *id, member: peer.node(&member.name) })
     });
     moved.next()
 }
