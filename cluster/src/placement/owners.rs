@@ -23,8 +23,10 @@ pub(super) fn run(planner: &mut Planner) {
     let mut lists = ShardLists::of(planner);
     reclaim(planner, &mut lists);
     for _ in 0..ROUNDS {
-        let (gave, took) = (give(planner, &mut lists), take(planner, &mut lists));
-        if !gave && !took {
+        let before = planner.moves_left;
+        give(planner, &mut lists);
+        take(planner, &mut lists);
+        if planner.moves_left == before {
             return;
         }
     }
@@ -50,31 +52,25 @@ fn reclaim(planner: &mut Planner, lists: &mut ShardLists) {
     }
 }
 
-fn give(planner: &mut Planner, lists: &mut ShardLists) -> bool {
-    let mut has_moved = false;
+fn give(planner: &mut Planner, lists: &mut ShardLists) {
     for from in by_ownership(planner, |node| planner.may_keep_shards(node)).into_iter().rev() {
         while let Some(excess) = planner.excess(from)
             && let Some(next) = next_move_from(planner, lists, from, excess)
         {
             lists.carry_out(planner, next);
-            has_moved = true;
         }
     }
-    has_moved
 }
 
-fn take(planner: &mut Planner, lists: &mut ShardLists) -> bool {
-    let mut has_moved = false;
+fn take(planner: &mut Planner, lists: &mut ShardLists) {
     for to in by_ownership(planner, |node| planner.is_active(node)) {
         if !planner.is_underloaded(to) {
             continue;
         }
         while let Some(next) = next_move_to(planner, lists, to) {
             lists.carry_out(planner, next);
-            has_moved = true;
         }
     }
-    has_moved
 }
 
 /// Returns the nodes that `wanted` accepts, in ascending order of owned weight relative to their share.
