@@ -47,7 +47,7 @@ pub(crate) type FormerPath = (u32, Box<[u8]>);
 impl<'a> View<'a> {
     /// Returns the former paths of all renamed files. The first call reads their contents.
     pub(crate) fn former_paths(&self) -> Result<&'a [FormerPath], IndexError> {
-        if let Some(known) = self.segment.former_paths.get() {
+        if let Some(known) = self.segment.cache.former_paths.get() {
             return Ok(known);
         }
         self.prefetch_tables(&[
@@ -74,7 +74,7 @@ impl<'a> View<'a> {
             paths.extend(StoredDiff::read(&content).map(|diff| (document, diff.old_path.into())));
         }
         self.check()?;
-        Ok(self.segment.former_paths.get_or_init(|| paths))
+        Ok(self.segment.cache.former_paths.get_or_init(|| paths))
     }
 }
 

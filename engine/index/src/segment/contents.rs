@@ -112,8 +112,8 @@ impl View<'_> {
                 decompress(stored, length, self.segment.number, dictionary, into)
             }
             Layout::History => {
-                let zstd = self.segment.zstd.get_or_init(|| ZstdDecompressor::new(dictionary));
-                zstd.decompress(stored, length, into)
+                let new = || ZstdDecompressor::new(dictionary);
+                self.segment.cache.zstd.get_or_init(new).decompress(stored, length, into)
             }
         };
         match is_valid {

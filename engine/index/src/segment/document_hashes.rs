@@ -13,7 +13,7 @@ impl<'a> View<'a> {
             let content = self.content_id(self.documents.get(document).blob)?;
             Ok(xxh3_64_with_seed(self.path(document), xxh3_64(content.as_bytes())) as u32)
         };
-        let hashes = once(&self.segment.document_hashes, || {
+        let hashes = once(&self.segment.cache.document_hashes, || {
             self.prefetch_tables(&[section::DOCUMENTS, section::PATHS, section::BLOB_IDS]);
             let hashes: Result<Vec<u32>, IndexError> =
                 (0..self.documents.len()).map(hash).collect();

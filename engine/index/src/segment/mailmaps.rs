@@ -13,7 +13,7 @@ pub(crate) type MailmapFile = (RepositoryId, u32, Arc<Mailmap>);
 
 impl Segment {
     pub(crate) fn mailmaps(&self) -> Result<&[MailmapFile], IndexError> {
-        if let Some(known) = self.mailmaps.get() {
+        if let Some(known) = self.cache.mailmaps.get() {
             return Ok(known);
         }
         let (view, mut all, mut parsed) = (self.paged_view()?, Vec::new(), HashMap::new());
@@ -34,6 +34,6 @@ impl Segment {
             all.push((id, document, Arc::clone(&parsed[&blob])));
         }
         view.check()?;
-        Ok(self.mailmaps.get_or_init(|| all))
+        Ok(self.cache.mailmaps.get_or_init(|| all))
     }
 }

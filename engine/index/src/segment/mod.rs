@@ -85,8 +85,18 @@ pub(crate) struct Segment {
     pub(crate) languages: Vec<Option<Language>>,
     /// Whether all pages of the [tables](derived::Tables) were checked.
     is_checked: AtomicBool,
-    directories: postings::Directories,
-    /// This field and the next ones are read or computed when first needed.
+    /// The parsed `CODEOWNERS` that were asked for, by document.
+    pub(crate) code_owners: Mutex<BTreeMap<u32, Option<Arc<CodeOwners>>>>,
+    /// The documents whose paths were tested so far, and cannot affect `type:dependency`.
+    pub(crate) non_manifests: Mutex<Option<Bits>>,
+    cache: Cache,
+}
+
+/// Values that are read or computed when first needed.
+#[derive(Default)]
+struct Cache {
+    content_directory: postings::Directory,
+    path_directory: postings::Directory,
     summary: OnceLock<Summary>,
     outline: OnceLock<Outline>,
     /// Derived sections that the file lacks.
@@ -102,10 +112,6 @@ pub(crate) struct Segment {
     commits: OnceLock<Commits>,
     former_paths: OnceLock<Vec<FormerPath>>,
     mailmaps: OnceLock<Vec<mailmaps::MailmapFile>>,
-    /// The parsed `CODEOWNERS` that were asked for, by document.
-    pub(crate) code_owners: Mutex<BTreeMap<u32, Option<Arc<CodeOwners>>>>,
-    /// The documents whose paths were tested so far, and cannot affect `type:dependency`.
-    pub(crate) non_manifests: Mutex<Option<Bits>>,
     zstd: OnceLock<ZstdDecompressor>,
     /// Blobs with documents of several repositories.
     shared: OnceLock<Vec<u32>>,
@@ -136,26 +142,9 @@ impl Segment {
             meta,
             languages,
             is_checked: AtomicBool::new(false),
-            directories: postings::Directories::default(),
-            summary: OnceLock::new(),
-            outline: OnceLock::new(),
-            unit_documents: OnceLock::new(),
-            language_sets: OnceLock::new(),
-            path_sets: OnceLock::new(),
-            corrected_flags: OnceLock::new(),
-            derived_omitted: OnceLock::new(),
-            document_hashes: OnceLock::new(),
-            sketch: OnceLock::new(),
-            tickets: OnceLock::new(),
-            commits: OnceLock::new(),
-            former_paths: OnceLock::new(),
-            mailmaps: OnceLock::new(),
             code_owners: Mutex::default(),
             non_manifests: Mutex::default(),
-            zstd: OnceLock::new(),
-            shared: OnceLock::new(),
-            outdated: OnceLock::new(),
-            wide: OnceLock::new(),
+            cache: Cache::default(),
         };
         segment.check_lengths()?;
         Ok(segment)
@@ -225,16 +214,17 @@ impl Segment {
     }
 
     pub(crate) fn sketch(&self) -> Result<&Sketch, IndexError> {
-        once(&self.sketch, || self.decoded(derived::SKETCH, Sketch::decode))
+        once(&self.cache.sketch, || self.decoded(derived::SKETCH, Sketch::decode))
     }
 
     pub(crate) fn tickets(&self, view: &View) -> &Tickets {
         static NONE: LazyLock<Tickets> = LazyLock::new(Tickets::default);
-        view.once(&self.tickets, || Ok(Tickets::new(&self.tables()?))).unwrap_or_else(|| &NONE)
+        view.once(&self.cache.tickets, || Ok(Tickets::new(&self.tables()?)))
+            .unwrap_or_else(|| &NONE)
     }
 
     pub(crate) fn shared(&self, view: &View) -> &[u32] {
-        let shared = view.once(&self.shared, || {
+        let shared = view.once(&self.cache.shared, || {
             let tables = self.tables()?;
             let repository = |document: u32| tables.documents.get(document).repository;
             let is_shared = |blob: &u32| {
@@ -247,7 +237,7 @@ impl Segment {
     }
 
     pub(crate) fn outdated(&self) -> Result<&[u32], IndexError> {
-        let outdated = once(&self.outdated, || {
+        let outdated = once(&self.cache.outdated, || {
             if self.meta.reading < READING {
                 let view = self.view()?;
                 return Ok((0..self.meta.documents).filter(|one| view.is_outdated(*one)).collect());
@@ -268,7 +258,7 @@ impl Segment {
             return &view.summary.cut;
         }
         let read = || self.decoded(derived::WIDE, |decoder| decoder.pairs());
-        view.once(&self.wide, read).map_or(&[], Vec::as_slice)
+        view.once(&self.cache.wide, read).map_or(&[], Vec::as_slice)
     }
 }
 

@@ -64,7 +64,7 @@ impl Outline {
 impl Segment {
     /// Returns `None` until the segment has had a view.
     pub(crate) fn outline(&self) -> Option<&Outline> {
-        self.outline.get()
+        self.cache.outline.get()
     }
 
     /// Returns the records of the sieves whose rows were halved this many times.

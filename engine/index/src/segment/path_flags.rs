@@ -55,7 +55,7 @@ impl View<'_> {
             let sets = [among(flag::VENDORED)?, among(flag::GENERATED)?];
             self.check().map(|()| sets)
         };
-        super::once(&self.segment.derived_omitted, find)
+        super::once(&self.segment.cache.derived_omitted, find)
     }
 
     /// Like [`Self::documents_with_flag`], among a few documents. It reads no other paths.
@@ -88,7 +88,7 @@ impl View<'_> {
         };
         let by_flags = match segment.meta.path_rules {
             PATH_RULES => &self.summary.by_flags,
-            _ => super::once(&segment.corrected_flags, correct)?,
+            _ => super::once(&segment.cache.corrected_flags, correct)?,
         };
         let sets = by_flags.iter().filter(|(flags, _)| flags & flag != 0);
         Ok(union(sets.map(|(_, set)| &**set), self.documents.len()))

@@ -57,6 +57,6 @@ impl<'a> View<'a> {
     pub(crate) fn path_sets(&self) -> Result<&'a PathSets, IndexError> {
         let (segment, documents) = (self.segment, self.documents.len());
         let read = || segment.decoded(PATH_SETS, |decoder| decode(decoder, documents));
-        super::once(&segment.path_sets, read)
+        super::once(&segment.cache.path_sets, read)
     }
 }

@@ -278,31 +278,25 @@ fn numbers(file: &SectionFile, range: Range<usize>) -> Result<&[[u8; NUMBER]], I
     Ok(file.bytes(range)?.as_chunks().0)
 }
 
-#[derive(Default)]
-pub(crate) struct Directories {
-    contents: Directory,
-    paths: Directory,
-}
-
 impl Segment {
     pub(crate) fn has_content_directory(&self) -> bool {
-        self.directories.contents.0.get().is_some()
+        self.cache.content_directory.0.get().is_some()
     }
 
     /// Requests what opening the lists reads.
     pub(crate) fn request_directories(&self) {
-        self.directories.contents.request(&self.file, CONTENT_LISTS);
-        self.directories.paths.request(&self.file, PATH_LISTS);
+        self.cache.content_directory.request(&self.file, CONTENT_LISTS);
+        self.cache.path_directory.request(&self.file, PATH_LISTS);
     }
 
     pub(crate) fn content_lists(&self) -> Result<ListReader<'_>, IndexError> {
-        ListReader::open(&self.file, CONTENT_LISTS, &self.directories.contents, self.meta.units)
+        ListReader::open(&self.file, CONTENT_LISTS, &self.cache.content_directory, self.meta.units)
     }
 
     /// Returns the lists for paths. Their units are blocks of [`PATH_BLOCK`] documents.
     pub(crate) fn path_lists(&self) -> Result<ListReader<'_>, IndexError> {
         let blocks = self.meta.documents.div_ceil(PATH_BLOCK);
-        ListReader::open(&self.file, PATH_LISTS, &self.directories.paths, blocks)
+        ListReader::open(&self.file, PATH_LISTS, &self.cache.path_directory, blocks)
     }
 }
 

@@ -65,16 +65,16 @@ impl Segment {
     pub(crate) fn paged_view(&self) -> Result<View<'_>, IndexError> {
         let file = &self.file;
         self.request_tables();
-        let summary = once(&self.summary, || {
+        let summary = once(&self.cache.summary, || {
             self.decoded(SUMMARY, |decoder| Summary::decode(decoder, &self.meta))
         })?;
-        let outline = once(&self.outline, || Outline::read(self, summary))?;
+        let outline = once(&self.cache.outline, || Outline::read(self, summary))?;
         let reader = Arc::new(Reader::new(file));
         let unit_documents = match self.stores(UNIT_DOCUMENTS) {
             true => Paged::new(&reader, section::UNIT_DOCUMENTS, false),
             false => {
                 let compute = || Ok(self.derived(UNIT_DOCUMENTS)?.into());
-                Paged::in_memory(&reader, once(&self.unit_documents, compute)?)
+                Paged::in_memory(&reader, once(&self.cache.unit_documents, compute)?)
             }
         };
         let is_checked = self.is_checked.load(Ordering::Acquire);
@@ -101,7 +101,7 @@ impl Segment {
 
     /// Asks for the small sections that the first view reads, without waiting. Returns `false` if it has read them.
     pub(crate) fn request_tables(&self) -> bool {
-        if self.summary.get().is_some() {
+        if self.cache.summary.get().is_some() {
             return false;
         }
         let small = [
@@ -158,7 +158,7 @@ impl<'a> View<'a> {
         let segment = self.segment;
         let count = segment.meta.documents;
         let read = || segment.decoded(COMMITS, |decoder| Commits::decode(decoder, count));
-        self.once(&segment.commits, read).unwrap_or_else(|| &NONE)
+        self.once(&segment.cache.commits, read).unwrap_or_else(|| &NONE)
     }
 
     #[inline]
@@ -227,9 +227,10 @@ impl<'a> View<'a> {
     fn language_sets(&self) -> impl Iterator<Item = (Option<Language>, &'a [u8])> + use<'a> {
         let segment = self.segment;
         let sets = self.reader.attempt(|| {
+            let compute = || Ok(segment.derived(LANGUAGES)?.into());
             let bytes: &[u8] = match segment.stores(LANGUAGES) {
                 true => segment.file.section(section::LANGUAGES)?,
-                false => once(&segment.language_sets, || Ok(segment.derived(LANGUAGES)?.into()))?,
+                false => once(&segment.cache.language_sets, compute)?,
             };
             Decoder(bytes).sets().ok_or_else(|| segment.malformed(LANGUAGES))
         });
