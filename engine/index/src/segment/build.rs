@@ -13,8 +13,8 @@ use super::classify::classify;
 use super::dictionary::{LARGEST_SAMPLED, SAMPLED_TEXTS, Samples, sampled};
 use super::file::discard;
 use super::source::{Reader, Source};
-use super::tables::{Encoded, Layout, flag};
-use super::write::{Described, OpenSegment};
+use super::tables::{Document, Encoded, Layout, flag};
+use super::write::{Described, OpenSegment, number_of};
 use crate::IndexError;
 use crate::document::{ContentId, FileEntry, FileKind, OmitReason, ReadError, RepositoryId};
 use crate::encoding::{Encoding, has_notebook_name, is_plain};
@@ -41,6 +41,14 @@ pub(crate) struct StoredFacts {
     pub(crate) omitted: Option<(OmitReason, u32)>,
     pub(crate) encoded: KnownEncoding,
     pub(crate) place: BlobLocation,
+}
+
+impl StoredFacts {
+    /// Returns the document's record, whose `repository` and `path_end` are not set yet.
+    pub(super) fn record(self, blob: u32, language: u16) -> Document {
+        let Self { flags, attributes, .. } = self;
+        Document { repository: 0, blob, path_end: 0, language, flags, attributes }
+    }
 }
 
 /// Location of a blob in the segments that are merged.
@@ -257,7 +265,7 @@ impl Builder<'_> {
                 return Err(IndexError::Cancelled);
             }
         }
-        if described.is_empty() {
+        if described.ids.is_empty() {
             return Ok(());
         }
         self.flush(shared, &block.take()?, described)
@@ -289,22 +297,22 @@ impl Builder<'_> {
         }
         let encoded = encoding_record(first, read);
         let record = |number: &u32| {
-            let known = describe(&shared.documents[*number as usize], text);
-            (*number, described.language(known.language), known.flags, known.attributes)
+            let facts = describe(&shared.documents[*number as usize], text);
+            (*number, number_of(&mut described.languages, facts.language), facts)
         };
         let mut documents: Vec<_> = documents.iter().map(record).collect();
         // A blob has one language, in which its symbols are extracted. So a document's symbols do not depend on other
         // documents.
         if read.is_ok() {
-            documents.order_by_key(|(_, language, ..)| *language);
+            documents.order_by_key(|(_, language, _)| *language);
         }
         for documents in documents.chunk_by(|a, b| read.is_err() || a.1 == b.1) {
-            if let Some(encoded) = encoded {
-                described.encoded.push(Encoded { blob: described.ids.len() as u32, ..encoded });
-            }
+            let blob = described.ids.len() as u32;
             described.ids.push(content.id);
-            described.document_counts.push(documents.len() as u32);
-            described.documents.extend_from_slice(documents);
+            described.encoded.extend(encoded.map(|encoded| Encoded { blob, ..encoded }));
+            for &(number, language, facts) in documents {
+                described.documents.push((number, facts.record(blob, language)));
+            }
             match read {
                 Err((reason, length)) => block.add_omitted(reason, length),
                 Ok(_) => block.add(text, documents[0].1)?,

@@ -12,8 +12,8 @@ use super::file::SectionWriter;
 use super::recognise::Recognised;
 use super::recompress::copy;
 use super::sieve::NARROWEST;
-use super::tables::{CONTENT_LISTS, Document, Meta, NO_LANGUAGE, section};
-use super::write::{DocumentRow, document_tables};
+use super::tables::{CONTENT_LISTS, Meta, section};
+use super::write::{DocumentRow, document_tables, number_of};
 use super::{View, file_name};
 use crate::IndexError;
 use crate::languages::Language;
@@ -119,14 +119,7 @@ fn rows<'a>(
         (&entry.path, entry.content, facts.attributes, facts.language)
     });
     for (&number, &(blob, facts)) in added {
-        let record = Document {
-            repository: 0,
-            blob,
-            path_end: 0,
-            language: facts.language.map_or(NO_LANGUAGE, |language| number_of(languages, language)),
-            flags: facts.flags,
-            attributes: facts.attributes,
-        };
+        let record = facts.record(blob, number_of(languages, facts.language.map(Language::name)));
         let NewDocument { repository, entry, .. } = &documents[number as usize];
         rows.push((
             Origin::Added(number),
@@ -135,12 +128,4 @@ fn rows<'a>(
     }
     rows.order_by_key(|(_, row)| row.repository);
     rows.into_iter().unzip()
-}
-
-fn number_of(names: &mut Vec<String>, language: Language) -> u16 {
-    let found = names.iter().position(|name| name == language.name());
-    found.unwrap_or_else(|| {
-        names.push(language.name().to_owned());
-        names.len() - 1
-    }) as u16
 }

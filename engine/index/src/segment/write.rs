@@ -26,33 +26,24 @@ use crate::trigram::FOLD_VERSION;
 /// A segment ends with this many units of random data, whose lists are about as large as their text.
 pub(super) const MAX_DENSE_UNITS: usize = 1 << 15;
 
-/// Facts about a block's contents. Languages are numbered within the block.
+/// Facts about the contents of a block or a segment, within which blobs and languages are numbered.
 #[derive(Default)]
 pub(crate) struct Described {
     pub(crate) ids: Vec<ContentId>,
-    /// Index in the input, language, flags and attributes. The documents of one blob are adjacent.
-    pub(crate) documents: Vec<(u32, u16, u8, u8)>,
-    pub(crate) document_counts: Vec<u32>,
-    /// Records of the blobs that are not in UTF-8, with their number in the block.
+    /// Index in the input, and the record, whose `repository` and `path_end` are not set yet.
+    pub(crate) documents: Vec<(u32, Document)>,
+    /// Records of the blobs that are not in UTF-8.
     pub(crate) encoded: Vec<Encoded>,
-    languages: Vec<Language>,
+    pub(crate) languages: Vec<Language>,
 }
 
-impl Described {
-    pub(crate) fn language(&mut self, language: Option<Language>) -> u16 {
-        language.map_or(NO_LANGUAGE, |language| number_of(&mut self.languages, language))
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        self.ids.is_empty()
-    }
-}
-
-fn number_of(languages: &mut Vec<Language>, language: Language) -> u16 {
-    let found = languages.iter().position(|known| *known == language);
+/// Returns the number of a language, or of its name, and adds it to the list if it is new.
+pub(super) fn number_of<T: PartialEq<L>, L: Into<T>>(all: &mut Vec<T>, language: Option<L>) -> u16 {
+    let Some(language) = language else { return NO_LANGUAGE };
+    let found = all.iter().position(|known| *known == language);
     found.unwrap_or_else(|| {
-        languages.push(language);
-        languages.len() - 1
+        all.push(language.into());
+        all.len() - 1
     }) as u16
 }
 
@@ -68,14 +59,10 @@ pub(crate) struct OpenSegment {
     units: Vec<Unit>,
     pieces: Vec<Piece>,
     blobs: Vec<Blob>,
-    ids: Vec<ContentId>,
-    /// Index in the input, and the record, whose `repository` and `path_end` are not set yet.
-    documents: Vec<(u32, Document)>,
     cuts: Vec<Cut>,
     dense: Vec<u32>,
-    encoded: Vec<Encoded>,
+    described: Described,
     sieves: SieveWriter,
-    languages: Vec<Language>,
     content_bytes: u64,
 }
 
@@ -93,13 +80,10 @@ impl OpenSegment {
             units: Vec::new(),
             pieces: Vec::new(),
             blobs: Vec::new(),
-            ids: Vec::new(),
-            documents: Vec::new(),
             cuts: Vec::new(),
             dense: Vec::new(),
-            encoded: Vec::new(),
+            described: Described::default(),
             sieves: SieveWriter::default(),
-            languages: Vec::new(),
             content_bytes: 0,
         })
     }
@@ -146,41 +130,23 @@ impl OpenSegment {
             unit: record.unit + unit,
             ..record
         }));
-        let map: Vec<u16> = described
-            .languages
-            .iter()
-            .map(|language| number_of(&mut self.languages, *language))
-            .collect();
+        let Described { ids, documents, encoded, languages } = &mut self.described;
+        let map: Vec<u16> =
+            described.languages.iter().map(|one| number_of(languages, Some(*one))).collect();
         let language = |number: u16| map.get(usize::from(number)).copied().unwrap_or(NO_LANGUAGE);
         self.blobs.extend(block.blobs.iter().map(|&record| Blob {
             first_piece: record.first_piece + piece,
             language: language(record.language),
             ..record
         }));
-        let counts = described.document_counts;
-        let mut documents = described.documents.into_iter();
-        for (index, count) in counts.into_iter().enumerate() {
-            for (number, spoken, flags, attributes) in documents.by_ref().take(count as usize) {
-                self.documents.push((
-                    number,
-                    Document {
-                        repository: 0,
-                        blob: blob + index as u32,
-                        path_end: 0,
-                        language: language(spoken),
-                        flags,
-                        attributes,
-                    },
-                ));
-            }
+        for (number, record) in described.documents {
+            let language = language(record.language);
+            documents.push((number, Document { blob: record.blob + blob, language, ..record }));
         }
-        self.encoded.extend(
-            described
-                .encoded
-                .into_iter()
-                .map(|record| Encoded { blob: record.blob + blob, ..record }),
-        );
-        self.ids.extend(described.ids);
+        for record in described.encoded {
+            encoded.push(Encoded { blob: record.blob + blob, ..record });
+        }
+        ids.extend(described.ids);
         self.content_bytes += block.content_bytes;
         Ok(())
     }
@@ -196,8 +162,8 @@ impl OpenSegment {
         let units = self.units.len() as u32;
         let sieves = self.sieves.finish(&mut self.writer)?;
         self.runs.merge(units, threads, &mut self.writer, CONTENT_LISTS)?;
-        let languages = &self.languages;
-        self.documents.order_by(|a, b| {
+        let Described { ids, mut documents, encoded, languages } = self.described;
+        documents.order_by(|a, b| {
             let key = |(number, record): &(u32, Document)| {
                 let NewDocument { repository, entry, .. } = &input[*number as usize];
                 let language = languages.get(usize::from(record.language));
@@ -209,12 +175,12 @@ impl OpenSegment {
             units,
             pieces: self.pieces.len() as u32,
             blobs: self.blobs.len() as u32,
-            documents: self.documents.len() as u32,
-            id_bytes: self.ids.iter().map(|id| id.as_bytes().len() as u8).max().unwrap_or(20),
+            documents: documents.len() as u32,
+            id_bytes: ids.iter().map(|id| id.as_bytes().len() as u8).max().unwrap_or(20),
             content_bytes: self.content_bytes,
             fold_version: FOLD_VERSION,
             repositories: Vec::new(),
-            languages: self.languages.iter().map(|language| language.name().to_owned()).collect(),
+            languages: languages.iter().map(|language| language.name().to_owned()).collect(),
             encodings: true,
             own_contents,
             own_units: true,
@@ -227,29 +193,28 @@ impl OpenSegment {
             let NewDocument { repository, entry, .. } = &input[*number as usize];
             DocumentRow { repository: *repository, path: &entry.path, record: *record }
         };
-        let rows = Vec::from_iter(self.documents.iter().map(row));
+        let rows = Vec::from_iter(documents.iter().map(row));
         let mut tables = document_tables(&rows, &mut meta, &mut self.writer, &self.path)?;
         tables.insert(section::UNITS, encode(&self.units));
         tables.insert(section::PIECES, encode(&self.pieces));
         tables.insert(section::BLOBS, encode(&self.blobs));
-        let mut ids = Vec::with_capacity(self.ids.len() * usize::from(meta.id_bytes));
-        for id in &self.ids {
-            ids.extend_from_slice(id.as_bytes());
-            ids.resize(ids.len() + usize::from(meta.id_bytes) - id.as_bytes().len(), 0);
+        let mut padded = Vec::with_capacity(ids.len() * usize::from(meta.id_bytes));
+        for id in &ids {
+            padded.extend_from_slice(id.as_bytes());
+            padded.resize(padded.len() + usize::from(meta.id_bytes) - id.as_bytes().len(), 0);
         }
-        tables.insert(section::BLOB_IDS, ids);
+        tables.insert(section::BLOB_IDS, padded);
         for (number, bytes) in &tables {
             self.writer.section(*number, bytes)?;
         }
         Tables::new(&meta, |number| tables[&number].as_slice()).write_derived(&mut self.writer)?;
         self.writer.section(section::CUTS, &encode(&self.cuts))?;
         self.writer.section(section::DENSE, &encode(&self.dense))?;
-        self.writer.section(section::ENCODED, &encode(&self.encoded))?;
+        self.writer.section(section::ENCODED, &encode(&encoded))?;
         for (number, sieves) in (section::SIEVES..).zip(&sieves) {
             self.writer.section(number, &encode(sieves))?;
         }
         self.writer.section(section::META, &meta.encode(&self.path)?)?;
-        let by_repository = self.by_repository(input);
         Ok(Built {
             id: self.id,
             bytes: match layout {
@@ -258,34 +223,38 @@ impl OpenSegment {
             },
             path: self.path,
             content_bytes: self.content_bytes,
-            by_repository,
+            by_repository: by_repository(input, &documents, &self.blobs),
             contents: u64::from(meta.blobs),
-            order: self.documents.iter().map(|(number, _)| *number).collect(),
+            order: documents.iter().map(|(number, _)| *number).collect(),
         })
     }
+}
 
-    /// The documents must be sorted by repository.
-    fn by_repository(&self, input: &[NewDocument]) -> BTreeMap<RepositoryId, Stored> {
-        let mut all: BTreeMap<RepositoryId, Stored> = BTreeMap::new();
-        // For each blob, the number of the last repository that counted it.
-        let mut counted = vec![0; self.blobs.len()];
-        let repository = |(number, _): &(u32, Document)| input[*number as usize].repository;
-        let groups = self.documents.chunk_by(|a, b| repository(a) == repository(b));
-        for (documents, number) in groups.zip(1_u32..) {
-            let stored = all.entry(repository(&documents[0])).or_default();
-            for blob in documents.iter().map(|(_, document)| document.blob as usize) {
-                if std::mem::replace(&mut counted[blob], number) == number {
-                    continue;
-                }
-                stored.contents += 1;
-                match self.blobs[blob].omitted {
-                    0 => stored.bytes += u64::from(self.blobs[blob].length),
-                    _ => stored.omitted += 1,
-                }
+/// The documents must be sorted by repository.
+fn by_repository(
+    input: &[NewDocument],
+    documents: &[(u32, Document)],
+    blobs: &[Blob],
+) -> BTreeMap<RepositoryId, Stored> {
+    let mut all: BTreeMap<RepositoryId, Stored> = BTreeMap::new();
+    // For each blob, the number of the last repository that counted it.
+    let mut counted = vec![0; blobs.len()];
+    let repository = |(number, _): &(u32, Document)| input[*number as usize].repository;
+    let groups = documents.chunk_by(|a, b| repository(a) == repository(b));
+    for (documents, number) in groups.zip(1_u32..) {
+        let stored = all.entry(repository(&documents[0])).or_default();
+        for blob in documents.iter().map(|(_, document)| document.blob as usize) {
+            if std::mem::replace(&mut counted[blob], number) == number {
+                continue;
+            }
+            stored.contents += 1;
+            match blobs[blob].omitted {
+                0 => stored.bytes += u64::from(blobs[blob].length),
+                _ => stored.omitted += 1,
             }
         }
-        all
     }
+    all
 }
 
 pub(super) struct DocumentRow<'a> {
