@@ -16,7 +16,7 @@ use super::source::{Reader, Source};
 use super::tables::{Document, Encoded, Layout, flag};
 use super::write::{Described, OpenSegment, number_of};
 use crate::IndexError;
-use crate::document::{ContentId, FileEntry, FileKind, OmitReason, ReadError, RepositoryId};
+use crate::document::{FileEntry, FileKind, OmitReason, ReadError, RepositoryId};
 use crate::encoding::{Encoding, has_notebook_name, is_plain};
 use crate::languages::{self, Language};
 use crate::options::{ProgressSink, ShardOptions, yield_to_searches};
@@ -94,25 +94,29 @@ pub(crate) struct Builder<'a> {
     pub(crate) next_id: &'a AtomicU64,
     pub(crate) own_contents: bool,
     pub(crate) layout: Layout,
+    /// Whether a few new contents are compressed as quickly as many.
+    pub(crate) is_hurried: bool,
 }
 
-/// A content and its documents, which are a range of [`Shared::by_content`].
-struct Content {
-    id: ContentId,
+/// A content and its documents, which are a range of [`Build::by_content`].
+struct Content<'a> {
+    first: &'a NewDocument,
     documents: Range<usize>,
+    /// A number for the set of repositories that have it.
+    owners: u32,
 }
 
-struct Shared<'a> {
-    documents: &'a [NewDocument],
-    contents: &'a [Content],
+/// The state that the threads of one build share.
+pub(super) struct Build<'a> {
+    pub(super) builder: &'a Builder<'a>,
+    pub(super) documents: &'a [NewDocument],
+    /// In the order of reading.
+    contents: &'a [Content<'a>],
     by_content: &'a [u32],
-    /// For each content, a number for the set of repositories that have it.
-    owners: &'a [u32],
-    order: &'a [u32],
-    /// Ranges of `order`, which a thread takes one at a time.
+    /// Ranges of `contents`, which a thread takes one at a time.
     batches: &'a [Range<usize>],
     dictionary: &'a [u8],
-    is_quick: bool,
+    pub(super) is_quick: bool,
     next: AtomicUsize,
     contents_done: AtomicU64,
     bytes_done: AtomicU64,
@@ -127,44 +131,38 @@ struct BuildOutput {
     error: Option<IndexError>,
 }
 
+struct Worker<'a> {
+    reader: Reader<'a>,
+    buffer: Vec<u8>,
+    block: Block,
+    described: Described,
+}
+
 impl Builder<'_> {
     pub(crate) fn build(&self, documents: &[NewDocument]) -> Result<Vec<Built>, IndexError> {
-        self.build_new(documents, false)
-    }
-
-    /// Like [`Self::build`]. With `is_hurried`, a few new contents are compressed as quickly as many.
-    pub(crate) fn build_new(
-        &self,
-        documents: &[NewDocument],
-        is_hurried: bool,
-    ) -> Result<Vec<Built>, IndexError> {
         if documents.is_empty() {
             return Ok(Vec::new());
         }
-        let (contents, by_content) = group(documents, self.source);
-        let owners = owners(documents, &contents, &by_content);
-        let mut order: Vec<u32> = (0..contents.len() as u32).collect();
-        order.order_by_key(|number| {
-            let content = &contents[*number as usize];
-            let first = &documents[by_content[content.documents.start] as usize];
-            (owners[*number as usize], self.source.locality(first), content.id)
+        let (mut contents, by_content) = group(documents, self.source);
+        number_owners(&mut contents, documents, &by_content);
+        contents.order_by_key(|Content { first, owners, .. }| {
+            (*owners, self.source.locality(first), first.entry.content)
         });
-        let batches = batches(&order, &owners);
+        let batches = batches(&contents);
         let is_large = contents.len() >= SAMPLED_TEXTS;
         // Compress new code quickly, so that it is searchable sooner. It is recompressed later.
-        let is_quick = (is_large || is_hurried)
+        let is_quick = (is_large || self.is_hurried)
             && self.layout == Layout::Code
             && matches!(self.source, Source::Repositories(_));
         let dictionary = match is_large && !is_quick {
-            true => self.dictionary(documents, &contents, &by_content, &order)?,
+            true => self.dictionary(&contents)?,
             false => Vec::new(),
         };
-        let shared = Shared {
+        let build = Build {
+            builder: self,
             documents,
             contents: &contents,
             by_content: &by_content,
-            owners: &owners,
-            order: &order,
             batches: &batches,
             dictionary: &dictionary,
             is_quick,
@@ -178,17 +176,17 @@ impl Builder<'_> {
         std::thread::scope(|scope| {
             for _ in 0..threads {
                 scope.spawn(|| {
-                    if let Err(error) = self.work(&shared) {
-                        shared.stop.store(true, Ordering::Relaxed);
-                        shared.state.lock().error.get_or_insert(error);
+                    if let Err(error) = build.work() {
+                        build.stop.store(true, Ordering::Relaxed);
+                        build.state.lock().error.get_or_insert(error);
                     }
                 });
             }
         });
-        let mut state = std::mem::take(&mut *shared.state.lock());
+        let mut state = std::mem::take(&mut *build.state.lock());
         let last = match (state.error, state.open) {
             (Some(error), _) => Err(error),
-            (None, Some(open)) => self.finish(&shared, open).map(|built| state.built.push(built)),
+            (None, Some(open)) => open.finish(&build).map(|built| state.built.push(built)),
             (None, None) => Ok(()),
         };
         if last.is_err() {
@@ -198,18 +196,10 @@ impl Builder<'_> {
     }
 
     /// Returns a compression dictionary for the contents, which is empty if there are few.
-    fn dictionary(
-        &self,
-        documents: &[NewDocument],
-        contents: &[Content],
-        by_content: &[u32],
-        order: &[u32],
-    ) -> Result<Vec<u8>, IndexError> {
+    fn dictionary(&self, contents: &[Content]) -> Result<Vec<u8>, IndexError> {
         let mut reader = self.source.reader();
         let (mut samples, mut buffer) = (Samples::default(), Vec::new());
-        for place in sampled(order.len()) {
-            let content = &contents[order[place] as usize];
-            let document = &documents[by_content[content.documents.start] as usize];
+        for document in sampled(contents.len()).map(|place| contents[place].first) {
             if document.entry.kind != FileKind::File {
                 continue;
             }
@@ -225,100 +215,8 @@ impl Builder<'_> {
         Ok(samples.train())
     }
 
-    fn work(&self, shared: &Shared) -> Result<(), IndexError> {
-        yield_to_searches(self.options.nice);
-        let mut reader = self.source.reader();
-        let codec = match shared.is_quick {
-            true => Codec::Quick(Vec::new()),
-            false => Codec::new(self.layout, shared.dictionary)?,
-        };
-        let mut block = Block::new(self.folder, codec);
-        let mut described = Described::default();
-        let mut buffer = Vec::new();
-        while let Some(batch) = shared.batches.get(shared.next.fetch_add(1, Ordering::Relaxed)) {
-            // All texts of a unit belong to the same repositories. The grouping of texts into units must not depend on
-            // thread scheduling.
-            let mut owners = None;
-            for content in &shared.order[batch.clone()] {
-                if shared.stop.load(Ordering::Relaxed) {
-                    return Ok(());
-                }
-                let these = shared.owners[*content as usize];
-                if owners.replace(these) != Some(these) {
-                    block.close_unit()?;
-                }
-                let bytes = self.add(
-                    shared,
-                    *content,
-                    &mut reader,
-                    &mut buffer,
-                    &mut block,
-                    &mut described,
-                )?;
-                shared.bytes_done.fetch_add(bytes, Ordering::Relaxed);
-            }
-            let done = batch.len() as u64;
-            let done = shared.contents_done.fetch_add(done, Ordering::Relaxed) + done;
-            let bytes = shared.bytes_done.load(Ordering::Relaxed);
-            self.progress.progress(done, shared.order.len() as u64, bytes);
-            if self.progress.cancelled() {
-                return Err(IndexError::Cancelled);
-            }
-        }
-        if described.ids.is_empty() {
-            return Ok(());
-        }
-        self.flush(shared, &block.take()?, described)
-    }
-
     fn failed(&self, source: ReadError) -> IndexError {
         IndexError::Source { repository: self.repository.to_owned(), source }
-    }
-
-    /// Adds one content to `block` and its documents to `described`. Returns the text's length.
-    fn add(
-        &self,
-        shared: &Shared,
-        number: u32,
-        reader: &mut Reader<'_>,
-        buffer: &mut Vec<u8>,
-        block: &mut Block,
-        described: &mut Described,
-    ) -> Result<u64, IndexError> {
-        let content = &shared.contents[number as usize];
-        let documents = &shared.by_content[content.documents.clone()];
-        let first = &shared.documents[documents[0] as usize];
-        let read = self.read(first, reader, buffer)?;
-        let text: &[u8] = if read.is_err() { &[] } else { buffer };
-        if block.is_full_before(text) {
-            let output = block.take()?;
-            self.flush(shared, &output, std::mem::take(described))?;
-            block.reuse(output);
-        }
-        let encoded = encoding_record(first, read);
-        let record = |number: &u32| {
-            let facts = describe(&shared.documents[*number as usize], text);
-            (*number, number_of(&mut described.languages, facts.language), facts)
-        };
-        let mut documents: Vec<_> = documents.iter().map(record).collect();
-        // A blob has one language, in which its symbols are extracted. So a document's symbols do not depend on other
-        // documents.
-        if read.is_ok() {
-            documents.order_by_key(|(_, language, _)| *language);
-        }
-        for documents in documents.chunk_by(|a, b| read.is_err() || a.1 == b.1) {
-            let blob = described.ids.len() as u32;
-            described.ids.push(content.id);
-            described.encoded.extend(encoded.map(|encoded| Encoded { blob, ..encoded }));
-            for &(number, language, facts) in documents {
-                described.documents.push((number, facts.record(blob, language)));
-            }
-            match read {
-                Err((reason, length)) => block.add_omitted(reason, length),
-                Ok(_) => block.add(text, documents[0].1)?,
-            }
-        }
-        Ok(text.len() as u64)
     }
 
     /// Reads the text of a document into `buffer`.
@@ -353,37 +251,103 @@ impl Builder<'_> {
             Err(error) => Err(self.failed(error)),
         }
     }
+}
 
-    fn flush(
-        &self,
-        shared: &Shared,
-        output: &BlockOutput,
-        described: Described,
-    ) -> Result<(), IndexError> {
+impl Build<'_> {
+    fn work(&self) -> Result<(), IndexError> {
+        let Builder { folder, options, source, progress, layout, .. } = *self.builder;
+        yield_to_searches(options.nice);
+        let codec = match self.is_quick {
+            true => Codec::Quick(Vec::new()),
+            false => Codec::new(layout, self.dictionary)?,
+        };
+        let (block, described) = (Block::new(folder, codec), Described::default());
+        let mut worker = Worker { reader: source.reader(), buffer: Vec::new(), block, described };
+        while let Some(batch) = self.batches.get(self.next.fetch_add(1, Ordering::Relaxed)) {
+            // All texts of a unit belong to the same repositories. The grouping of texts into units must not depend on
+            // thread scheduling.
+            let mut owners = None;
+            for content in &self.contents[batch.clone()] {
+                if self.stop.load(Ordering::Relaxed) {
+                    return Ok(());
+                }
+                if owners.replace(content.owners) != Some(content.owners) {
+                    worker.block.close_unit()?;
+                }
+                let bytes = self.add(content, &mut worker)?;
+                self.bytes_done.fetch_add(bytes, Ordering::Relaxed);
+            }
+            let done = batch.len() as u64;
+            let done = self.contents_done.fetch_add(done, Ordering::Relaxed) + done;
+            let bytes = self.bytes_done.load(Ordering::Relaxed);
+            progress.progress(done, self.contents.len() as u64, bytes);
+            if progress.cancelled() {
+                return Err(IndexError::Cancelled);
+            }
+        }
+        if worker.described.ids.is_empty() {
+            return Ok(());
+        }
+        self.flush(&worker.block.take()?, worker.described)
+    }
+
+    /// Adds one content and its documents to the worker's block. Returns the text's length.
+    fn add(&self, content: &Content, worker: &mut Worker) -> Result<u64, IndexError> {
+        let Worker { reader, buffer, block, described } = worker;
+        let documents = &self.by_content[content.documents.clone()];
+        let read = self.builder.read(content.first, reader, buffer)?;
+        let text: &[u8] = if read.is_err() { &[] } else { buffer };
+        if block.is_full_before(text) {
+            let output = block.take()?;
+            self.flush(&output, std::mem::take(described))?;
+            block.reuse(output);
+        }
+        let encoded = encoding_record(content.first, read);
+        let record = |number: &u32| {
+            let facts = describe(&self.documents[*number as usize], text);
+            (*number, number_of(&mut described.languages, facts.language), facts)
+        };
+        let mut documents: Vec<_> = documents.iter().map(record).collect();
+        // A blob has one language, in which its symbols are extracted. So a document's symbols do not depend on other
+        // documents.
+        if read.is_ok() {
+            documents.order_by_key(|(_, language, _)| *language);
+        }
+        for documents in documents.chunk_by(|a, b| read.is_err() || a.1 == b.1) {
+            let blob = described.ids.len() as u32;
+            described.ids.push(content.first.entry.content);
+            described.encoded.extend(encoded.map(|encoded| Encoded { blob, ..encoded }));
+            for &(number, language, facts) in documents {
+                described.documents.push((number, facts.record(blob, language)));
+            }
+            match read {
+                Err((reason, length)) => block.add_omitted(reason, length),
+                Ok(_) => block.add(text, documents[0].1)?,
+            }
+        }
+        Ok(text.len() as u64)
+    }
+
+    fn flush(&self, output: &BlockOutput, described: Described) -> Result<(), IndexError> {
         let full = {
-            let mut state = shared.state.lock();
+            let mut state = self.state.lock();
             let mut open = match state.open.take() {
                 Some(open) => open,
                 None => {
-                    let id = self.next_id.fetch_add(1, Ordering::Relaxed);
-                    OpenSegment::create(self.folder, id, shared.dictionary)?
+                    let id = self.builder.next_id.fetch_add(1, Ordering::Relaxed);
+                    OpenSegment::create(self.builder.folder, id, self.dictionary)?
                 }
             };
             open.append(output, described)?;
-            if open.has_room(self.options.max_segment_units) {
+            if open.has_room(self.builder.options.max_segment_units) {
                 state.open = Some(open);
                 return Ok(());
             }
             open
         };
-        let built = self.finish(shared, full)?;
-        shared.state.lock().built.push(built);
+        let built = full.finish(self)?;
+        self.state.lock().built.push(built);
         Ok(())
-    }
-
-    fn finish(&self, shared: &Shared, open: OpenSegment) -> Result<Built, IndexError> {
-        let Self { options, own_contents, layout, .. } = *self;
-        open.finish(shared.documents, options.threads, own_contents, layout, shared.is_quick)
     }
 }
 
@@ -414,7 +378,7 @@ fn encoding_of_binary(document: &NewDocument) -> Option<Encoded> {
 ///
 /// Repositories share a content only if the source allows it and each of them supplied the content. A repository whose
 /// object could not be read never gets another repository's text.
-fn group(documents: &[NewDocument], source: Source) -> (Vec<Content>, Vec<u32>) {
+fn group<'a>(documents: &'a [NewDocument], source: Source) -> (Vec<Content<'a>>, Vec<u32>) {
     let mut of: HashMap<_, Vec<u32>> = HashMap::new();
     for (number, document) in documents.iter().enumerate() {
         let entry = &document.entry;
@@ -425,40 +389,38 @@ fn group(documents: &[NewDocument], source: Source) -> (Vec<Content>, Vec<u32>) 
     }
     let mut by_content = Vec::with_capacity(documents.len());
     let mut contents = Vec::with_capacity(of.len());
-    for ((id, ..), mut numbers) in of {
+    for mut numbers in of.into_values() {
         numbers.order_by_key(|number| {
             let document = &documents[*number as usize];
             (document.repository, &document.entry.path)
         });
-        let start = by_content.len();
+        let (first, start) = (&documents[numbers[0] as usize], by_content.len());
         by_content.extend(numbers);
-        contents.push(Content { id, documents: start..by_content.len() });
+        contents.push(Content { first, documents: start..by_content.len(), owners: 0 });
     }
     (contents, by_content)
 }
 
-/// Returns a number for each content, which is equal for contents of the same set of repositories.
-fn owners(documents: &[NewDocument], contents: &[Content], by_content: &[u32]) -> Vec<u32> {
-    let mut sets: BTreeMap<Vec<RepositoryId>, Vec<usize>> = BTreeMap::new();
-    for (number, content) in contents.iter().enumerate() {
+/// Gives the same number to the contents of the same set of repositories.
+fn number_owners(contents: &mut [Content], documents: &[NewDocument], by_content: &[u32]) {
+    let mut sets: BTreeMap<Vec<RepositoryId>, Vec<&mut Content>> = BTreeMap::new();
+    for content in contents {
         let numbers = by_content[content.documents.clone()].iter();
         let mut repositories: Vec<RepositoryId> =
             numbers.map(|number| documents[*number as usize].repository).collect();
         repositories.dedup();
-        sets.entry(repositories).or_default().push(number);
+        sets.entry(repositories).or_default().push(content);
     }
-    let mut owners = vec![0; contents.len()];
     for (set, contents) in (0..).zip(sets.into_values()) {
-        contents.into_iter().for_each(|content| owners[content] = set);
+        contents.into_iter().for_each(|content| content.owners = set);
     }
-    owners
 }
 
 /// Divides the reading order into batches. How the contents of a repository are divided does not depend on others.
-fn batches(order: &[u32], owners: &[u32]) -> Vec<Range<usize>> {
+fn batches(contents: &[Content]) -> Vec<Range<usize>> {
     let mut batches: Vec<Range<usize>> = Vec::new();
     let mut end = 0;
-    for same in order.chunk_by(|a, b| owners[*a as usize] == owners[*b as usize]) {
+    for same in contents.chunk_by(|a, b| a.owners == b.owners) {
         for part in same.chunks(BATCH) {
             let start = end;
             end += part.len();

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use super::block::BlockOutput;
-use super::build::{Built, NewDocument, Stored};
+use super::build::{Build, Builder, Built, NewDocument, Stored};
 use super::cuts::Cut;
 use super::derived::Tables;
 use super::file::SectionWriter;
@@ -151,17 +151,12 @@ impl OpenSegment {
         Ok(())
     }
 
-    pub(crate) fn finish(
-        mut self,
-        input: &[NewDocument],
-        threads: usize,
-        own_contents: bool,
-        layout: Layout,
-        is_quick: bool,
-    ) -> Result<Built, IndexError> {
+    pub(super) fn finish(mut self, build: &Build<'_>) -> Result<Built, IndexError> {
+        let Build { builder, documents: input, is_quick, .. } = *build;
+        let Builder { options, own_contents, layout, .. } = *builder;
         let units = self.units.len() as u32;
         let sieves = self.sieves.finish(&mut self.writer)?;
-        self.runs.merge(units, threads, &mut self.writer, CONTENT_LISTS)?;
+        self.runs.merge(units, options.threads, &mut self.writer, CONTENT_LISTS)?;
         let Described { ids, mut documents, encoded, languages } = self.described;
         documents.order_by(|a, b| {
             let key = |(number, record): &(u32, Document)| {

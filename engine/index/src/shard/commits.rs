@@ -393,13 +393,11 @@ impl Shard {
             next_id: &self.next_id,
             own_contents: true,
             layout: Layout::History,
+            is_hurried: false,
         };
         let repositories = updates.iter().map(|update| update.repository.id).collect();
         let groups = if may_extend { groups } else { &Groups::new() };
-        self.write_segments(
-            &builder,
-            Additions { documents, repositories, groups, is_hurried: false },
-        )
+        self.write_segments(&builder, Additions { documents, repositories, groups })
     }
 
     fn commit_commits(

@@ -69,8 +69,6 @@ pub(super) struct Additions<'a> {
     pub(super) repositories: Vec<RepositoryId>,
     /// Empty if no segment is to be extended.
     pub(super) groups: &'a Groups,
-    /// See [`Builder::build_new`].
-    pub(super) is_hurried: bool,
 }
 
 impl Additions<'_> {
@@ -107,7 +105,7 @@ impl Shard {
             let indexes = Vec::from_iter((0..is_left.len()).filter(|index| is_left[*index]));
             let (mut documents, mut is_left) = (additions.documents, is_left.into_iter());
             documents.retain(|_| is_left.next() == Some(true));
-            new.built = builder.build_new(&documents, additions.is_hurried)?;
+            new.built = builder.build(&documents)?;
             for index in new.built.iter_mut().flat_map(|built| &mut built.order) {
                 *index = indexes[*index as usize] as u32;
             }

@@ -43,6 +43,7 @@ impl Shard {
             next_id: &self.next_id,
             own_contents: merge.own_contents,
             layout: if self.is_of_code() { Layout::Code } else { Layout::History },
+            is_hurried: false,
         };
         let built = builder.build(&merge.documents)?;
         let mut symbols = Vec::new();

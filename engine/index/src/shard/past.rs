@@ -486,6 +486,7 @@ impl PastRevisions {
             next_id: &self.next_id,
             own_contents: true,
             layout: Layout::Temporary,
+            is_hurried: false,
         };
         let built = builder.build(&documents)?;
         let opened: Result<Vec<_>, _> = built.iter().map(|one| Segment::open(&one.path)).collect();

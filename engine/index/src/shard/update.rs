@@ -186,16 +186,13 @@ impl Shard {
             next_id: &self.next_id,
             own_contents: true,
             layout: Layout::Code,
+            is_hurried: sources.len() > 1 || self.has_many_small(&snapshot),
         };
         let others = snapshot.repositories().filter(|info| !updates.entries.contains_key(&info.id));
         let infos = others.chain(updates.entries.values().map(|entry| &entry.update.repository));
         let groups = sharing.map(|sharing| sharing.groups(infos)).unwrap_or_default();
-        let additions = Additions {
-            documents,
-            repositories: updates.entries.keys().copied().collect(),
-            groups: &groups,
-            is_hurried: sources.len() > 1 || self.has_many_small(&snapshot),
-        };
+        let repositories = updates.entries.keys().copied().collect();
+        let additions = Additions { documents, repositories, groups: &groups };
         let new = self.write_segments(&builder, additions)?;
         fail::fail_point!("apply-after-build");
         Ok((new, holders))
