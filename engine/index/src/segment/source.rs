@@ -29,11 +29,7 @@ pub(crate) enum Source<'a> {
 
 impl<'a> Source<'a> {
     pub(crate) fn reader(&self) -> Reader<'a> {
-        match self {
-            Self::Repositories(sources) => Reader::Repositories(sources, None),
-            Self::Segments(segments, _) => Reader::Segments(segments, LastUnit::default()),
-            Self::Memory(texts, _) => Reader::Memory(texts),
-        }
+        Reader { source: *self, open: None, last_unit: LastUnit::default() }
     }
 
     /// Returns the same id for all repositories that may share contents.
@@ -59,11 +55,11 @@ impl<'a> Source<'a> {
     }
 }
 
-pub(crate) enum Reader<'a> {
-    /// With the reader of the repository that was read last.
-    Repositories(Sources<'a>, Option<(RepositoryId, Box<dyn ContentReader + 'a>)>),
-    Segments(&'a [View<'a>], LastUnit),
-    Memory(&'a [&'a [u8]]),
+pub(crate) struct Reader<'a> {
+    source: Source<'a>,
+    /// The reader of the repository that was read last.
+    open: Option<(RepositoryId, Box<dyn ContentReader + 'a>)>,
+    last_unit: LastUnit,
 }
 
 impl Reader<'_> {
@@ -77,22 +73,22 @@ impl Reader<'_> {
         into.clear();
         let known = document.known.filter(|known| known.omitted.is_none());
         let place = known.map(|known| known.place).ok_or(ReadError::Missing);
-        match self {
-            Self::Repositories(sources, last) => {
+        match self.source {
+            Source::Repositories(sources) => {
                 let id = document.repository;
-                let open = match last.take().filter(|(of, _)| *of == id) {
+                let open = match self.open.take().filter(|(of, _)| *of == id) {
                     Some(open) => open,
                     None => (id, open_reader(sources, id)?),
                 };
-                last.insert(open).1.read(&document.entry.content, limit, into)
+                self.open.insert(open).1.read(&document.entry.content, limit, into)
             }
-            Self::Segments(segments, last) => {
+            Source::Segments(segments, _) => {
                 let place = place?;
                 segments[place.segment]
-                    .read_next_blob(place.blob, last, into)
+                    .read_next_blob(place.blob, &mut self.last_unit, into)
                     .map_err(|error| ReadError::Failed(error.to_string()))
             }
-            Self::Memory(texts) => {
+            Source::Memory(texts, _) => {
                 into.extend_from_slice(texts[place?.blob as usize]);
                 Ok(())
             }
