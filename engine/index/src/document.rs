@@ -49,11 +49,7 @@ impl fmt::Display for ContentId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // Every result has an id, and formatting it byte by byte takes ten times as long.
         let mut digits = [0; 64];
-        for (pair, byte) in digits.chunks_exact_mut(2).zip(self.as_bytes()) {
-            let digit = |half: u8| b"0123456789abcdef"[usize::from(half)];
-            pair.copy_from_slice(&[digit(byte >> 4), digit(byte & 15)]);
-        }
-        f.write_str(str::from_utf8(&digits[..2 * usize::from(self.len)]).map_err(|_| fmt::Error)?)
+        f.write_str(faster_hex::hex_encode(self.as_bytes(), &mut digits).map_err(|_| fmt::Error)?)
     }
 }
 

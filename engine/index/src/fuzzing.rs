@@ -13,8 +13,9 @@ use crate::encoding::notebook::{code, text as notebook_text};
 use crate::search::{RankKey, cursor_at, place_of};
 use crate::segment::compression::{Compressor, decompress};
 use crate::segment::file::{SectionFile, SectionWriter};
-use crate::segment::postings::{Directory, ListReader, ListSections, little_endian};
+use crate::segment::postings::{Directory, ListReader, ListSections};
 use crate::segment::symbols::{decode_symbols, encode_symbols};
+use crate::segment::tables::encode;
 
 const SECTIONS: ListSections = ListSections { grams: 1, places: 2, lists: 3, directory: 4 };
 
@@ -56,7 +57,7 @@ pub fn lists(path: &Path, places: &[u32], lists: &[u8], units: u16) {
     let units = u32::from(units);
     let mut writer = SectionWriter::create(path).expect("the file can be made");
     let grams: Vec<u32> = (0..places.len() as u32).collect();
-    for (section, bytes) in [(1, little_endian(&grams)), (2, little_endian(places))] {
+    for (section, bytes) in [(1, encode(&grams)), (2, encode(places))] {
         writer.section(section, &bytes).expect("the file can be written");
     }
     writer.section(3, lists).and_then(|()| writer.finish()).expect("the file can be written");

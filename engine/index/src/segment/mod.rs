@@ -263,7 +263,7 @@ impl Segment {
 }
 
 /// Returns the value of a cell, which is computed if there is none. An error leaves the cell empty.
-fn once<T>(
+pub(crate) fn once<T>(
     cell: &OnceLock<T>,
     compute: impl FnOnce() -> Result<T, IndexError>,
 ) -> Result<&T, IndexError> {

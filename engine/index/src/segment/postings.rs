@@ -21,7 +21,7 @@ use bitpacking::{BitPacker, BitPacker4x};
 use super::Segment;
 use super::file::{SectionFile, SectionWriter};
 use super::grams::{PARTITIONS, Run, RunCursor, read_varint, write_varint};
-use super::tables::{CONTENT_LISTS, PATH_BLOCK, PATH_LISTS};
+use super::tables::{self, CONTENT_LISTS, PATH_BLOCK, PATH_LISTS};
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::parallel::map_in_order;
@@ -204,15 +204,11 @@ impl<'a> ListWriter<'a> {
     }
 
     fn finish(self) -> Result<(), IndexError> {
-        self.writer.section(self.sections.grams, &little_endian(&self.grams))?;
-        self.writer.section(self.sections.places, &little_endian(&self.places))?;
+        self.writer.section(self.sections.grams, &tables::encode(&self.grams))?;
+        self.writer.section(self.sections.places, &tables::encode(&self.places))?;
         let directory: Vec<u32> = self.grams.iter().step_by(GROUP).copied().collect();
-        self.writer.section(self.sections.directory, &little_endian(&directory))
+        self.writer.section(self.sections.directory, &tables::encode(&directory))
     }
-}
-
-pub(crate) fn little_endian(numbers: &[u32]) -> Vec<u8> {
-    numbers.iter().flat_map(|number| number.to_le_bytes()).collect()
 }
 
 fn encode(list: &[u32], units: u32, bytes: &mut Vec<u8>) {

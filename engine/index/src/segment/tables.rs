@@ -399,18 +399,11 @@ pub(crate) fn encode<R: Record>(records: &[R]) -> Vec<u8> {
     bytes
 }
 
+#[derive(Clone, Copy)]
 pub(crate) struct Table<'a, R> {
     bytes: &'a [u8],
     kind: std::marker::PhantomData<R>,
 }
-
-impl<R> Clone for Table<'_, R> {
-    fn clone(&self) -> Self {
-        *self
-    }
-}
-
-impl<R> Copy for Table<'_, R> {}
 
 impl<'a, R: Record> Table<'a, R> {
     pub(crate) fn new(bytes: &'a [u8]) -> Self {

@@ -10,7 +10,7 @@ use super::derived::Tables;
 use super::file::SectionWriter;
 use super::grams::{Collector, RUN_UNITS};
 use super::path_flags::{PATH_RULES, current_flags};
-use super::postings::{RunFile, little_endian};
+use super::postings::RunFile;
 use super::sieve_join::{BlockSieve, SieveWriter};
 use super::tables::{
     Blob, CONTENT_LISTS, Document, Encoded, Layout, Meta, NO_LANGUAGE, PATH_BLOCK, PATH_LISTS,
@@ -311,7 +311,7 @@ pub(super) fn document_tables(
     Ok(BTreeMap::from([
         (section::DOCUMENTS, encode(&records)),
         (section::PATHS, paths),
-        (section::BLOB_STARTS, little_endian(&starts)),
-        (section::BLOB_DOCUMENTS, little_endian(&by_blob)),
+        (section::BLOB_STARTS, encode(&starts)),
+        (section::BLOB_DOCUMENTS, encode(&by_blob)),
     ]))
 }

@@ -18,7 +18,7 @@ use crate::bits::Bits;
 use crate::document::{ForgeTexts, RepositoryId, RepositoryInfo, RevisionName};
 use crate::mailmap::Mailmaps;
 use crate::segment::symbols::SymbolFile;
-use crate::segment::{Segment, View};
+use crate::segment::{Segment, View, once};
 
 /// A segment with its live set and, once extracted, its symbols.
 #[derive(Clone)]
@@ -159,11 +159,7 @@ impl Snapshot {
         loaded: &'a Loaded,
         view: &View,
     ) -> Result<&'a Changes, IndexError> {
-        if let Some(changes) = loaded.changes.get() {
-            return Ok(changes);
-        }
-        let changes = Changes::new(view, &self.histories)?;
-        Ok(loaded.changes.get_or_init(|| changes))
+        once(&loaded.changes, || Changes::new(view, &self.histories))
     }
 
     /// Returns the last change of one document, without looking up those of all others.

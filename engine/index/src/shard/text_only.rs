@@ -8,11 +8,7 @@ impl Shard {
     /// Returns whether a repository's default branch is one of its
     /// [working folders](crate::BranchKind::WorkingFolders).
     pub fn has_working_folders(&self, id: RepositoryId) -> bool {
-        self.snapshot()
-            .manifest
-            .repositories
-            .get(&id)
-            .is_some_and(|state| state.has_working_folders())
+        self.snapshot().folders.contains(&id)
     }
 
     /// Returns whether a repository of [working folders](crate::BranchKind::WorkingFolders) waits for
