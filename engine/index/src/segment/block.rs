@@ -214,7 +214,7 @@ impl Block {
         if self.open.is_empty() {
             return Ok(());
         }
-        if self.collector.distinct() > DENSE_GRAMS {
+        if self.collector.grams().len() > DENSE_GRAMS {
             self.done.dense.push(self.done.units.len() as u32);
         }
         self.fours.end_unit();

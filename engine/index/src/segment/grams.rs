@@ -78,10 +78,6 @@ impl Collector {
         &self.unit
     }
 
-    pub(crate) fn distinct(&self) -> usize {
-        self.unit.len()
-    }
-
     /// Ends the unit. Without `keep`, its grams are dropped.
     pub(crate) fn end_unit(&mut self, keep: bool) {
         let (seen, buckets, unit) =

@@ -170,12 +170,6 @@ impl SieveBuilder {
     /// Returns the rows of the completed units and starts a new sieve. `narrowing` is how many times the number of rows is
     /// halved.
     pub(crate) fn take(&mut self, narrowing: usize) -> Vec<u8> {
-        let rows = self.rows(narrowing);
-        self.ended.clear();
-        rows
-    }
-
-    fn rows(&mut self, narrowing: usize) -> Vec<u8> {
         let units = &mut self.ended;
         let count = units.len() / WORDS;
         let words = WORDS >> narrowing;
@@ -198,6 +192,7 @@ impl SieveBuilder {
                 }
             }
         }
+        units.clear();
         rows
     }
 }

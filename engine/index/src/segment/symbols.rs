@@ -23,7 +23,7 @@ use std::sync::Arc;
 
 use self::name_grams::GramLists;
 use self::name_list::{BlobNames, NameList};
-use self::names::{Named, TableWriter};
+use self::names::TableWriter;
 use self::nearby::LongLists;
 pub(crate) use self::similar::SimilarNames;
 use self::tantivy_index::TantivyNames;
@@ -338,10 +338,6 @@ impl SymbolFile {
         &self.file
     }
 
-    pub(crate) fn bytes(&self) -> u64 {
-        self.file.length()
-    }
-
     /// Returns the place of the start and the end of a blob's symbols.
     fn bounds(&self, blob: u32) -> Range<usize> {
         let start = self.file.range(STARTS).start + blob as usize * u32::BYTES;
@@ -485,7 +481,14 @@ impl SymbolFile {
     async fn look_up(&self, name: &str, wants_longer: bool) -> Result<Defining, IndexError> {
         let mut lookups = Vec::with_capacity(self.parts.len());
         for (_, part) in &self.parts {
-            lookups.push(self.look_up_in(part, name, wants_longer));
+            lookups.push(async move {
+                match part.table.clone() {
+                    Some(table) => {
+                        names::look_up(&self.file, table, name.as_bytes(), wants_longer).await
+                    }
+                    None => part.dictionary.look_up(name, wants_longer).await,
+                }
+            });
         }
         let found = rounds::all(lookups).await;
         let (mut all, mut is_common) = (Defining { name: Vec::new(), longer: Vec::new() }, false);
@@ -501,20 +504,6 @@ impl SymbolFile {
         all.longer.sort_unstable();
         all.longer.dedup();
         Ok(all)
-    }
-
-    async fn look_up_in(
-        &self,
-        part: &Part,
-        name: &str,
-        wants_longer: bool,
-    ) -> Result<Named, IndexError> {
-        match &part.table {
-            Some(table) => {
-                names::look_up(&self.file, table.clone(), name.as_bytes(), wants_longer).await
-            }
-            None => part.dictionary.look_up(name, wants_longer).await,
-        }
     }
 }
 

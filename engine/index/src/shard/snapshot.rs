@@ -299,7 +299,7 @@ impl Loaded {
     }
 
     pub(crate) fn bytes(&self) -> u64 {
-        self.entry.bytes + self.symbols.as_ref().map_or(0, |symbols| symbols.bytes())
+        self.entry.bytes + self.symbols.as_ref().map_or(0, |symbols| symbols.file().length())
     }
 
     /// Whether symbols must be extracted for the first time or again.
