@@ -3,7 +3,6 @@
 //! Its live sets have the commits that each revision reaches. It has its own manifest, so its updates do not affect
 //! searches of code. All documents of a commit are in one segment.
 
-use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::fs;
 use std::ops::Range;
@@ -411,21 +410,18 @@ impl Shard {
         let _commit = self.commit.lock();
         let snapshot = self.snapshot();
         let mut manifest = snapshot.manifest.clone();
-        let (mut changed, mut coverages) = (BTreeMap::new(), Vec::new());
+        let (mut lives, mut coverages) = (BTreeMap::new(), Vec::new());
         for update in updates {
             let id = update.repository.id;
             let mut places = stored_places(&snapshot, id)?;
             for (number, segment) in &segments {
                 add_places(&mut places, (*number, segment), id, |_| true)?;
             }
-            let mut lives = live_sets(&snapshot, (update, bases.get(&id)), &places);
+            update_live_sets(&mut lives, &snapshot, (update, bases.get(&id)), &places);
             coverages.push(record_update(&mut manifest, update, &places, &lives));
-            lives.retain(|segment, live| {
-                snapshot.segment(*segment).is_none_or(|loaded| loaded.live.of(id) != live.of(id))
-            });
-            add_changes(&mut changed, id, lives);
         }
-        let written = self.add_segments(&mut manifest, new, changed);
+        lives.retain(|id, live| snapshot.segment(*id).is_none_or(|loaded| *loaded.live != *live));
+        let written = self.add_segments(&mut manifest, new, lives);
         self.commit_or_discard(manifest, written).map(|()| coverages)
     }
 }
@@ -460,23 +456,6 @@ fn record_update(
     manifest.repositories.insert(id, state);
     manifest.lost.remove(&id);
     coverage
-}
-
-/// Adds the live sets that one repository has changed to those that others have changed.
-fn add_changes(changed: &mut BTreeMap<u64, Live>, id: RepositoryId, lives: BTreeMap<u64, Live>) {
-    for (segment, live) in lives {
-        match changed.entry(segment) {
-            Entry::Vacant(entry) => {
-                entry.insert(live);
-            }
-            Entry::Occupied(mut entry) => {
-                entry.get_mut().remove(id);
-                for (name, documents) in live.of(id).into_iter().flatten() {
-                    entry.get_mut().set(id, name, documents.clone());
-                }
-            }
-        }
-    }
 }
 
 /// Returns the documents of the indexed commits that each wanted commit reaches, by segment and name.
@@ -526,17 +505,17 @@ fn add_places(
     Ok(())
 }
 
-/// Returns the live sets after an update, for all segments that have or had commits of its repository.
-fn live_sets(
+/// Applies an update to `lives`, which gets all segments that have or had commits of its repository.
+fn update_live_sets(
+    lives: &mut BTreeMap<u64, Live>,
     snapshot: &Snapshot,
     (update, bases): (&CommitUpdate, Option<&Bases>),
     places: &Places,
-) -> BTreeMap<u64, Live> {
+) {
     let id = update.repository.id;
-    let mut lives = BTreeMap::new();
     for loaded in &snapshot.segments {
         let Some(revisions) = loaded.live.of(id) else { continue };
-        let mut live = (*loaded.live).clone();
+        let live = lives.entry(loaded.entry.id).or_insert_with(|| (*loaded.live).clone());
         for name in revisions.keys().filter(|name| !update.keep || !update.tips.contains_key(*name))
         {
             live.set(id, name, RoaringBitmap::new());
@@ -544,7 +523,6 @@ fn live_sets(
         for (name, base) in bases.into_iter().flatten() {
             live.set(id, name, revisions.get(base).cloned().unwrap_or_default());
         }
-        lives.insert(loaded.entry.id, live);
     }
     let stored = |node: &CommitNode| {
         places.get(&node.key).map(|place| (place.segment, place.documents.clone()))
@@ -560,7 +538,6 @@ fn live_sets(
             live.set(id, name, set);
         }
     }
-    lives
 }
 
 fn coverage_of(

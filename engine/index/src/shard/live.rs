@@ -16,7 +16,7 @@ use crate::segment::file::{SectionFile, SectionWriter};
 const NAMES: u32 = 1;
 const SETS: u32 = 2;
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Live {
     revisions: BTreeMap<RepositoryId, BTreeMap<RevisionName, RoaringBitmap>>,
 }
