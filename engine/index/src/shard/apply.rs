@@ -140,18 +140,9 @@ impl<'a> Locator<'a> {
 }
 
 impl Changes {
-    /// Computes the changes of one repository. `limit` is the size limit for contents.
+    /// Computes the changes of one repository, starting from the live sets that the changes of other repositories have
+    /// left. `limit` is the size limit for contents.
     pub(crate) fn plan(
-        snapshot: &Snapshot,
-        repository: RepositoryId,
-        revisions: &[RevisionChange],
-        limit: u64,
-    ) -> Result<Self, IndexError> {
-        Self::plan_after(BTreeMap::new(), snapshot, (repository, revisions), limit)
-    }
-
-    /// Like [`Self::plan`], starting from the live sets that the changes of other repositories have left.
-    pub(crate) fn plan_after(
         live: BTreeMap<u64, Live>,
         snapshot: &Snapshot,
         (repository, revisions): (RepositoryId, &[RevisionChange]),
@@ -182,13 +173,7 @@ struct Planner<'a> {
     changes: Changes,
 }
 
-impl Planner<'_> {
-    fn want(&mut self, file: &FileEntry, revision: &str) {
-        let (_, revisions) =
-            self.missing.entry(key(file)).or_insert_with(|| (file.clone(), Vec::new()));
-        revisions.push(revision.to_owned());
-    }
-
+impl<'a> Planner<'a> {
     fn current(&self, segment: usize, name: &str) -> RoaringBitmap {
         let loaded = self.segments[segment].loaded;
         let live = self.changes.live.get(&loaded.entry.id).unwrap_or(&loaded.live);
@@ -210,24 +195,8 @@ impl Planner<'_> {
     }
 
     fn replace(&mut self, name: &str, files: &[FileEntry]) -> Result<(), IndexError> {
-        let mut found = vec![false; files.len()];
-        for segment in 0..self.segments.len() {
-            let mut documents = RoaringBitmap::new();
-            for (index, file) in files.iter().enumerate() {
-                if found[index] {
-                    continue;
-                }
-                if let Some(document) = self.segments[segment].find_as_read(file)? {
-                    found[index] = true;
-                    documents.insert(document);
-                }
-            }
-            self.set(segment, name, documents);
-        }
-        for (file, _) in files.iter().zip(found).filter(|(_, found)| !found) {
-            self.want(file, name);
-        }
-        Ok(())
+        let empty = vec![RoaringBitmap::new(); self.segments.len()];
+        self.add(name, empty, files, Open::find_as_read)
     }
 
     fn update(
@@ -248,18 +217,27 @@ impl Planner<'_> {
                 }
             }
         }
-        for file in added {
-            let mut found = false;
+        self.add(name, sets, added, Open::find)
+    }
+
+    /// Gives a revision the documents of `sets`, which has a set for each segment, and `files`.
+    fn add(
+        &mut self,
+        name: &str,
+        mut sets: Vec<RoaringBitmap>,
+        files: &[FileEntry],
+        find: impl Fn(&Open<'a>, &FileEntry) -> Result<Option<u32>, IndexError>,
+    ) -> Result<(), IndexError> {
+        'files: for file in files {
             for (open, set) in self.segments.iter().zip(&mut sets) {
-                if let Some(document) = open.find(file)? {
+                if let Some(document) = find(open, file)? {
                     set.insert(document);
-                    found = true;
-                    break;
+                    continue 'files;
                 }
             }
-            if !found {
-                self.want(file, name);
-            }
+            let (_, revisions) =
+                self.missing.entry(key(file)).or_insert_with(|| (file.clone(), Vec::new()));
+            revisions.push(name.to_owned());
         }
         for (segment, set) in sets.into_iter().enumerate() {
             self.set(segment, name, set);

@@ -165,7 +165,8 @@ impl Shard {
         let (mut documents, mut holders) = (Vec::new(), Vec::new());
         for (&repository, Entry { update, .. }) in &updates.entries {
             check_bases(&snapshot.manifest, update)?;
-            let changes = Changes::plan(&snapshot, repository, &update.revisions, limit)?;
+            let changes =
+                Changes::plan(BTreeMap::new(), &snapshot, (repository, &update.revisions), limit)?;
             documents.reserve(changes.missing.len());
             for (entry, revisions) in changes.missing {
                 documents.push(NewDocument { repository, entry, known: None });
@@ -211,7 +212,7 @@ impl Shard {
         let (mut live, mut applied) = (BTreeMap::new(), counts_of(&new.built, holders));
         for (&id, entry @ Entry { update, .. }) in &updates.entries {
             check_bases(&snapshot.manifest, update)?;
-            let changes = Changes::plan_after(live, &snapshot, (id, &update.revisions), limit)?;
+            let changes = Changes::plan(live, &snapshot, (id, &update.revisions), limit)?;
             let applied = applied.entry(id).or_default();
             if applied.documents_added < changes.missing.len() as u64 {
                 // A merge has dropped deleted documents that this update would have restored. The next try builds them.
