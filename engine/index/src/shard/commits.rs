@@ -27,8 +27,7 @@ use crate::IndexError;
 use crate::allocator::release_memory_of;
 use crate::commit::{CommitKey, NewCommit, file_path};
 use crate::document::{
-    FileEntry, FileKind, ForgeTexts, OmitReason, PathAttributes, RepositoryId, RepositoryInfo,
-    RevisionName,
+    FileEntry, FileKind, OmitReason, PathAttributes, RepositoryId, RepositoryInfo, RevisionName,
 };
 use crate::options::{NoProgress, ShardOptions};
 use crate::segment::Segment;
@@ -440,18 +439,10 @@ fn record_update(
         (name.clone(), RevisionState { commit: commit.clone(), indexed_at: now_ms() })
     };
     let state = RepositoryState {
-        info: update.repository.clone(),
-        texts: ForgeTexts::default(),
         revisions: update.tips.iter().map(revision).collect(),
-        branch_kind: None,
         damaged: before.is_some_and(|state| state.damaged),
-        own_contents: true,
-        history: None,
         coverage: Some(coverage),
-        exclusions: super::Exclusions::default(),
-        owners_file: None,
-        pull_requests: None,
-        history_archive: None,
+        ..RepositoryState::new(&update.repository)
     };
     manifest.repositories.insert(id, state);
     manifest.lost.remove(&id);

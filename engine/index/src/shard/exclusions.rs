@@ -56,11 +56,6 @@ impl Shard {
         id: RepositoryId,
         change: impl FnOnce(&mut Exclusions),
     ) -> Result<(), IndexError> {
-        let _writing = self.writing()?;
-        let _commit = self.commit.lock();
-        let mut manifest = self.snapshot().manifest.clone();
-        let Some(state) = manifest.repositories.get_mut(&id) else { return Ok(()) };
-        change(&mut state.exclusions);
-        self.commit_manifest(manifest)
+        self.change_state(id, |state| change(&mut state.exclusions))
     }
 }

@@ -22,14 +22,8 @@ impl Shard {
         id: RepositoryId,
         archive: Option<&str>,
     ) -> Result<(), IndexError> {
-        {
-            let _writing = self.writing()?;
-            let _commit = self.commit.lock();
-            let mut manifest = self.snapshot().manifest.clone();
-            let Some(state) = manifest.repositories.get_mut(&id) else { return Ok(()) };
-            state.history_archive = archive.map(str::to_owned);
-            self.commit_manifest(manifest)?;
-        }
-        if archive.is_some() { self.remove_commits(id) } else { Ok(()) }
+        self.change_state(id, |state| state.history_archive = archive.map(str::to_owned))?;
+        let is_archived = archive.is_some() && self.repository(id).is_some();
+        if is_archived { self.remove_commits(id) } else { Ok(()) }
     }
 }

@@ -88,6 +88,23 @@ pub(crate) struct RepositoryState {
 }
 
 impl RepositoryState {
+    pub(super) fn new(info: &RepositoryInfo) -> Self {
+        Self {
+            info: info.clone(),
+            texts: ForgeTexts::default(),
+            revisions: BTreeMap::new(),
+            branch_kind: None,
+            damaged: false,
+            own_contents: true,
+            history: None,
+            coverage: None,
+            exclusions: Exclusions::default(),
+            owners_file: None,
+            history_archive: None,
+            pull_requests: None,
+        }
+    }
+
     /// Whether its default branch is one of several working folders.
     pub(super) fn has_working_folders(&self) -> bool {
         self.is_of_working_folders() && self.info.default_branch.is_some()

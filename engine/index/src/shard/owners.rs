@@ -30,12 +30,7 @@ impl Shard {
         id: RepositoryId,
         file: Option<OwnersFile>,
     ) -> Result<(), IndexError> {
-        let _writing = self.writing()?;
-        let _commit = self.commit.lock();
-        let mut manifest = self.snapshot().manifest.clone();
-        let Some(state) = manifest.repositories.get_mut(&id) else { return Ok(()) };
-        state.owners_file = file;
-        self.commit_manifest(manifest)
+        self.change_state(id, |state| state.owners_file = file)
     }
 }
 

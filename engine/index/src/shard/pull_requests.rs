@@ -115,11 +115,8 @@ impl Shard {
         if self.pull_requests(id).as_deref() == Some(&list) {
             return Ok(());
         }
-        let _writing = self.writing()?;
-        let _commit = self.commit.lock();
-        let mut manifest = self.snapshot().manifest.clone();
-        let Some(state) = manifest.repositories.get_mut(&id) else { return Ok(()) };
-        state.pull_requests = Some(SharedPullRequests(Arc::new(list)));
-        self.commit_manifest(manifest)
+        self.change_state(id, |state| {
+            state.pull_requests = Some(SharedPullRequests(Arc::new(list)))
+        })
     }
 }

@@ -297,6 +297,20 @@ impl Shard {
         }
         self.commit_manifest(manifest)
     }
+
+    /// Commits a change of a repository's state. Does nothing for an unknown repository.
+    pub(super) fn change_state(
+        &self,
+        id: RepositoryId,
+        change: impl FnOnce(&mut RepositoryState),
+    ) -> Result<(), IndexError> {
+        let _writing = self.writing()?;
+        let _commit = self.commit.lock();
+        let mut manifest = self.snapshot().manifest.clone();
+        let Some(state) = manifest.repositories.get_mut(&id) else { return Ok(()) };
+        change(state);
+        self.commit_manifest(manifest)
+    }
 }
 
 /// The repository and the revisions that hold a new document.
@@ -351,21 +365,8 @@ fn check_bases(manifest: &Manifest, update: &RepositoryUpdate) -> Result<(), Ind
 
 fn update_revisions(manifest: &mut Manifest, entry: &Entry<'_>) {
     let Entry { update, texts, branch_kind, .. } = *entry;
-    let state =
-        manifest.repositories.entry(update.repository.id).or_insert_with(|| RepositoryState {
-            info: update.repository.clone(),
-            texts: ForgeTexts::default(),
-            revisions: BTreeMap::new(),
-            branch_kind: None,
-            damaged: false,
-            own_contents: true,
-            history: None,
-            coverage: None,
-            exclusions: super::Exclusions::default(),
-            owners_file: None,
-            pull_requests: None,
-            history_archive: None,
-        });
+    let new = || RepositoryState::new(&update.repository);
+    let state = manifest.repositories.entry(update.repository.id).or_insert_with(new);
     state.info = update.repository.clone();
     state.texts = texts.unwrap_or(&state.texts).clone();
     state.branch_kind = branch_kind.or(state.branch_kind);
