@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::Path;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
@@ -11,7 +12,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::commits::Coverage;
 use super::exclusions::Exclusions;
 use super::history::HistoryEntry;
-use super::pull_requests::SharedPullRequests;
+use super::pull_requests::PullRequests;
 use crate::IndexError;
 use crate::document::{BranchKind, ForgeTexts, RepositoryId, RepositoryInfo, RevisionName};
 use crate::owners::OwnersFile;
@@ -82,9 +83,9 @@ pub(crate) struct RepositoryState {
     /// The archive that has its commits, while the index of commits does not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) history_archive: Option<String>,
-    /// Set if its revisions hold the files that pull requests change.
+    /// Set if its revisions hold the files that pull requests change. The clones of a manifest share the list.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) pull_requests: Option<SharedPullRequests>,
+    pub(crate) pull_requests: Option<Arc<PullRequests>>,
 }
 
 impl RepositoryState {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 
 use super::Shard;
 use super::manifest::RepositoryState;
@@ -60,25 +60,9 @@ impl PullRequests {
     }
 }
 
-/// Each commit of a shard clones its manifest, and the clones share this list.
-#[derive(Clone, Debug)]
-pub(crate) struct SharedPullRequests(Arc<PullRequests>);
-
-impl Serialize for SharedPullRequests {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        PullRequests::serialize(&self.0, serializer)
-    }
-}
-
-impl<'de> Deserialize<'de> for SharedPullRequests {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Ok(Self(Arc::new(PullRequests::deserialize(deserializer)?)))
-    }
-}
-
 impl RepositoryState {
     pub(crate) fn pull_requests(&self) -> Option<&PullRequests> {
-        self.pull_requests.as_ref().map(|shared| &*shared.0)
+        self.pull_requests.as_deref()
     }
 
     /// Returns the pull request whose current files a revision holds.
@@ -98,8 +82,7 @@ impl Shard {
     /// Returns the pull requests that were set for a repository.
     #[doc(hidden)]
     pub fn pull_requests(&self, id: RepositoryId) -> Option<Arc<PullRequests>> {
-        let shared = self.snapshot().manifest.repositories.get(&id)?.pull_requests.clone()?;
-        Some(shared.0)
+        self.snapshot().manifest.repositories.get(&id)?.pull_requests.clone()
     }
 
     /// Sets the pull requests that `pr:` selects in a repository. Does nothing for an unknown repository.
@@ -115,8 +98,6 @@ impl Shard {
         if self.pull_requests(id).as_deref() == Some(&list) {
             return Ok(());
         }
-        self.change_state(id, |state| {
-            state.pull_requests = Some(SharedPullRequests(Arc::new(list)))
-        })
+        self.change_state(id, |state| state.pull_requests = Some(Arc::new(list)))
     }
 }
