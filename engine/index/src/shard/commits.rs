@@ -3,7 +3,7 @@
 //! Its live sets have the commits that each revision reaches. It has its own manifest, so its updates do not affect
 //! searches of code. All documents of a commit are in one segment.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fs;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -341,7 +341,7 @@ impl Shard {
             self.remove_commits(*id)?;
         }
         // The groups come from the code index, as only its metadata shows that a repository has become private.
-        commits.shard.maintain_groups(&self.groups.get(sharing, &code), cancelled)
+        commits.shard.maintain_groups(&self.groups.get(sharing, &code), &BTreeSet::new(), cancelled)
     }
 
     /// The number of indexed commits, and the size of their segments.

@@ -99,7 +99,7 @@ impl Shard {
         cancelled: &(dyn Fn() -> bool + Sync),
     ) -> Result<Maintenance, IndexError> {
         let groups = self.groups.get(sharing, &self.snapshot());
-        self.step(|| self.run_due_task(&groups, except, &|| self.gate.is_closed() || cancelled()))
+        self.maintain_groups(&groups, except, cancelled)
     }
 
     /// Returns the step that [`Shard::maintain_except`] would run now, with the repository of the largest file in its
@@ -125,10 +125,24 @@ impl Shard {
     pub(super) fn maintain_groups(
         &self,
         groups: &Groups,
+        except: &BTreeSet<RepositoryId>,
         cancelled: &(dyn Fn() -> bool + Sync),
     ) -> Result<Maintenance, IndexError> {
-        let except = BTreeSet::new();
-        self.step(|| self.run_due_task(groups, &except, &|| self.gate.is_closed() || cancelled()))
+        let cancelled = &|| self.gate.is_closed() || cancelled();
+        self.step(|| match self.due_task(groups, except)? {
+            None => Ok(Maintenance::Idle),
+            Some(Task::Merge(inputs)) => {
+                // A quiet merge is optional, so it is not repeated if it fails.
+                self.quiet_merge.lock().clear();
+                self.merge(&inputs, groups, cancelled)
+            }
+            Some(Task::Symbols(loaded)) => {
+                self.read_symbols(&loaded, cancelled).map(|()| Maintenance::Symbols)
+            }
+            Some(Task::Recompress(loaded)) => {
+                self.recompress(&loaded, cancelled).map(|()| Maintenance::Merged)
+            }
+        })
     }
 
     /// Extracts the symbols of one segment, unless it is tiny or a merge should come first. This is the maintenance
@@ -210,28 +224,6 @@ impl Shard {
             release_memory();
         }
         self.ended(result)
-    }
-
-    fn run_due_task(
-        &self,
-        groups: &Groups,
-        except: &BTreeSet<RepositoryId>,
-        cancelled: &(dyn Fn() -> bool + Sync),
-    ) -> Result<Maintenance, IndexError> {
-        match self.due_task(groups, except)? {
-            None => Ok(Maintenance::Idle),
-            Some(Task::Merge(inputs)) => {
-                // A quiet merge is optional, so it is not repeated if it fails.
-                self.quiet_merge.lock().clear();
-                self.merge(&inputs, groups, cancelled)
-            }
-            Some(Task::Symbols(loaded)) => {
-                self.read_symbols(&loaded, cancelled).map(|()| Maintenance::Symbols)
-            }
-            Some(Task::Recompress(loaded)) => {
-                self.recompress(&loaded, cancelled).map(|()| Maintenance::Merged)
-            }
-        }
     }
 
     fn due_task(
@@ -364,14 +356,9 @@ impl Shard {
         cancelled: &(dyn Fn() -> bool + Sync),
     ) -> Result<u64, IndexError> {
         let number = self.next_id.fetch_add(1, Ordering::Relaxed);
-        let path = self.symbols_path(number);
         let reader =
             SymbolReader { view: segment.view()?, known, options: &self.options, cancelled };
-        let written = reader.write(&path);
-        if written.is_err() {
-            discard(&path);
-        }
-        written.map(|()| number)
+        reader.write(&self.symbols_path(number)).map(|()| number)
     }
 
     /// Returns small segments to merge, once their number reaches the merge factor. The result may be as large as a

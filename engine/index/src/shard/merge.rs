@@ -49,8 +49,14 @@ impl Shard {
         let mut symbols = Vec::new();
         let needs_symbols =
             |loaded: &Loaded| loaded.symbols.is_some() || !self.has_text_only(loaded);
-        let with_symbols = if inputs.iter().any(needs_symbols) { &built[..] } else { &[] };
-        let written = self.merged_symbols(&merge, with_symbols, &mut symbols, cancelled);
+        let with_symbols = self.is_of_code() && inputs.iter().any(needs_symbols);
+        // Only symbols that the inputs lack are extracted.
+        let write_symbols = |built: &Built| -> Result<(), IndexError> {
+            let segment = Segment::open(&built.path)?;
+            symbols.push(self.write_symbols(&segment, &merge.symbols, cancelled)?);
+            Ok(())
+        };
+        let written = built.iter().filter(|_| with_symbols).try_for_each(write_symbols);
         let merged = written.and_then(|()| {
             fail::fail_point!("merge-before-commit");
             self.commit_merge(inputs, &merge, &built, &symbols)
@@ -60,21 +66,6 @@ impl Shard {
             self.discard_unnamed(built.into_iter().map(|built| built.path).chain(symbols));
         }
         merged
-    }
-
-    /// Writes the symbol files of merged segments. Only symbols that the inputs lack are extracted.
-    fn merged_symbols(
-        &self,
-        merge: &Merge,
-        built: &[Built],
-        symbols: &mut Vec<u64>,
-        cancelled: &(dyn Fn() -> bool + Sync),
-    ) -> Result<(), IndexError> {
-        for built in built.iter().filter(|_| self.is_of_code()) {
-            let segment = Segment::open(&built.path)?;
-            symbols.push(self.write_symbols(&segment, &merge.symbols, cancelled)?);
-        }
-        Ok(())
     }
 
     fn commit_merge(
