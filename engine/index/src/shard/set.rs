@@ -167,18 +167,11 @@ impl ShardSet {
     /// # Errors
     /// [`IndexError::NoSuchShard`], or why the shard cannot be opened.
     pub fn open_shard(&self, number: u32) -> Result<Arc<Shard>, IndexError> {
-        if number >= self.count {
-            return Err(IndexError::NoSuchShard { shard: number, count: self.count });
-        }
-        let _change = self.change(number);
+        let _change = self.change(number)?;
         if let Some(shard) = self.shard(number) {
             return Ok(shard);
         }
-        let shard = Shard::open(&self.folder_of(number), number, self.options.clone())?;
-        let shard = Arc::new(shard);
-        let mut open = self.open.write();
-        open.insert(number, Arc::clone(&shard));
-        Ok(shard)
+        Ok(self.install(Shard::open(&self.folder_of(number), number, self.options.clone())?))
     }
 
     /// Opens a shard from a folder whose files are still arriving, in place of an open one with this number. It answers
@@ -196,18 +189,8 @@ impl ShardSet {
         folder: &Path,
         files: Arc<dyn RemoteFiles>,
     ) -> Result<Arc<Shard>, IndexError> {
-        if number >= self.count {
-            return Err(IndexError::NoSuchShard { shard: number, count: self.count });
-        }
-        let _change = self.change(number);
-        let shard = Shard::open_restoring(folder, number, &self.options, &*files)?;
-        if let Some(before) = self.shard(number) {
-            before.close();
-            shard.remember(&before);
-        }
-        let shard = Arc::new(shard);
-        self.open.write().insert(number, Arc::clone(&shard));
-        Ok(shard)
+        let _change = self.change(number)?;
+        Ok(self.install(Shard::open_restoring(folder, number, &self.options, &*files)?))
     }
 
     /// Closes a shard, calls `exchange` to replace its folder, and opens the result. Until then, searches read the old
@@ -222,10 +205,7 @@ impl ShardSet {
         number: u32,
         exchange: impl FnOnce() -> Result<(), E>,
     ) -> Result<Arc<Shard>, E> {
-        if number >= self.count {
-            return Err(IndexError::NoSuchShard { shard: number, count: self.count }.into());
-        }
-        let _change = self.change(number);
+        let _change = self.change(number)?;
         let before = self.shard(number);
         // After a failed exchange or during a restore, the folder does not have the open files.
         let intact = before.as_deref().filter(|before| !before.gate.is_closed());
@@ -236,19 +216,24 @@ impl ShardSet {
         exchange()?;
         let shard =
             Shard::open_replacing(&folder, number, self.options.clone(), replaced.as_ref())?;
-        if let Some(before) = &before {
-            shard.remember(before);
+        Ok(self.install(shard))
+    }
+
+    /// Puts a shard in the place of the open one with its number, if there is one. The caller holds the [`Change`].
+    fn install(&self, shard: Shard) -> Arc<Shard> {
+        if let Some(before) = self.shard(shard.number) {
+            before.close();
+            shard.remember(&before);
         }
         let shard = Arc::new(shard);
-        let mut open = self.open.write();
-        open.insert(number, Arc::clone(&shard));
-        Ok(shard)
+        self.open.write().insert(shard.number, Arc::clone(&shard));
+        shard
     }
 
     /// Closes a shard. Running updates are cancelled, and nothing writes in the folder once this returns. Running
     /// searches continue. A shard that is not open is no error.
     pub fn close_shard(&self, number: u32) {
-        let _change = self.change(number);
+        let Ok(_change) = self.change(number) else { return };
         let shard = self.open.write().remove(&number);
         if let Some(shard) = shard {
             shard.close();
@@ -261,12 +246,15 @@ impl ShardSet {
     }
 
     /// Waits until nothing else opens or closes the shard.
-    fn change(&self, number: u32) -> Change<'_> {
+    fn change(&self, number: u32) -> Result<Change<'_>, IndexError> {
+        if number >= self.count {
+            return Err(IndexError::NoSuchShard { shard: number, count: self.count });
+        }
         let mut changing = self.changing.lock();
         while !changing.insert(number) {
             self.changed.wait(&mut changing);
         }
-        Change { set: self, number }
+        Ok(Change { set: self, number })
     }
 
     /// Searches the open shards that the request covers. This blocks and uses the set's threads.
