@@ -1,5 +1,5 @@
 use super::ask;
-use crate::{Question, Reader};
+use crate::{Question, Reader, entries};
 
 const MANIFEST: &str = r#"{"dependencies": {"a": "^1"}}"#;
 const NPM_LOCK: (&str, &str) = (
@@ -65,6 +65,21 @@ packages: {a@1.2.0: {}}",
     assert_eq!(ask("a", &files[..2]), "1 ^1 direct");
     assert_eq!(ask("a", &files), "1 1.2.0 direct pnpm-lock.yaml");
     assert_eq!(ask("a", &files[1..]), "2 1.2.0 pnpm-lock.yaml");
+}
+
+#[test]
+fn the_graph_at_the_end_of_a_pnpm_lock_file_hides_no_package() {
+    let (version, packages) = ("lockfileVersion: 9\n", "packages:\n  a@1.0.0: {}\n");
+    let graph = "snapshots:\n\n  a@1.0.0: {}\n";
+    let answer = |parts: &[&str]| ask("a", &[("pnpm-lock.yaml", &parts.concat())]);
+    assert_eq!(answer(&[version, packages, graph]), "3 1.0.0 indirect");
+    assert_eq!(answer(&[version, graph, packages]), "6 1.0.0 indirect");
+    assert_eq!(answer(&[version, graph, "---\n", version, packages]), "8 1.0.0 indirect");
+    assert_eq!(answer(&[version, packages, graph, "<<<<<<< HEAD\n"]), "unresolved merge conflict");
+
+    // All packages precede a cut in the graph.
+    let cut = [version, packages, "snapshots:\n  a@1.0.0: {"].concat();
+    assert_eq!(entries("pnpm-lock.yaml", cut.as_bytes()).unwrap().len(), 1);
 }
 
 #[test]
