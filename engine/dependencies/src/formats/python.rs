@@ -163,16 +163,23 @@ fn project_folder<'n>(package: &'n Node<'_>) -> Option<&'n str> {
 
 /// Blanks the lines that describe downloads, which are most of a lock file and of the time to parse it.
 fn without_downloads(text: &str) -> String {
-    let (mut kept, mut is_in_list) = (String::with_capacity(text.len()), false);
+    let mut kept = String::with_capacity(text.len());
+    let (mut is_in_package, mut is_in_list) = (false, false);
     for line in text.split_inclusive('\n') {
         let content = line.trim_ascii();
         is_in_list &= content.starts_with('{') && content.ends_with("},");
-        if is_in_list || line.starts_with("sdist = {") && content.ends_with('}') {
+        // The parser must see a line that was cut off, even after the `}` of an inner table.
+        let is_whole = || content.matches('{').count() == content.matches('}').count();
+        if is_in_list || line.starts_with("sdist = {") && content.ends_with('}') && is_whole() {
             let blank = line.trim_end_matches(['\r', '\n']).len();
             kept.extend([&*" ".repeat(blank), &line[blank..]]);
         } else {
             kept.push_str(line);
-            is_in_list = matches!(content, "files = [" | "wheels = [");
+            // In a table such as `[package.dev-dependencies]`, these keys name groups of dependencies.
+            if content.starts_with('[') {
+                is_in_package = content.starts_with("[[");
+            }
+            is_in_list = is_in_package && matches!(content, "files = [" | "wheels = [");
         }
     }
     kept

@@ -122,6 +122,26 @@ fn lists_of_downloads_change_no_line_of_a_python_lock_file() {
 }
 
 #[test]
+fn a_group_of_dependencies_may_be_named_like_a_list_of_downloads() {
+    let lock =
+        "[[package]]\nname = 'a'\nversion = '1.2'\n[[package]]\nname = 'm'\nsource.editable = '.'
+[package.dev-dependencies]\nwheels = [\n  { name = 'a' },\n]\n";
+    assert_eq!(ask("a", &[("uv.lock", lock)]), "2 1.2 direct");
+}
+
+#[test]
+fn a_python_lock_file_that_ends_within_its_downloads_is_damaged() {
+    for end in [
+        "sdist = { url = 'x', hashes = { sha256 = '0' }",
+        "wheels = [\n  { url = 'x' },\n",
+        "wheels = [\n  { url = 'x', hashes = { sha256 = '0' },",
+    ] {
+        let lock = format!("[[package]]\nname = 'a'\nversion = '1.2'\n{end}");
+        assert!(entries("uv.lock", lock.as_bytes()).is_err(), "{end}");
+    }
+}
+
+#[test]
 fn a_lock_file_does_not_cover_the_tools_of_the_build() {
     let project = "project.dependencies = ['a>=1']\nbuild-system.requires = ['a']";
     let lock = (
