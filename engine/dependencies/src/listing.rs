@@ -18,12 +18,13 @@ const VERSION_STEPS: usize = 32;
 /// Collects the contents of one file, as far as they concern the question.
 pub(crate) struct Listing<'q> {
     question: Option<&'q Question>,
+    ecosystem: Ecosystem,
     pub pace: &'q Pace<'q>,
     pub file: Listed,
 }
 
+#[derive(Default)]
 pub(crate) struct Listed {
-    pub ecosystem: Ecosystem,
     pub items: Vec<Item>,
     /// In a lock file, the resolutions of single requirements.
     pub pins: Vec<Pin>,
@@ -79,17 +80,7 @@ pub(crate) enum Owner {
 
 impl<'q> Listing<'q> {
     pub fn new(question: Option<&'q Question>, ecosystem: Ecosystem, pace: &'q Pace<'q>) -> Self {
-        let file = Listed {
-            ecosystem,
-            items: Vec::new(),
-            pins: Vec::new(),
-            members: Vec::new(),
-            crate_name: None,
-            is_root: false,
-            has_resolutions: false,
-            bytes: 0,
-        };
-        Self { question, pace, file }
+        Self { question, ecosystem, pace, file: Listed::default() }
     }
 
     pub fn overflowed(&self) -> bool {
@@ -98,7 +89,7 @@ impl<'q> Listing<'q> {
 
     /// No package is wanted once the reader has been stopped, so that its loops end quickly.
     pub fn wants(&self, package: &str) -> bool {
-        self.wants_of(self.file.ecosystem, package)
+        self.wants_of(self.ecosystem, package)
     }
 
     fn wants_of(&self, ecosystem: Ecosystem, package: &str) -> bool {
@@ -124,26 +115,16 @@ impl<'q> Listing<'q> {
         if !self.wants(package) {
             return None;
         }
-        self.push(
-            self.file.ecosystem,
-            package,
-            at,
-            Version::required(self.file.ecosystem, requirement),
-            role,
-        );
+        let version = Version::required(self.ecosystem, requirement);
+        self.push(self.ecosystem, package, at, version, role);
         self.file.items.last_mut()
     }
 
     /// Adds a lock file's entry, if it is wanted.
     pub fn lock(&mut self, package: &str, at: usize, version: Option<&str>, direct: Option<bool>) {
         if self.wants(package) {
-            self.push(
-                self.file.ecosystem,
-                package,
-                at,
-                Version::locked(self.file.ecosystem, version),
-                Role::Final { direct },
-            );
+            let version = Version::locked(self.ecosystem, version);
+            self.push(self.ecosystem, package, at, version, Role::Final { direct });
         }
     }
 
@@ -190,7 +171,7 @@ impl<'q> Listing<'q> {
             Owner::Workspace => "",
         };
         self.count(size_of::<Pin>() + name.len() + requirement.map_or(0, str::len));
-        let version = Version::locked(self.file.ecosystem, version);
+        let version = Version::locked(self.ecosystem, version);
         self.file.pins.push(Pin { owner, requirement: requirement.map(str::to_owned), version });
     }
 }
@@ -199,17 +180,17 @@ impl Listed {
     /// The versions that this lock file gives to an item of the manifest in the relative `folder`.
     /// There are none if the lock file does not cover the manifest, or is out of date.
     pub fn resolve(&self, manifest: &Self, folder: &str, item: &Item) -> BTreeSet<&Version> {
-        let range = VersionSet::of(self.ecosystem, &item.version);
+        let range = VersionSet::of(item.ecosystem, &item.version);
         let allows = |version: &Version| match &range {
             Some(range) => {
-                VersionSet::of(self.ecosystem, version).is_some_and(|set| range.allows_any(&set))
+                VersionSet::of(item.ecosystem, version).is_some_and(|set| range.allows_any(&set))
             }
-            None => self.ecosystem != Ecosystem::Npm,
+            None => item.ecosystem != Ecosystem::Npm,
         };
         let shares_all = item.role == Role::Shared && folder.is_empty()
             || self.members.iter().any(|member| member == folder);
         let same =
-            |locked: &&Item| self.ecosystem != Ecosystem::Maven || locked.package == item.package;
+            |locked: &&Item| item.ecosystem != Ecosystem::Maven || locked.package == item.package;
         let locked = self.items.iter().take_while(|_| shares_all).filter(same);
         let mut versions: BTreeSet<_> =
             locked.map(|locked| &locked.version).filter(|version| allows(version)).collect();
