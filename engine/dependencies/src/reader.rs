@@ -26,17 +26,10 @@ const ENTRY_STEPS: usize = 32;
 /// The distance from an item's offset within which its name is looked for.
 const MAX_NAME_DISTANCE: usize = 512;
 
-/// The other files of a revision, such as lock files, workspace roots and the POMs of other modules.
-pub trait Files {
-    /// The content at `path`. After `None`, an entry stays a range or unknown.
-    fn read(&mut self, path: &str) -> Option<Vec<u8>>;
-}
-
-impl<F: FnMut(&str) -> Option<Vec<u8>>> Files for F {
-    fn read(&mut self, path: &str) -> Option<Vec<u8>> {
-        self(path)
-    }
-}
+/// Reads the other files of a revision, such as lock files, workspace roots and the POMs of other modules.
+///
+/// It returns the content at a path. After `None`, an entry stays a range or unknown.
+pub type Files<'a> = dyn FnMut(&str) -> Option<Vec<u8>> + 'a;
 
 /// Answers one question about one revision of one repository.
 ///
@@ -76,7 +69,7 @@ impl<'a> Reader<'a> {
         &mut self,
         path: &str,
         content: &[u8],
-        files: &mut dyn Files,
+        files: &mut Files<'_>,
     ) -> Result<Vec<Entry>, Unread> {
         self.find_until(path, content, files, &|| true)
     }
@@ -90,7 +83,7 @@ impl<'a> Reader<'a> {
         &mut self,
         path: &str,
         content: &[u8],
-        files: &mut dyn Files,
+        files: &mut Files<'_>,
         go_on: &dyn Fn() -> bool,
     ) -> Result<Vec<Entry>, Unread> {
         let searchable = without_utf16(content);
@@ -161,7 +154,7 @@ fn read_lock(
 ) -> Option<Outcome> {
     related.remember(path, |related| {
         let content =
-            content.map(Cow::Borrowed).or_else(|| related.files.read(path).map(Cow::Owned))?;
+            content.map(Cow::Borrowed).or_else(|| (related.files)(path).map(Cow::Owned))?;
         let outcome = formats::read(Format::of(path)?, path, &content, Some(question), related);
         related.hold(outcome.as_ref().map_or(0, |listed| listed.bytes));
         Some(outcome)

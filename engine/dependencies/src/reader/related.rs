@@ -23,7 +23,7 @@ pub(super) struct Cache {
 
 /// Gives a format's reader the files that a manifest inherits from.
 pub(crate) struct Related<'r> {
-    pub(super) files: &'r mut dyn Files,
+    pub(super) files: &'r mut Files<'r>,
     pub(super) cache: &'r mut Cache,
     pub pace: &'r Pace<'r>,
 }
@@ -39,8 +39,7 @@ impl Related<'_> {
     ) -> Option<Rc<T>> {
         let path = paths::join(folder, relative)?;
         self.remember(&path, |related| {
-            let content =
-                related.files.read(&path).filter(|all| all.len() <= MAX_MANIFEST_BYTES)?;
+            let content = (related.files)(&path).filter(|all| all.len() <= MAX_MANIFEST_BYTES)?;
             let before = related.pace.steps();
             let value = parse(&decode(&content).ok()?, related.pace)?;
             related.hold(content.len() + VALUE_BYTES * (related.pace.steps() - before));
