@@ -6,8 +6,8 @@ use crate::tree::{Filter, Inclusion, Matcher, Node, Scope};
 #[must_use]
 pub fn simplify(node: Node) -> Node {
     match node {
-        Node::And(children) => combine(children, &AND),
-        Node::Or(children) => combine(children, &OR),
+        Node::And(children) => combine(children, Node::All, Node::And),
+        Node::Or(children) => combine(children, Node::Nothing, Node::Or),
         Node::Not(child) => negate(simplify(*child)),
         Node::Pattern(pattern) if is_everywhere(&pattern.matcher, &pattern.scope) => Node::All,
         Node::Filter(Filter::Archived(Inclusion::Yes) | Filter::Fork(Inclusion::Yes)) => Node::All,
@@ -15,58 +15,34 @@ pub fn simplify(node: Node) -> Node {
     }
 }
 
-/// The properties in which AND and OR differ.
-struct Rules {
-    /// The identity element: a child that has no effect, and the value of a node without children.
-    neutral: Node,
-    /// A child that determines the result regardless of the others.
-    absorbing: Node,
-    rebuild: fn(Vec<Node>) -> Node,
-    children: fn(Node) -> Result<Vec<Node>, Node>,
-}
-
-const AND: Rules = Rules {
-    neutral: Node::All,
-    absorbing: Node::Nothing,
-    rebuild: Node::And,
-    children: |node| match node {
-        Node::And(children) => Ok(children),
-        other => Err(other),
-    },
-};
-
-const OR: Rules = Rules {
-    neutral: Node::Nothing,
-    absorbing: Node::All,
-    rebuild: Node::Or,
-    children: |node| match node {
-        Node::Or(children) => Ok(children),
-        other => Err(other),
-    },
-};
-
-fn combine(children: Vec<Node>, rules: &Rules) -> Node {
+/// `neutral` is the identity element: a child that has no effect, and the value of a node without children. Its
+/// negation determines the result regardless of the other children.
+fn combine(children: Vec<Node>, neutral: Node, rebuild: fn(Vec<Node>) -> Node) -> Node {
+    let absorbing = negate(neutral.clone());
     let mut kept: Vec<Node> = Vec::with_capacity(children.len());
     for child in children {
         // A simplified child is already flat, so flattening one level is enough.
-        let parts = (rules.children)(simplify(child)).unwrap_or_else(|single| vec![single]);
+        let parts = match (simplify(child), &neutral) {
+            (Node::And(parts), Node::All) | (Node::Or(parts), Node::Nothing) => parts,
+            (single, _) => vec![single],
+        };
         for part in parts {
-            if part == rules.absorbing {
+            if part == absorbing {
                 return part;
             }
-            if part == rules.neutral || kept.contains(&part) {
+            if part == neutral || kept.contains(&part) {
                 continue;
             }
             if kept.contains(&negate(part.clone())) {
-                return rules.absorbing.clone();
+                return absorbing;
             }
             kept.push(part);
         }
     }
     match kept.len() {
-        0 => rules.neutral.clone(),
+        0 => neutral,
         1 => kept.swap_remove(0),
-        _ => (rules.rebuild)(kept),
+        _ => rebuild(kept),
     }
 }
 
