@@ -99,21 +99,14 @@ pub(crate) enum Form {
 }
 
 pub(crate) fn tokens(input: &str, pattern_type: PatternType) -> Result<Vec<Token>, Broken> {
-    let mut lexer = Lexer {
-        input,
-        at: 0,
-        open: 0,
-        regexp: pattern_type == PatternType::Regexp,
-        tokens: Vec::new(),
-    };
+    let mut lexer = Lexer::new(input, pattern_type);
     while lexer.next()? {}
     Ok(lexer.tokens)
 }
 
 /// Like [`tokens`], for text that may be half typed: what has a syntax error becomes a term as it stands.
 pub(crate) fn lenient_tokens(input: &str, pattern_type: PatternType) -> Vec<Token> {
-    let regexp = pattern_type == PatternType::Regexp;
-    let mut lexer = Lexer { input, at: 0, open: 0, regexp, tokens: Vec::new() };
+    let mut lexer = Lexer::new(input, pattern_type);
     loop {
         let (start, count) =
             (input.len() - input[lexer.at..].trim_start().len(), lexer.tokens.len());
@@ -127,7 +120,7 @@ pub(crate) fn lenient_tokens(input: &str, pattern_type: PatternType) -> Vec<Toke
 
 /// Reads the term at `start` if it has a known qualifier and a valid value. A `)` may follow it.
 pub(crate) fn qualified_term(input: &str, start: usize) -> Option<Term> {
-    let mut lexer = Lexer { input, at: start, open: 1, regexp: false, tokens: Vec::new() };
+    let mut lexer = Lexer { at: start, open: 1, ..Lexer::new(input, PatternType::Literal) };
     let (name @ Name::Known(_), value_start) = lexer.name(start) else { return None };
     let value = lexer.value(value_start, &name).ok()?;
     Some(Term { position: start..lexer.at, name, value })
@@ -143,7 +136,12 @@ struct Lexer<'a> {
     tokens: Vec<Token>,
 }
 
-impl Lexer<'_> {
+impl<'a> Lexer<'a> {
+    fn new(input: &'a str, pattern_type: PatternType) -> Self {
+        let regexp = pattern_type == PatternType::Regexp;
+        Self { input, at: 0, open: 0, regexp, tokens: Vec::new() }
+    }
+
     /// Reads one token. Returns `false` at the end.
     fn next(&mut self) -> Result<bool, Broken> {
         let rest = &self.input[self.at..];
@@ -282,12 +280,9 @@ impl Lexer<'_> {
     fn value(&mut self, start: usize, name: &Name) -> Result<Value, Broken> {
         match self.input[start..].chars().next() {
             Some('"') => self.quoted(start),
-            Some('/') => match self.slashes(start, name) {
-                Some(value) => Ok(value),
-                None => self.bare(start, self.is_regex(name)),
-            },
+            Some('/') => self.slashes(start, name).map_or_else(|| self.bare(start, name), Ok),
             _ if *name != Name::None && is_predicate(&self.input[start..]) => self.predicate(start),
-            _ => self.bare(start, self.is_regex(name)),
+            _ => self.bare(start, name),
         }
     }
 
@@ -337,11 +332,7 @@ impl Lexer<'_> {
             return self.slashes_within(start, name);
         }
         self.at = end + 1 + revision;
-        Some(Value {
-            form: Form::Slashes,
-            text: self.input[start + 1..end].to_owned(),
-            position: start + 1..end,
-        })
+        Some(self.value_at(Form::Slashes, start + 1..end))
     }
 
     /// Reads a word such as `/https?://[^/]+/`, whose regular expression contains slashes without a backslash. A path
@@ -363,27 +354,13 @@ impl Lexer<'_> {
             return None;
         }
         self.at = start + word.len();
-        Some(Value {
-            form: Form::Slashes,
-            text: source.to_owned(),
-            position: start + 1..self.at - 1,
-        })
+        Some(self.value_at(Form::Slashes, start + 1..self.at - 1))
     }
 
-    fn bare(&mut self, start: usize, regex: bool) -> Result<Value, Broken> {
-        let end = if regex {
-            regex_end(self.input, start, self.open)
-        } else {
-            literal_end(self.input, start, self.open)
-        };
-        let end = end
+    fn bare(&mut self, start: usize, name: &Name) -> Result<Value, Broken> {
+        self.at = bare_end(self.input, start, self.open, self.is_regex(name))
             .map_err(|at| self.broken(at, "a word contains a quote or an unmatched parenthesis"))?;
-        self.at = end;
-        Ok(Value {
-            form: Form::Bare,
-            text: self.input[start..end].to_owned(),
-            position: start..end,
-        })
+        Ok(self.value_at(Form::Bare, start..self.at))
     }
 
     /// Reads a whole Sourcegraph predicate, such as `has.file(path:x content:y)`, so that an error can quote it.
@@ -394,11 +371,11 @@ impl Lexer<'_> {
             .ok_or_else(|| self.broken(start, "a parenthesis is not closed"))?;
         self.at = end;
         self.expect_boundary(end)?;
-        Ok(Value {
-            form: Form::Bare,
-            text: self.input[start..end].to_owned(),
-            position: start..end,
-        })
+        Ok(self.value_at(Form::Bare, start..end))
+    }
+
+    fn value_at(&self, form: Form, position: Range<usize>) -> Value {
+        Value { form, text: self.input[position.clone()].to_owned(), position }
     }
 
     /// Returns whether a term can end before this byte.
@@ -441,19 +418,18 @@ pub(crate) fn is_predicate(value: &str) -> bool {
 }
 
 /// Returns the end of a bare word: a space, or the `)` of an open group. If the word contains a quote or an unpaired
-/// parenthesis, the error is that character's offset.
-fn literal_end(input: &str, start: usize, open: usize) -> Result<usize, usize> {
+/// parenthesis, the error is that character's offset. A regular expression may contain quotes, and spaces in parentheses.
+fn bare_end(input: &str, start: usize, open: usize, regex: bool) -> Result<usize, usize> {
     let mut opened = Vec::new();
     let mut end = input.len();
-    for (offset, c) in input[start..].char_indices() {
-        let at = start + offset;
+    for (at, c) in characters(input, start, regex) {
         match c {
-            '"' => return Err(at),
+            '"' if !regex => return Err(at),
             '(' => opened.push(at),
             ')' if opened.pop().is_some() => {}
             ')' if open > 0 => return Ok(at),
             ')' => return Err(at),
-            c if c.is_whitespace() => {
+            c if c.is_whitespace() && (!regex || opened.is_empty()) => {
                 end = at;
                 break;
             }
@@ -463,30 +439,19 @@ fn literal_end(input: &str, start: usize, open: usize) -> Result<usize, usize> {
     opened.first().map_or(Ok(end), |at| Err(*at))
 }
 
-/// Returns the end of a bare regular expression, as [`literal_end`] does for a word. A backslash escapes the next
-/// character, and spaces in parentheses and classes are part of the expression.
-fn regex_end(input: &str, start: usize, open: usize) -> Result<usize, usize> {
-    let mut opened = Vec::new();
-    let mut at = start;
-    while let Some(c) = input[at..].chars().next() {
+/// Returns the characters from `at` on, each with its offset. In a regular expression, an escape or a class yields only
+/// its first character.
+fn characters(input: &str, mut at: usize, regex: bool) -> impl Iterator<Item = (usize, char)> {
+    std::iter::from_fn(move || {
+        let (start, c) = (at, input[at..].chars().next()?);
+        at += c.len_utf8();
         match c {
-            '\\' => at += input[at + 1..].chars().next().map_or(0, char::len_utf8),
-            '[' => {
-                if let Some(end) = class_end(input, at) {
-                    at = end;
-                    continue;
-                }
-            }
-            '(' => opened.push(at),
-            ')' if opened.pop().is_some() => {}
-            ')' if open > 0 => return Ok(at),
-            ')' => return Err(at),
-            c if c.is_whitespace() && opened.is_empty() => return Ok(at),
+            '\\' if regex => at += input[at..].chars().next().map_or(0, char::len_utf8),
+            '[' if regex => at = class_end(input, start).unwrap_or(at),
             _ => {}
         }
-        at += c.len_utf8();
-    }
-    opened.first().map_or(Ok(input.len()), |at| Err(*at))
+        Some((start, c))
+    })
 }
 
 /// Returns the end of the character class that opens at `start`.
@@ -517,24 +482,12 @@ fn class_end(input: &str, start: usize) -> Option<usize> {
 /// Returns the end of the group that opens at `start`.
 fn group_end(input: &str, start: usize) -> Option<usize> {
     let mut depth = 0usize;
-    let mut at = start;
-    while let Some(c) = input[at..].chars().next() {
+    characters(input, start, true).find_map(|(at, c)| {
         match c {
-            '\\' => at += input[at + 1..].chars().next().map_or(0, char::len_utf8),
-            '[' => {
-                if let Some(end) = class_end(input, at) {
-                    at = end;
-                    continue;
-                }
-            }
             '(' => depth += 1,
             ')' => depth -= 1,
             _ => {}
         }
-        at += c.len_utf8();
-        if depth == 0 {
-            return Some(at);
-        }
-    }
-    None
+        (depth == 0).then_some(at + 1)
+    })
 }
