@@ -240,19 +240,19 @@ fn interpret(
     if pattern_type == PatternType::Question {
         question::check(input, tokens)?;
     }
-    let pull_requests = pull_request_term(tokens).is_some();
-    let submodules = submodules_term(tokens).map(|(_, is_included)| is_included);
-    let dependencies = terms(tokens).any(is_dependency_type);
+    let mode = Mode {
+        pattern_type,
+        about: About::asked_by(tokens),
+        history: HistoryKind::asked_by(tokens),
+        pull_requests: pull_request_term(tokens).is_some(),
+        submodules: submodules_term(tokens).map(|(_, is_included)| is_included),
+        dependencies: terms(tokens).any(is_dependency_type),
+    };
     let mut interpreter = Interpreter {
         input,
         options,
-        regexp: pattern_type == PatternType::Regexp,
-        is_ast: pattern_type == PatternType::Ast,
-        whole_words: pattern_type == PatternType::Word,
-        about: About::asked_by(tokens),
-        history: HistoryKind::asked_by(tokens),
-        pull_requests,
-        dependencies,
+        tokens,
+        mode,
         kind_qualifiers: KindQualifiers::default(),
         query_options: QueryOptions::default(),
         alerts: Vec::new(),
@@ -260,11 +260,11 @@ fn interpret(
         unknown_attributes: Vec::new(),
     };
     let mut root = interpreter.scope(raw, Case::Insensitive, false)?;
-    interpreter.check_dependencies(tokens, &root, pattern_type)?;
-    interpreter.check_pull_requests(tokens, &root, pattern_type)?;
-    interpreter.check_submodules(tokens)?;
-    interpreter.check_structure(tokens, pattern_type)?;
-    interpreter.check_history(tokens)?;
+    interpreter.check_dependencies(&root)?;
+    interpreter.check_pull_requests(&root)?;
+    interpreter.check_submodules()?;
+    interpreter.check_structure()?;
+    interpreter.check_history()?;
     interpreter.check_kind_qualifiers()?;
     if pattern_type != PatternType::Question {
         alternatives::ungrouped(tokens, &mut interpreter);
@@ -273,18 +273,17 @@ fn interpret(
         command_line::excluded_options(tokens, &mut interpreter);
     }
     hints::unsatisfiable(&simplify(root.clone()), &mut interpreter);
-    if let Some(filter) = interpreter.about.filter() {
+    if let Some(filter) = mode.about.filter() {
         root = Node::And(vec![root, filter]);
     }
-    let Interpreter { query_options, alerts, unknown_attributes, about, history, .. } = interpreter;
     Ok(Tree {
         root,
-        options: query_options,
-        mode: Mode { pattern_type, about, history, pull_requests, submodules, dependencies },
+        options: interpreter.query_options,
+        mode,
         question: question::question_text(input),
         values: terms(tokens).filter_map(ValueTerm::read).flatten().collect(),
-        alerts,
-        unknown_attributes,
+        alerts: interpreter.alerts,
+        unknown_attributes: interpreter.unknown_attributes,
     })
 }
 

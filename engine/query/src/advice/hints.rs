@@ -63,7 +63,7 @@ pub(crate) fn word(term: &Term, interpreter: &mut Interpreter<'_>) {
             Some(&format!("/{}/", text.replace('/', "\\/"))),
         );
     } else if let Some((name, value)) = split_name(text) {
-        if interpreter.history.is_none() && !value.is_empty() && Field::named(name).is_some() {
+        if interpreter.mode.history.is_none() && !value.is_empty() && Field::named(name).is_some() {
             let message = format!("`{name}:` is searched for as text: it needs `type:diff`");
             let instead = format!("type:diff {text}");
             let code = AlertCode::LooksLikeQualifier;

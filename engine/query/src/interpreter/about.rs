@@ -91,8 +91,8 @@ pub(crate) struct KindQualifiers {
 
 impl Interpreter<'_> {
     pub(crate) fn scope_of_words(&self) -> Scope {
-        match self.about {
-            About::Code | About::Any if self.history.is_none() => Scope::Either,
+        match self.mode.about {
+            About::Code | About::Any if self.mode.history.is_none() => Scope::Either,
             About::Code | About::Any | About::Tickets(_) => Scope::Content,
         }
     }
@@ -153,11 +153,11 @@ impl Interpreter<'_> {
             let error = QueryError::new(ErrorCode::NotSupportedHere, position.clone(), message);
             Err(error.with_rewrite(rewrite))
         };
-        let of_issues = of_issues.first().filter(|_| self.about == WIKI);
+        let of_issues = of_issues.first().filter(|_| self.mode.about == WIKI);
         // Accounts have only text, so no filter on repositories or tickets applies to them.
         let of_others = of_repositories.first().or(of_tickets.first());
-        let of_others = of_others.filter(|_| self.about.is_of_accounts());
-        match (self.about, of_files.first().or(of_issues).or(of_others), of_tickets.first()) {
+        let of_others = of_others.filter(|_| self.mode.about.is_of_accounts());
+        match (self.mode.about, of_files.first().or(of_issues).or(of_others), of_tickets.first()) {
             (About::Code, _, Some(position)) => refused(
                 position,
                 format!(

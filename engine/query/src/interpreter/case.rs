@@ -35,7 +35,7 @@ pub(crate) fn of_scope(
         }
         setting = Some(this);
     }
-    let regexp = interpreter.regexp;
+    let regexp = interpreter.is_regexp();
     Ok(match setting {
         None => outer,
         Some(Setting::Yes) => Case::Sensitive,

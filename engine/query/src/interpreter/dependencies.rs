@@ -7,7 +7,7 @@ use super::interpret::Interpreter;
 use super::structure::{ValueOf, ValueTerm, terms};
 use crate::error::{ErrorCode, QueryError};
 use crate::query::Query;
-use crate::syntax::lex::{Form, Name, PatternType, Term, Token};
+use crate::syntax::lex::{Form, Name, PatternType, Term};
 use crate::syntax::qualifiers::Qualifier;
 use crate::tree::{Filter, Matcher, Node, Pattern, Scope};
 
@@ -92,28 +92,23 @@ impl Interpreter<'_> {
     }
 
     /// Returns an error for the first term that needs `type:dependency`, or cannot be combined with it.
-    pub(crate) fn check_dependencies(
-        &self,
-        tokens: &[Token],
-        root: &Node,
-        pattern_type: PatternType,
-    ) -> Result<(), QueryError> {
+    pub(crate) fn check_dependencies(&self, root: &Node) -> Result<(), QueryError> {
         let value_of = |term: &Term| Some(ValueTerm::read(term)?.ok()?.of);
         let refused = |term, reason| Err(self.fault(ErrorCode::NotSupportedHere, term, reason));
-        let Some(first) = terms(tokens).find(|term| is_dependency_type(term)) else {
+        let Some(first) = terms(self.tokens).find(|term| is_dependency_type(term)) else {
             let is_of_packages =
                 |term: &&Term| matches!(value_of(term), Some(ValueOf::Package | ValueOf::Version));
-            let found = terms(tokens).find(is_of_packages);
+            let found = terms(self.tokens).find(is_of_packages);
             return found.map_or(Ok(()), |term| refused(term, "needs `type:dependency`"));
         };
         let is_foreign = |term: &&Term| match term.name {
             Name::Known(Qualifier::Type) => !is_dependency_type(term),
             Name::Known(Qualifier::Is) => About::of_value(&term.value.text).is_some(),
-            Name::Known(Qualifier::PatternType) => pattern_type == PatternType::Ast,
+            Name::Known(Qualifier::PatternType) => self.mode.pattern_type == PatternType::Ast,
             Name::Known(Qualifier::Symbol | Qualifier::In | Qualifier::Field(_)) => true,
             _ => matches!(value_of(term), Some(ValueOf::Group(_) | ValueOf::Name(_))),
         };
-        if let Some(term) = terms(tokens).find(is_foreign) {
+        if let Some(term) = terms(self.tokens).find(is_foreign) {
             return refused(term, "does not apply to `type:dependency`");
         }
         for (filter, position) in &self.filters {

@@ -46,12 +46,12 @@ impl Interpreter<'_> {
             Qualifier::Fork => Filter::Fork(self.inclusion(term, place, "fork", "yes")?),
             Qualifier::License => self.license(term)?,
             Qualifier::Topic => self.topic(term)?,
-            Qualifier::Author if self.about != About::Code => {
+            Qualifier::Author if self.mode.about != About::Code => {
                 // Facets list authors as `Name <address>`, but a ticket stores only the name.
                 let name = text.trim_start_matches('@').split(" <").next().unwrap_or_default();
                 return self.attribute(Attribute::Author, name, term);
             }
-            Qualifier::Author if self.pull_requests => self.login(term)?,
+            Qualifier::Author if self.mode.pull_requests => self.login(term)?,
             Qualifier::PullRequest => Filter::PullRequest(super::other_code::number(text)),
             Qualifier::Author => self.author(term)?,
             Qualifier::Updated => return self.updated(term, dates::parse_range),
@@ -355,7 +355,7 @@ impl Interpreter<'_> {
         read: fn(&str, i64) -> Option<DateRange>,
     ) -> Result<Node, QueryError> {
         let range = self.dates(term, read)?;
-        match self.about {
+        match self.mode.about {
             About::Code => Ok(self.written(Filter::Updated(range), &term.position)),
             _ => self.attribute_in(Attribute::Updated, range, term),
         }

@@ -122,8 +122,8 @@ impl Interpreter<'_> {
         term: &Term,
         case: Case,
     ) -> Result<Node, QueryError> {
-        let is_regex = self.regexp && term.value.form == Form::Bare;
-        match (self.history, field) {
+        let is_regex = self.is_regexp() && term.value.form == Form::Bare;
+        match (self.mode.history, field) {
             // `Scope::Content` also matches a commit by its id, so text that looks like an id keeps the field's scope.
             (Some(HistoryKind::Commit), Field::Message) if !is_commit_id(&term.value.text) => {
                 self.pattern(term, is_regex, Scope::Content, case)
@@ -137,13 +137,10 @@ impl Interpreter<'_> {
     }
 
     /// Returns an error for the first qualifier that does not apply to history queries.
-    pub(crate) fn check_history(&self, tokens: &[Token]) -> Result<(), QueryError> {
-        let Some(kind) = self.history else { return Ok(()) };
-        for token in tokens {
-            let Token::Term(term @ Term { name: Name::Known(qualifier), value, position }) = token
-            else {
-                continue;
-            };
+    pub(crate) fn check_history(&self) -> Result<(), QueryError> {
+        let Some(kind) = self.mode.history else { return Ok(()) };
+        for term in terms(self.tokens) {
+            let Term { name: Name::Known(qualifier), value, position } = term else { continue };
             let applies = match qualifier {
                 Qualifier::Type => HistoryKind::of_term(term) == Some(kind),
                 Qualifier::Select => value.text.eq_ignore_ascii_case("repo"),
@@ -159,7 +156,7 @@ impl Interpreter<'_> {
                     Qualifier::Field(_) => "search with `type:diff`",
                     _ => "leave it out",
                 };
-                let searched = match self.pull_requests {
+                let searched = match self.mode.pull_requests {
                     true => "the changed lines of pull requests".to_owned(),
                     false => format!("`type:{}`", kind.as_str()),
                 };

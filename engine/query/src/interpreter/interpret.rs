@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use super::about::{About, KindQualifiers};
 use super::case;
-use super::history::{Field, HistoryKind};
+use super::history::Field;
 use super::structure::owner_in;
 use crate::advice::{foreign_qualifiers, hints};
 use crate::editing::restate::whole_word;
@@ -12,24 +12,16 @@ use crate::error::{Alert, AlertCode, ErrorCode, QueryError};
 use crate::options::ParseOptions;
 use crate::patterns::regex::syntax;
 use crate::syntax::group::Raw;
-use crate::syntax::lex::{Form, Name, Term};
+use crate::syntax::lex::{Form, Name, PatternType, Term, Token};
 use crate::syntax::qualifiers::{self, Qualifier};
-use crate::tree::{Case, Filter, Matcher, Node, Pattern, QueryOptions, Scope};
+use crate::tree::{Case, Filter, Matcher, Mode, Node, Pattern, QueryOptions, Scope};
 
 /// The context for interpreting a query. It also collects the query's options, filters and alerts.
 pub(crate) struct Interpreter<'a> {
     pub input: &'a str,
     pub options: &'a ParseOptions<'a>,
-    /// Whether bare words are regular expressions.
-    pub regexp: bool,
-    /// Whether the text of the query is a structural pattern.
-    pub is_ast: bool,
-    pub whole_words: bool,
-    pub about: About,
-    pub history: Option<HistoryKind>,
-    pub pull_requests: bool,
-    /// Whether the words are packages.
-    pub dependencies: bool,
+    pub tokens: &'a [Token],
+    pub mode: Mode,
     pub kind_qualifiers: KindQualifiers,
     pub query_options: QueryOptions,
     pub alerts: Vec<Alert>,
@@ -46,6 +38,11 @@ pub(crate) struct Nesting {
 }
 
 impl Interpreter<'_> {
+    /// Returns whether bare words are regular expressions.
+    pub fn is_regexp(&self) -> bool {
+        self.mode.pattern_type == PatternType::Regexp
+    }
+
     /// Interprets a whole query or the contents of a group.
     pub fn scope(&mut self, raw: &Raw, outer: Case, grouped: bool) -> Result<Node, QueryError> {
         let case = case::of_scope(raw, outer, self)?;
@@ -109,22 +106,24 @@ impl Interpreter<'_> {
             return Ok(Some(Self::structural(Scope::Owner, owner, term)));
         }
         match &term.name {
-            Name::None if self.is_ast => {
+            Name::None if self.mode.pattern_type == PatternType::Ast => {
                 Ok(Some(Self::structural(Scope::Shape, &term.value.text, term)))
             }
             // This applies to its whole scope, once that has been read.
             Name::Known(Qualifier::In) => Ok(None),
-            Name::None if self.dependencies => self.package(term).map(Some),
+            Name::None if self.mode.dependencies => self.package(term).map(Some),
             Name::None => self.word(term, case).map(Some),
-            Name::Known(Qualifier::Field(field)) if self.history.is_some() => {
+            Name::Known(Qualifier::Field(field)) if self.mode.history.is_some() => {
                 self.field(*field, term, case).map(Some)
             }
-            Name::Known(Qualifier::Author) if self.history.is_some() && !self.pull_requests => {
+            Name::Known(Qualifier::Author)
+                if self.mode.history.is_some() && !self.mode.pull_requests =>
+            {
                 self.field(Field::Author, term, case).map(Some)
             }
             // In searches of code, these names are plain text.
             Name::Known(Qualifier::Milestone | Qualifier::Mentions | Qualifier::Field(_))
-                if self.about == About::Code =>
+                if self.mode.about == About::Code =>
             {
                 checked(Pattern {
                     matcher: Matcher::Literal(self.input[term.position.clone()].to_owned()),
@@ -142,7 +141,7 @@ impl Interpreter<'_> {
             Name::Known(qualifier) => match qualifier {
                 Qualifier::Path | Qualifier::File => self.path(*qualifier, term, case).map(Some),
                 Qualifier::Content => {
-                    let regex = self.regexp && term.value.form == Form::Bare;
+                    let regex = self.is_regexp() && term.value.form == Form::Bare;
                     self.text(term, regex, Scope::Content, case).map(Some)
                 }
                 Qualifier::Symbol => self.symbol(term, case).map(Some),
@@ -160,10 +159,10 @@ impl Interpreter<'_> {
 
     fn word(&mut self, term: &Term, case: Case) -> Result<Node, QueryError> {
         let bare = term.value.form == Form::Bare;
-        if bare && !self.regexp {
+        if bare && !self.is_regexp() {
             hints::word(term, self);
         }
-        self.text(term, bare && self.regexp, self.scope_of_words(), case)
+        self.text(term, bare && self.is_regexp(), self.scope_of_words(), case)
     }
 
     /// Like [`Self::pattern`], for a term to which `patterntype:word` applies.
@@ -175,7 +174,7 @@ impl Interpreter<'_> {
         case: Case,
     ) -> Result<Node, QueryError> {
         match self.pattern(term, regex, scope, case)? {
-            Node::Pattern(pattern) if self.whole_words => {
+            Node::Pattern(pattern) if self.mode.pattern_type == PatternType::Word => {
                 let matcher = Matcher::Regex(whole_word(&term.value, regex));
                 checked(Pattern { matcher, ..pattern })
             }

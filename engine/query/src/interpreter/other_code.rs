@@ -65,11 +65,11 @@ impl Query {
 
 impl Interpreter<'_> {
     /// Returns an error if `submodules:yes` is in a query that does not search the files of a revision.
-    pub(crate) fn check_submodules(&self, tokens: &[Token]) -> Result<(), QueryError> {
-        let Some((term, true)) = submodules_term(tokens) else { return Ok(()) };
-        let searched = match self.about {
-            _ if self.pull_requests => "pull requests",
-            _ if self.history.is_some() => "the history",
+    pub(crate) fn check_submodules(&self) -> Result<(), QueryError> {
+        let Some((term, true)) = submodules_term(self.tokens) else { return Ok(()) };
+        let searched = match self.mode.about {
+            _ if self.mode.pull_requests => "pull requests",
+            _ if self.mode.history.is_some() => "the history",
             About::Tickets(kind) => kind.names().1,
             About::Code | About::Any => return Ok(()),
         };
@@ -77,26 +77,21 @@ impl Interpreter<'_> {
     }
 
     /// Returns an error for the first term that cannot be combined with `pr:`.
-    pub(crate) fn check_pull_requests(
-        &self,
-        tokens: &[Token],
-        root: &Node,
-        pattern_type: PatternType,
-    ) -> Result<(), QueryError> {
-        let Some(first) = pull_request_term(tokens) else { return Ok(()) };
+    pub(crate) fn check_pull_requests(&self, root: &Node) -> Result<(), QueryError> {
+        let Some(first) = pull_request_term(self.tokens) else { return Ok(()) };
         let written = &self.input[first.position.clone()];
         let refused = |reason: &str| {
             let message =
                 format!("`{written}` {reason}; to search for the text, write `{}`", quote(written));
             Err(QueryError::new(ErrorCode::NotSupportedHere, first.position.clone(), message))
         };
-        if self.about != About::Code || self.history == Some(HistoryKind::Commit) {
-            let kind = self.history.map_or(self.about.as_str(), HistoryKind::as_str);
+        if self.mode.about != About::Code || self.mode.history == Some(HistoryKind::Commit) {
+            let kind = self.mode.history.map_or(self.mode.about.as_str(), HistoryKind::as_str);
             return refused(&format!(
                 "selects the files that pull requests change, and does not apply to `type:{kind}`"
             ));
         }
-        if pattern_type == PatternType::Question {
+        if self.mode.pattern_type == PatternType::Question {
             return refused("needs an exact search, and does not apply to a question");
         }
         if !selects_pull_requests(root, true) {
@@ -111,7 +106,7 @@ impl Interpreter<'_> {
                     Some(Ok(ValueTerm { of: ValueOf::Revision, .. }))
                 )
         };
-        for term in terms(tokens) {
+        for term in terms(self.tokens) {
             let reason = match term.name {
                 Name::Known(
                     Qualifier::Updated

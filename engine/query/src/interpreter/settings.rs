@@ -75,7 +75,7 @@ impl Interpreter<'_> {
     fn result_type(&self, term: &Term) -> Result<ResultType, QueryError> {
         let value = term.value.text.to_ascii_lowercase();
         if let Some(about) = About::of_value(&value) {
-            if about == self.about {
+            if about == self.mode.about {
                 return Ok(self.query_options.result_type);
             }
             let message = "a query has one of `type:issue`, `type:pr`, `type:wiki`, `type:user`, \
