@@ -2,7 +2,7 @@
 
 use crate::error::AlertCode;
 use crate::interpreter::interpret::{Interpreter, quote};
-use crate::syntax::lex::{Form, Name, Term, Token};
+use crate::syntax::lex::{Term, Token};
 
 /// Commands whose options often have one dash and more than two letters.
 const COMMANDS: [&str; 36] = [
@@ -76,14 +76,13 @@ pub(crate) fn option_as_text(term: &Term, interpreter: &mut Interpreter<'_>) {
 
 /// Alerts on longer options of a well-known command, such as `tar -xzf`, which are read as exclusions.
 pub(crate) fn excluded_options(tokens: &[Token], interpreter: &mut Interpreter<'_>) {
-    let is_word = |term: &Term| term.name == Name::None && term.value.form == Form::Bare;
     let Some(Token::Term(command)) = tokens.first() else { return };
-    if !is_word(command) || !COMMANDS.contains(&command.value.text.as_str()) {
+    if !command.is_word() || !COMMANDS.contains(&command.value.text.as_str()) {
         return;
     }
     for pair in tokens.windows(2) {
         let [Token::Not(dash), Token::Term(term)] = pair else { continue };
-        if dash.end != term.position.start || !is_word(term) {
+        if dash.end != term.position.start || !term.is_word() {
             continue;
         }
         let text = &term.value.text;

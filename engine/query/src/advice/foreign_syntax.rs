@@ -7,9 +7,10 @@ use super::file_place::FilePlace;
 use super::rewrite::MAX_STEPS;
 use crate::error::{Alert, AlertCode};
 use crate::interpreter::interpret::quote;
+use crate::interpreter::structure::terms;
 use crate::options::ParseOptions;
 use crate::parse::{find_pattern_type, parse_once, quoted_phrase, words};
-use crate::syntax::lex::{Form, Name, PatternType, Term, Token, tokens};
+use crate::syntax::lex::{PatternType, Term, tokens};
 use crate::syntax::qualifiers;
 
 /// Pairs of opening and closing quotation marks that other search tools accept.
@@ -160,11 +161,7 @@ fn length_to(text: &str, marks: &str) -> Option<usize> {
 /// Finds the first word that is an operator or a pattern in other tools.
 fn word(text: &str) -> Option<Correction> {
     let tokens = tokens(text, PatternType::Literal).ok()?;
-    let mut terms = tokens.iter().filter_map(|token| match token {
-        Token::Term(term) if term.name == Name::None && term.value.form == Form::Bare => Some(term),
-        _ => None,
-    });
-    terms.find_map(|term| {
+    terms(&tokens).filter(|term| term.is_word()).find_map(|term| {
         let Term { position, value, .. } = term;
         let (code, instead, reason) = instead_of(&value.text)?;
         Some(Correction {

@@ -8,14 +8,14 @@ use crate::interpreter::ticket::TicketAttribute::{Author, Milestone, State};
 use crate::options::LanguageNames;
 use crate::patterns::names::NameMatch;
 use crate::syntax::group::Raw;
-use crate::syntax::lex::{Form, Name, Term, split_name};
+use crate::syntax::lex::{Term, split_name};
 use crate::tree::{Filter, Inclusion, Node};
 
 /// Alerts on `or`, `and`, `not`, `||` and `&&` between other terms.
 pub(crate) fn other_operators(parts: &[Raw], interpreter: &mut Interpreter<'_>) {
     for (index, part) in parts.iter().enumerate() {
         let Raw::Term(term) = part else { continue };
-        if term.name != Name::None || term.value.form != Form::Bare {
+        if !term.is_word() {
             continue;
         }
         let last = index + 1 == parts.len();

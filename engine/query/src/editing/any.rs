@@ -2,10 +2,11 @@
 
 use crate::error::{ErrorCode, QueryError};
 use crate::interpreter::about::About;
+use crate::interpreter::structure::terms;
 use crate::interpreter::ticket::TicketKind;
 use crate::options::ParseOptions;
 use crate::parse::{Source, Tree, parse};
-use crate::syntax::lex::{Name, Term, Token};
+use crate::syntax::lex::{Name, Term};
 use crate::syntax::qualifiers::Qualifier;
 
 /// Expands a `type:any` query into one query per kind of document. A kind is skipped if one of the qualifiers does not
@@ -31,17 +32,7 @@ impl Source<'_> {
         if_valid: impl Fn(String) -> Option<T>,
     ) -> Result<Vec<(About, T)>, QueryError> {
         let (input, tokens) = (self.text(), self.tokens(options));
-        let terms = || {
-            tokens.iter().filter_map(|token| match token {
-                Token::Term(term) => Some(term),
-                _ => None,
-            })
-        };
-        let asks_for_any = |term: &&Term| {
-            matches!(term.name, Name::Known(Qualifier::Type | Qualifier::Is))
-                && About::of_value(&term.value.text) == Some(About::Any)
-        };
-        let Some(any) = terms().find(asks_for_any) else {
+        let Some(any) = terms(tokens).find(|term| About::of_term(term) == Some(About::Any)) else {
             return Ok(if_valid(input.to_owned())
                 .map(|same| (About::Code, same))
                 .into_iter()
@@ -57,7 +48,7 @@ impl Source<'_> {
         let is_of_issues = |term: &Term| {
             matches!(term.name, Name::Known(Qualifier::Milestone | Qualifier::Mentions))
         };
-        let code = (!terms().any(is_of_issues)).then_some(About::Code);
+        let code = (!terms(tokens).any(is_of_issues)).then_some(About::Code);
         let kinds = code.into_iter().chain(TicketKind::ALL.map(About::Tickets));
         let (before, after) = (&input[..any.position.start], &input[any.position.end..]);
         let of_kind = |about: About| {

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use crate::interpreter::about::About;
 use crate::printing::terms::all_of;
-use crate::syntax::lex::{Name, Token};
+use crate::syntax::lex::Token;
 use crate::syntax::qualifiers::Qualifier;
 
 /// How a term or group affects the query.
@@ -52,12 +52,7 @@ impl Outline {
                     continue;
                 }
                 Token::Term(term) => {
-                    let qualifier = match &term.name {
-                        Name::Known(qualifier) => Some(*qualifier),
-                        _ => None,
-                    };
-                    let is_kind = qualifier == Some(Qualifier::Is)
-                        && About::of_value(&term.value.text).is_some();
+                    let (qualifier, is_kind) = (term.qualifier(), About::of_term(term).is_some());
                     let role = if is_kind { Role::Option } else { role(qualifier) };
                     Item { role, qualifier, position: term.position.clone() }
                 }
@@ -108,11 +103,9 @@ fn group<'a>(start: usize, rest: &mut impl Iterator<Item = &'a Token>) -> Item {
                 open -= 1;
                 item.position.end = at + 1;
             }
-            Token::Term(term) => match &term.name {
-                Name::Known(qualifier)
-                    if matches!(role(Some(*qualifier)), Role::Filter | Role::Path) => {}
-                _ => item.role = Role::Text,
-            },
+            Token::Term(term) if !matches!(role(term.qualifier()), Role::Filter | Role::Path) => {
+                item.role = Role::Text;
+            }
             _ => {}
         }
         if open == 0 {
@@ -126,15 +119,7 @@ fn role(qualifier: Option<Qualifier>) -> Role {
     match qualifier {
         None | Some(Qualifier::Content | Qualifier::Symbol | Qualifier::Field(_)) => Role::Text,
         Some(Qualifier::Path | Qualifier::File) => Role::Path,
-        Some(
-            Qualifier::Type
-            | Qualifier::Select
-            | Qualifier::Count
-            | Qualifier::Timeout
-            | Qualifier::Submodules
-            | Qualifier::Case
-            | Qualifier::PatternType,
-        ) => Role::Option,
+        Some(qualifier) if qualifier.is_option() => Role::Option,
         Some(_) => Role::Filter,
     }
 }

@@ -6,6 +6,7 @@ use std::ops::Range;
 use super::outline::{Item, Outline};
 use crate::error::QueryError;
 use crate::interpreter::interpret::quote;
+use crate::interpreter::structure::terms;
 use crate::options::ParseOptions;
 use crate::parse::{Source, find_pattern_type, parse, quoted_phrase, read};
 use crate::syntax::lex::{Form, Name, PatternType, Term, Token};
@@ -56,13 +57,9 @@ impl Source<'_> {
         if !lower.contains("set:") && !lower.contains("context:") {
             return Vec::new();
         }
-        let set = |token: &Token| match token {
-            Token::Term(Term { name: Name::Known(Qualifier::Set), value, position }) => {
-                Some((value.text.clone(), position.clone()))
-            }
-            _ => None,
-        };
-        self.tokens(options).iter().filter_map(set).collect()
+        let sets =
+            terms(self.tokens(options)).filter(|term| term.name == Name::Known(Qualifier::Set));
+        sets.map(|term| (term.value.text.clone(), term.position.clone())).collect()
     }
 
     pub(crate) fn names_repositories(&self, options: &ParseOptions<'_>) -> bool {

@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use super::dates::DateRange;
 use super::interpret::{Interpreter, checked};
+use super::structure::terms;
 use crate::error::{ErrorCode, QueryError};
 use crate::interpreter::ticket::{
     LATEST_TICKET_TIME, TicketAttribute as Attribute, TicketFilter, TicketKind,
@@ -47,14 +48,14 @@ impl About {
         }
     }
 
+    /// Reads a term with `type:` or `is:`, like [`Self::of_value`].
+    pub(crate) fn of_term(term: &Term) -> Option<Self> {
+        let names_kind = matches!(term.name, Name::Known(Qualifier::Type | Qualifier::Is));
+        names_kind.then(|| Self::of_value(&term.value.text))?
+    }
+
     pub(crate) fn asked_by(tokens: &[Token]) -> Self {
-        let asked = |token: &Token| match token {
-            Token::Term(Term {
-                name: Name::Known(Qualifier::Type | Qualifier::Is), value, ..
-            }) => Self::of_value(&value.text),
-            _ => None,
-        };
-        tokens.iter().rev().find_map(asked).unwrap_or_default()
+        terms(tokens).filter_map(Self::of_term).last().unwrap_or_default()
     }
 
     /// Returns whether the documents are accounts of a forge.

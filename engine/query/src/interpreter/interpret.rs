@@ -138,41 +138,26 @@ impl Interpreter<'_> {
             Name::Known(Qualifier::Is) if About::of_value(&term.value.text).is_some() => {
                 self.option(Qualifier::Type, term, place).map(|()| None)
             }
-            Name::Known(qualifier) => match qualifier {
-                Qualifier::Path | Qualifier::File => self.path(*qualifier, term, case).map(Some),
-                Qualifier::Content => {
-                    let regex = self.is_regexp() && term.value.form == Form::Bare;
-                    self.text(term, regex, Scope::Content, case).map(Some)
-                }
-                Qualifier::Symbol => self.symbol(term, case).map(Some),
-                Qualifier::Type
-                | Qualifier::Select
-                | Qualifier::Count
-                | Qualifier::Timeout
-                | Qualifier::Submodules
-                | Qualifier::Case
-                | Qualifier::PatternType => self.option(*qualifier, term, place).map(|()| None),
-                _ => self.filter(*qualifier, term, place).map(Some),
-            },
+            Name::Known(qualifier) if qualifier.is_option() => {
+                self.option(*qualifier, term, place).map(|()| None)
+            }
+            Name::Known(Qualifier::Path | Qualifier::File) => self.path(term, case).map(Some),
+            Name::Known(Qualifier::Content) => self.text(term, Scope::Content, case).map(Some),
+            Name::Known(Qualifier::Symbol) => self.symbol(term, case).map(Some),
+            Name::Known(qualifier) => self.filter(*qualifier, term, place).map(Some),
         }
     }
 
     fn word(&mut self, term: &Term, case: Case) -> Result<Node, QueryError> {
-        let bare = term.value.form == Form::Bare;
-        if bare && !self.is_regexp() {
+        if term.is_word() && !self.is_regexp() {
             hints::word(term, self);
         }
-        self.text(term, bare && self.is_regexp(), self.scope_of_words(), case)
+        self.text(term, self.scope_of_words(), case)
     }
 
-    /// Like [`Self::pattern`], for a term to which `patterntype:word` applies.
-    fn text(
-        &mut self,
-        term: &Term,
-        regex: bool,
-        scope: Scope,
-        case: Case,
-    ) -> Result<Node, QueryError> {
+    /// Like [`Self::pattern`], for a term to which `patterntype:regexp` and `patterntype:word` apply.
+    fn text(&mut self, term: &Term, scope: Scope, case: Case) -> Result<Node, QueryError> {
+        let regex = self.is_regexp() && term.value.form == Form::Bare;
         match self.pattern(term, regex, scope, case)? {
             Node::Pattern(pattern) if self.mode.pattern_type == PatternType::Word => {
                 let matcher = Matcher::Regex(whole_word(&term.value, regex));

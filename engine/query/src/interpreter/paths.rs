@@ -9,16 +9,11 @@ use crate::syntax::qualifiers::Qualifier;
 use crate::tree::{Case, Matcher, Node, Pattern, Scope};
 
 impl Interpreter<'_> {
-    pub fn path(
-        &mut self,
-        qualifier: Qualifier,
-        term: &Term,
-        case: Case,
-    ) -> Result<Node, QueryError> {
+    pub fn path(&mut self, term: &Term, case: Case) -> Result<Node, QueryError> {
         let value = &term.value;
         let text = value.text.as_str();
         self.refuse_predicate(term)?;
-        let is_regex = qualifier == Qualifier::File || is_anchored(value.form, text);
+        let is_regex = term.qualifier() == Some(Qualifier::File) || is_anchored(value.form, text);
         if is_regex || value.form == Form::Slashes {
             let rewrite = (value.form != Form::Slashes).then(|| instead_of_regex(text)).flatten();
             let instead = rewrite.as_ref().map(|path| self.replaced(&term.position, path));

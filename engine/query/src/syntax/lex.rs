@@ -65,6 +65,18 @@ pub(crate) struct Term {
 }
 
 impl Term {
+    pub fn qualifier(&self) -> Option<Qualifier> {
+        match self.name {
+            Name::Known(qualifier) => Some(qualifier),
+            Name::None | Name::Other(_) => None,
+        }
+    }
+
+    /// Returns whether the term has no qualifier, quotes or slashes.
+    pub fn is_word(&self) -> bool {
+        self.name == Name::None && self.value.form == Form::Bare
+    }
+
     pub fn error(&self, code: ErrorCode, message: impl Into<String>) -> QueryError {
         QueryError::new(code, self.position.clone(), message)
     }

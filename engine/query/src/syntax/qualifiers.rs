@@ -106,6 +106,12 @@ impl Qualifier {
             )
     }
 
+    /// Returns whether a term with this qualifier sets an option instead of a condition.
+    pub(crate) fn is_option(self) -> bool {
+        use Qualifier::{Case, Count, PatternType, Select, Submodules, Timeout, Type};
+        matches!(self, Type | Select | Count | Timeout | Case | PatternType | Submodules)
+    }
+
     pub(crate) fn is_of_files(self) -> bool {
         matches!(
             self,

@@ -9,6 +9,7 @@ use super::qualifiers::Qualifier;
 use crate::advice::hints::looks_like_regex;
 use crate::error::{ErrorCode, QueryError};
 use crate::interpreter::about::About;
+use crate::interpreter::structure::terms;
 use crate::options::ParseOptions;
 use crate::parse::{find_pattern_type, shifted};
 
@@ -56,7 +57,7 @@ pub(crate) fn split(input: &str) -> Parts<'_> {
             at = start + word.len();
             continue;
         };
-        let is_filter = !found.iter().any(is_option);
+        let is_filter = !terms(&found).filter_map(Term::qualifier).any(Qualifier::is_option);
         let follows = |parts: &Parts, operator: &str, before: usize| {
             is_filter
                 && parts.words.last() == Some(&operator)
@@ -122,34 +123,20 @@ fn group_at(input: &str, start: usize) -> Option<(Vec<Token>, usize)> {
         depth == 0 || depth > MAX_DEPTH
     })?;
     let found = tokens(&text[..length], PatternType::Literal).ok()?;
-    let is_text =
-        |token: &Token| matches!(token, Token::Term(term) if !matches!(term.name, Name::Known(_)));
-    let has_term = found.iter().any(|token| matches!(token, Token::Term(_)));
-    let is_group =
-        has_term && !found.iter().any(is_text) && matches!(found.last(), Some(Token::Close(_)));
+    let is_group = terms(&found).next().is_some()
+        && terms(&found).all(|term| term.qualifier().is_some())
+        && matches!(found.last(), Some(Token::Close(_)));
     is_group
         .then(|| (found.into_iter().map(|token| shifted(token, start)).collect(), start + length))
 }
 
-pub(crate) fn is_option(token: &Token) -> bool {
-    use Qualifier::{Case, Count, PatternType, Select, Submodules, Timeout, Type};
-    let Token::Term(Term { name: Name::Known(qualifier), .. }) = token else { return false };
-    matches!(qualifier, Type | Select | Count | Timeout | Case | PatternType | Submodules)
-}
-
 /// Returns the position of a qualifier that asks for results other than files of code.
 fn other_results(tokens: &[Token]) -> Option<Range<usize>> {
-    tokens.iter().find_map(|token| {
-        let Token::Term(Term { name: Name::Known(qualifier), value, position }) = token else {
-            return None;
-        };
-        let is_other = match qualifier {
-            Qualifier::Type | Qualifier::Select => !value.text.eq_ignore_ascii_case("file"),
-            Qualifier::Is => About::of_value(&value.text).is_some(),
-            _ => false,
-        };
-        is_other.then(|| position.clone())
-    })
+    let is_other = |term: &&Term| match term.qualifier() {
+        Some(Qualifier::Type | Qualifier::Select) => !term.value.text.eq_ignore_ascii_case("file"),
+        _ => About::of_term(term).is_some(),
+    };
+    terms(tokens).find(is_other).map(|term| term.position.clone())
 }
 
 /// Returns an error if the qualifiers of a question ask for results other than files of code.
@@ -169,19 +156,13 @@ pub(crate) fn plain_words<'a>(input: &'a str, options: &ParseOptions<'_>) -> Vec
         return Vec::new();
     }
     let Parts { tokens: qualifiers, words } = split(input);
-    let is_exact = |token: &Token| match token {
-        Token::Term(Term { name: Name::Known(qualifier), value, .. }) => match qualifier {
-            Qualifier::PatternType
-            | Qualifier::Symbol
-            | Qualifier::Content
-            | Qualifier::In
-            | Qualifier::PullRequest => true,
-            Qualifier::Case => !value.text.eq_ignore_ascii_case("no"),
-            _ => false,
-        },
+    let is_exact = |term: &Term| match term.qualifier() {
+        Some(Qualifier::PatternType | Qualifier::Symbol | Qualifier::Content) => true,
+        Some(Qualifier::In | Qualifier::PullRequest) => true,
+        Some(Qualifier::Case) => !term.value.text.eq_ignore_ascii_case("no"),
         _ => false,
     };
-    if qualifiers.iter().any(is_exact)
+    if terms(&qualifiers).any(is_exact)
         || other_results(&qualifiers).is_some()
         || words.iter().any(|word| looks_like_regex(word))
         || has_exact_syntax(input, &words, options)
