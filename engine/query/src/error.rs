@@ -75,8 +75,8 @@ impl QueryError {
         Self { code, message: message.into(), position, rewrite: None }
     }
 
-    pub(crate) fn with_rewrite(mut self, rewrite: impl Into<String>) -> Self {
-        self.rewrite = Some(rewrite.into());
+    pub(crate) fn with_rewrite(mut self, rewrite: impl Into<Option<String>>) -> Self {
+        self.rewrite = rewrite.into();
         self
     }
 }

@@ -73,16 +73,13 @@ fn read(term: &Term, negated: bool, interpreter: &Interpreter<'_>) -> Result<Set
             "`case:auto` cannot be negated; write `case:yes` or `case:no`",
         )),
         (value, _) => {
-            let error = term.invalid("`case:` is `yes`, `no` or `auto`");
-            Err(match value {
-                "true" | "sensitive" => {
-                    error.with_rewrite(interpreter.replaced(&term.position, "case:yes"))
-                }
-                "false" | "insensitive" => {
-                    error.with_rewrite(interpreter.replaced(&term.position, "case:no"))
-                }
-                _ => error,
-            })
+            let instead = match value {
+                "true" | "sensitive" => Some("case:yes"),
+                "false" | "insensitive" => Some("case:no"),
+                _ => None,
+            };
+            let rewrite = instead.map(|instead| interpreter.replaced(&term.position, instead));
+            Err(term.invalid("`case:` is `yes`, `no` or `auto`").with_rewrite(rewrite))
         }
     }
 }

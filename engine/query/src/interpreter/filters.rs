@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use super::about::About;
 use super::dates::{self, DateRange};
-use super::interpret::{Interpreter, Nesting};
+use super::interpret::{Interpreter, Nesting, quote};
 use super::past::{PastRevision, is_dated, is_past};
 use super::predicates::Predicate;
 use crate::advice::rewrite::without;
@@ -248,16 +248,8 @@ impl Interpreter<'_> {
             term.value.position.clone(),
             format!("there is no language `{name}`; {hint}"),
         );
-        Err(match near.first() {
-            Some(first) => {
-                let value = match first.contains(char::is_whitespace) {
-                    true => super::interpret::quote(first),
-                    false => (*first).to_owned(),
-                };
-                error.with_rewrite(self.replaced(&term.position, &format!("lang:{value}")))
-            }
-            None => error,
-        })
+        let instead = near.first().map(|first| suggested("lang", first));
+        Err(error.with_rewrite(instead.map(|instead| self.replaced(&term.position, &instead))))
     }
 
     fn is(&self, term: &Term) -> Result<Filter, QueryError> {
@@ -379,15 +371,20 @@ impl Interpreter<'_> {
         let topic =
             term.value.text.strip_prefix("has.topic(").and_then(|rest| rest.strip_suffix(')'));
         if let Some(topic) = topic.map(str::trim).filter(|topic| !topic.is_empty()) {
-            let instead = match topic.contains(char::is_whitespace) {
-                true => format!("topic:{}", super::interpret::quote(topic)),
-                false => format!("topic:{topic}"),
-            };
+            let instead = suggested("topic", topic);
             let message = format!("`has.topic` is not supported; write `{instead}`");
             let error = term.error(ErrorCode::NotSupportedHere, message);
             return Err(error.with_rewrite(self.replaced(&term.position, &instead)));
         }
         Err(super::predicates::unknown(term.position.clone()))
+    }
+}
+
+/// Prints a term for a rewrite, with quotes only around a value that has spaces.
+fn suggested(name: &str, value: &str) -> String {
+    match value.contains(char::is_whitespace) {
+        true => format!("{name}:{}", quote(value)),
+        false => format!("{name}:{value}"),
     }
 }
 

@@ -218,24 +218,15 @@ impl Interpreter<'_> {
         }
         if let Some(advice) = foreign_qualifiers::advice(name, &term.value.text) {
             let error = error(format!("there is no qualifier `{name}:` here: {}", advice.message));
-            return match advice.replacement {
-                Some(replacement) => {
-                    error.with_rewrite(self.replaced(&term.position, &replacement))
-                }
-                None => error,
-            };
+            let rewrite = advice.replacement.map(|instead| self.replaced(&term.position, &instead));
+            return error.with_rewrite(rewrite);
         }
         let near = qualifiers::misspelled(name);
         let list: Vec<String> = near.iter().map(|name| format!("`{name}:`")).collect();
         let error =
             error(format!("there is no qualifier `{name}:`; did you mean {}?", list.join(" or ")));
-        match near.first() {
-            Some(first) => {
-                let name_end = term.position.start + name.len();
-                error.with_rewrite(self.replaced(&(term.position.start..name_end), first))
-            }
-            None => error,
-        }
+        let place = term.position.start..term.position.start + name.len();
+        error.with_rewrite(near.first().map(|first| self.replaced(&place, first)))
     }
 
     pub fn alert(&mut self, alert: Alert) {

@@ -17,11 +17,8 @@ impl Interpreter<'_> {
         if is_regex || value.form == Form::Slashes {
             let rewrite = (value.form != Form::Slashes).then(|| instead_of_regex(text)).flatten();
             let instead = rewrite.as_ref().map(|path| self.replaced(&term.position, path));
-            let node =
-                self.pattern(term, true, Scope::Path, case).map_err(|error| match instead {
-                    Some(rewrite) => error.with_rewrite(rewrite),
-                    None => error,
-                })?;
+            let node = self.pattern(term, true, Scope::Path, case);
+            let node = node.map_err(|error| error.with_rewrite(instead))?;
             if let Some(path) = rewrite {
                 self.alert_with(
                     AlertCode::LooksLikeGlob,
