@@ -2,7 +2,7 @@
 
 use crate::error::AlertCode;
 use crate::interpreter::interpret::{Interpreter, quote};
-use crate::syntax::lex::{Term, Token};
+use crate::syntax::lex::Token;
 
 /// Commands whose options often have one dash and more than two letters.
 const COMMANDS: [&str; 36] = [
@@ -58,20 +58,6 @@ pub(crate) fn is_option(word: &str) -> bool {
     let number = option.strip_prefix(|c: char| c.is_ascii_alphabetic()).unwrap_or(option);
     let is_number = !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit());
     is_number || option.len() <= 2 && option.bytes().all(|byte| byte.is_ascii_alphanumeric())
-}
-
-pub(crate) fn option_as_text(term: &Term, interpreter: &mut Interpreter<'_>) {
-    let option = term.value.text.as_str();
-    let excluded = &option[1..];
-    interpreter.alert_with(
-        AlertCode::LooksLikeOption,
-        &term.position,
-        format!(
-            "`{option}` looks like a command-line option, so it is searched as text; to exclude \
-             `{excluded}`, write `NOT {excluded}`"
-        ),
-        Some(&format!("NOT {excluded}")),
-    );
 }
 
 /// Alerts on longer options of a well-known command, such as `tar -xzf`, which are read as exclusions.

@@ -41,45 +41,39 @@ pub(crate) fn other_operators(parts: &[Raw], interpreter: &mut Interpreter<'_>) 
     }
 }
 
-/// Alerts on a bare word that looks like a regular expression or a qualifier.
+/// Alerts on a bare word that looks like a command-line option, a regular expression or a qualifier.
 pub(crate) fn word(term: &Term, interpreter: &mut Interpreter<'_>) {
     let text = term.value.text.as_str();
-    if command_line::is_option(text) {
-        command_line::option_as_text(term, interpreter);
+    let (code, message, instead) = if command_line::is_option(text) {
+        let excluded = &text[1..];
+        let message = format!(
+            "`{text}` looks like a command-line option, so it is searched as text; to exclude \
+             `{excluded}`, write `NOT {excluded}`"
+        );
+        (AlertCode::LooksLikeOption, message, format!("NOT {excluded}"))
     } else if let Some((source, flags)) = flagged_regex(text) {
-        interpreter.alert_with(
-            AlertCode::LooksLikeRegex,
-            &term.position,
-            format!(
-                "`{text}` is searched for as text; put flags inside the expression: `(?{flags})`"
-            ),
-            Some(&format!("/(?{flags}){source}/")),
+        let message = format!(
+            "`{text}` is searched for as text; put flags inside the expression: `(?{flags})`"
         );
+        (AlertCode::LooksLikeRegex, message, format!("/(?{flags}){source}/"))
     } else if looks_like_regex(text) {
-        interpreter.alert_with(
-            AlertCode::LooksLikeRegex,
-            &term.position,
-            format!("`{text}` is searched for as text; put a regular expression in slashes"),
-            Some(&format!("/{}/", text.replace('/', "\\/"))),
-        );
+        let message =
+            format!("`{text}` is searched for as text; put a regular expression in slashes");
+        (AlertCode::LooksLikeRegex, message, format!("/{}/", text.replace('/', "\\/")))
     } else if let Some((name, value)) = split_name(text) {
-        if interpreter.mode.history.is_none() && !value.is_empty() && Field::named(name).is_some() {
-            let message = format!("`{name}:` is searched for as text: it needs `type:diff`");
-            let instead = format!("type:diff {text}");
-            let code = AlertCode::LooksLikeQualifier;
-            return interpreter.alert_with(code, &term.position, message, Some(&instead));
-        }
-        let hint = match value.is_empty() {
-            true => "a qualifier's value follows it without a space",
-            false => "there is no such qualifier",
+        let (hint, instead) = if value.is_empty() {
+            ("a qualifier's value follows it without a space", quote(text))
+        } else if interpreter.mode.history.is_none() && Field::named(name).is_some() {
+            ("it needs `type:diff`", format!("type:diff {text}"))
+        } else {
+            ("there is no such qualifier", quote(text))
         };
-        interpreter.alert_with(
-            AlertCode::LooksLikeQualifier,
-            &term.position,
-            format!("`{name}:` is searched for as text: {hint}"),
-            Some(&quote(text)),
-        );
-    }
+        let message = format!("`{name}:` is searched for as text: {hint}");
+        (AlertCode::LooksLikeQualifier, message, instead)
+    } else {
+        return;
+    };
+    interpreter.alert_with(code, &term.position, message, Some(&instead));
 }
 
 /// Splits `/re/i` into the expression and its flags.
@@ -139,13 +133,10 @@ fn alert_pair(first: &Filter, second: &Filter, interpreter: &mut Interpreter<'_>
     let written = |position: &std::ops::Range<usize>| &interpreter.input[position.clone()];
     let message =
         format!("`{}` and `{}` conflict; `OR` finds either", written(&first), written(&second));
-    let input = interpreter.input;
-    let adjacent =
-        input.get(first.end..second.start).is_some_and(|between| between.trim().is_empty());
-    let rewrite = adjacent.then(|| {
-        let (before, after) = (&input[..first.start], &input[second.end..]);
+    let between = interpreter.input.get(first.end..second.start);
+    let rewrite = between.filter(|between| between.trim().is_empty()).map(|_| {
         let either = format!("({} OR {})", written(&first), written(&second));
-        [before, &either, after].concat()
+        interpreter.replaced(&(first.start..second.end), &either)
     });
     interpreter.alert(Alert { code: AlertCode::Unsatisfiable, message, position: second, rewrite });
 }
