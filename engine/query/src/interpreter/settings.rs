@@ -44,21 +44,9 @@ impl Interpreter<'_> {
                 self.query_options.result_type = self.result_type(term)?;
                 before != ResultType::default() && before != self.query_options.result_type
             }
-            Qualifier::Select => {
-                let select = self.select(term)?;
-                let before = self.query_options.select.replace(select);
-                before.is_some() && before != self.query_options.select
-            }
-            Qualifier::Count => {
-                let count = self.count(term)?;
-                let before = self.query_options.count.replace(count);
-                before.is_some() && before != self.query_options.count
-            }
-            Qualifier::Timeout => {
-                let timeout = self.timeout(term)?;
-                let before = self.query_options.timeout.replace(timeout);
-                before.is_some() && before != self.query_options.timeout
-            }
+            Qualifier::Select => overrule(&mut self.query_options.select, select(term)?),
+            Qualifier::Count => overrule(&mut self.query_options.count, count(term)?),
+            Qualifier::Timeout => overrule(&mut self.query_options.timeout, timeout(term)?),
             _ => false,
         };
         if repeated {
@@ -98,39 +86,45 @@ impl Interpreter<'_> {
         };
         Err(error.with_rewrite(self.replaced(&term.position, instead)))
     }
+}
 
-    fn select(&self, term: &Term) -> Result<Select, QueryError> {
-        let value = term.value.text.to_ascii_lowercase();
-        match value.as_str() {
-            "repo" => Ok(Select::Repository),
-            "file" => Ok(Select::File),
-            "content" => Ok(Select::Content),
-            "symbol" => Ok(Select::Symbol(None)),
-            other => match other.strip_prefix("symbol.") {
-                Some(name) => match SymbolKind::from_name(name) {
-                    Some(kind) => Ok(Select::Symbol(Some(kind))),
-                    None => Err(term.invalid(no_kind(name))),
-                },
-                None => Err(term.invalid(format!("`select:` is {SELECTS}"))),
+/// Sets an option, and returns whether it had another value.
+fn overrule<T: PartialEq>(option: &mut Option<T>, value: T) -> bool {
+    let before = option.replace(value);
+    before.is_some() && before != *option
+}
+
+fn select(term: &Term) -> Result<Select, QueryError> {
+    let value = term.value.text.to_ascii_lowercase();
+    match value.as_str() {
+        "repo" => Ok(Select::Repository),
+        "file" => Ok(Select::File),
+        "content" => Ok(Select::Content),
+        "symbol" => Ok(Select::Symbol(None)),
+        other => match other.strip_prefix("symbol.") {
+            Some(name) => match SymbolKind::from_name(name) {
+                Some(kind) => Ok(Select::Symbol(Some(kind))),
+                None => Err(term.invalid(no_kind(name))),
             },
-        }
+            None => Err(term.invalid(format!("`select:` is {SELECTS}"))),
+        },
     }
+}
 
-    fn count(&self, term: &Term) -> Result<Count, QueryError> {
-        if term.value.text.eq_ignore_ascii_case("all") {
-            return Ok(Count::All);
-        }
-        match term.value.text.parse() {
-            Ok(limit) if limit > 0 => Ok(Count::Limit(limit)),
-            _ => Err(term.invalid("`count:` is a positive number or `all`")),
-        }
+fn count(term: &Term) -> Result<Count, QueryError> {
+    if term.value.text.eq_ignore_ascii_case("all") {
+        return Ok(Count::All);
     }
+    match term.value.text.parse() {
+        Ok(limit) if limit > 0 => Ok(Count::Limit(limit)),
+        _ => Err(term.invalid("`count:` is a positive number or `all`")),
+    }
+}
 
-    fn timeout(&self, term: &Term) -> Result<Duration, QueryError> {
-        parse_duration(&term.value.text).filter(|duration| !duration.is_zero()).ok_or_else(|| {
-            term.invalid("`timeout:` is a duration such as `500ms`, `5s` or `1m30s`")
-        })
-    }
+fn timeout(term: &Term) -> Result<Duration, QueryError> {
+    parse_duration(&term.value.text)
+        .filter(|duration| !duration.is_zero())
+        .ok_or_else(|| term.invalid("`timeout:` is a duration such as `500ms`, `5s` or `1m30s`"))
 }
 
 fn no_kind(name: &str) -> String {
