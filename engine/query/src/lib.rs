@@ -38,7 +38,7 @@ pub use advice::together::{Together, together, typed_phrase};
 pub use editing::any::of_each_kind;
 pub use editing::choices::Choice;
 pub use editing::parts::OnlyWord;
-pub use editing::restate::{as_phrase, in_slashes, quoted, with_whole_words};
+pub use editing::restate::{in_slashes, with_whole_words};
 pub use editing::sets::{
     GLOBAL_SET, is_global_set, named_sets, names_repositories, restricted_to, with_groups,
 };
@@ -47,6 +47,7 @@ pub use error::{Alert, AlertCode, ErrorCode, QueryError};
 pub use interpreter::about::About;
 pub use interpreter::dates::DateRange;
 pub use interpreter::history::{Field, HistoryKind, history_kind};
+pub use interpreter::interpret::quoted;
 pub use interpreter::past::PastRevision;
 pub use interpreter::predicates::{Predicate, file_conditions};
 pub use interpreter::structure::{Region, RegionSet, ValueOf, ValueTerm};
@@ -55,7 +56,7 @@ pub use interpreter::ticket::{LATEST_TICKET_TIME, TicketAttribute, TicketFilter,
 pub use interpreter::values::foreign_qualifier_error;
 pub use interpreter::{dates, past};
 pub use options::{AnyLanguage, LanguageNames, ParseOptions};
-pub use parse::{Tree, about, parse};
+pub use parse::{Tree, about, as_phrase, parse};
 pub use patterns::names::{NameMatch, NameMatcher};
 pub use patterns::regex;
 pub use patterns::repository_names::{MAX_LIST_BYTES, RepositoryNames};

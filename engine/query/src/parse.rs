@@ -11,7 +11,7 @@ use super::error::{Alert, AlertCode, ErrorCode, QueryError};
 use super::interpreter::about::{About, KindQualifiers};
 use super::interpreter::dependencies::{self, is_dependency_type};
 use super::interpreter::history::HistoryKind;
-use super::interpreter::interpret::{Interpreter, quote};
+use super::interpreter::interpret::{Interpreter, quoted};
 use super::interpreter::other_code::{pull_request_term, submodules_term};
 use super::interpreter::predicates;
 use super::interpreter::structure::{ValueTerm, terms};
@@ -293,7 +293,7 @@ pub(super) fn find_pattern_type(input: &str) -> Result<PatternType, QueryError> 
         let Some((name, value)) = split_name(word) else {
             continue;
         };
-        if qualifiers::find(name) != Some(Qualifier::PatternType) || value.is_empty() {
+        if Qualifier::named(name) != Some(Qualifier::PatternType) || value.is_empty() {
             continue;
         }
         let is_quoted = input[..start].matches('"').count() % 2 == 1;
@@ -417,21 +417,22 @@ fn whole_literal(input: &str, broken: &Broken) -> Tree {
             code: AlertCode::LiteralQuery,
             message: format!("the whole query is searched for as text: {}", broken.reason),
             position: broken.position.clone(),
-            rewrite: Some(quoted_phrase(input)),
+            rewrite: Some(as_phrase(input)),
         }],
         ..Tree::new(Node::Pattern(pattern))
     }
 }
 
 /// Returns the query with its words as one quoted phrase, followed by its qualifiers.
-pub(super) fn quoted_phrase(input: &str) -> String {
+#[must_use]
+pub fn as_phrase(input: &str) -> String {
     let parts = phrase(input);
     let mut text = String::new();
     let mut qualifiers = String::new();
     for token in parts {
         match token {
             Token::Not(_) => qualifiers.push_str(" -"),
-            Token::Term(term) if term.name == Name::None => text = quote(&term.value.text),
+            Token::Term(term) if term.name == Name::None => text = quoted(&term.value.text),
             Token::Term(term) => {
                 if !qualifiers.ends_with('-') {
                     qualifiers.push(' ');

@@ -169,11 +169,6 @@ impl Query {
         self.outcome().as_ref().is_ok_and(Tree::is_literal)
     }
 
-    /// Returns whether the query has `in:`, `patterntype:ast`, `type:dependency`, `file:has.owner(…)` or `select:value.…`.
-    pub fn has_structure(&self) -> bool {
-        self.0.source.has_structure(&self.parse_options())
-    }
-
     /// Returns whether the results change with time alone, as those of `updated:<30d` do.
     pub fn depends_on_time(&self) -> bool {
         let later = ParseOptions { now: self.0.created + YEAR, ..self.parse_options() };

@@ -1,7 +1,7 @@
 //! Recognizes command-line options in a query: `rm -rf` searches for `-rf`, while `foo -bar` excludes `bar`.
 
 use crate::error::AlertCode;
-use crate::interpreter::interpret::{Interpreter, quote};
+use crate::interpreter::interpret::{Interpreter, quoted};
 use crate::syntax::lex::Token;
 
 /// Commands whose options often have one dash and more than two letters.
@@ -72,7 +72,7 @@ pub(crate) fn excluded_options(tokens: &[Token], interpreter: &mut Interpreter<'
             continue;
         }
         let text = &term.value.text;
-        let option = quote(&format!("-{text}"));
+        let option = quoted(&format!("-{text}"));
         interpreter.alert_with(
             AlertCode::ExcludedOption,
             &(dash.start..term.position.end),

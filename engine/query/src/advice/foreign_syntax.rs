@@ -6,10 +6,10 @@
 use super::file_place::FilePlace;
 use super::rewrite::MAX_STEPS;
 use crate::error::{Alert, AlertCode};
-use crate::interpreter::interpret::quote;
+use crate::interpreter::interpret::quoted;
 use crate::interpreter::structure::terms;
 use crate::options::ParseOptions;
-use crate::parse::{find_pattern_type, parse_once, quoted_phrase, words};
+use crate::parse::{as_phrase, find_pattern_type, parse_once, words};
 use crate::syntax::lex::{PatternType, Term, tokens};
 use crate::syntax::qualifiers;
 
@@ -62,7 +62,7 @@ pub fn interpretations(input: &str, options: &ParseOptions<'_>) -> Interpretatio
         }
         let Ok(query) = parse_once(&text, options) else { break };
         if query.alerts.iter().any(|alert| alert.code == AlertCode::LiteralQuery) {
-            interpretations.queries.extend([quoted_phrase(&text), separate(&text)]);
+            interpretations.queries.extend([as_phrase(&text), separate(&text)]);
             break;
         }
         let is_sure = |alert: &Alert| is_sure(alert.code, has_or);
@@ -134,7 +134,7 @@ fn phrase(text: &str) -> Option<Correction> {
                 code: AlertCode::ForeignQuotes,
                 start,
                 end: at + length + mark.len_utf8(),
-                instead: quote(inside),
+                instead: quoted(inside),
                 message: format!("`{c}` is searched for as text; put a phrase in `\"`"),
             });
         }
@@ -242,7 +242,7 @@ fn separate(text: &str) -> String {
         let bare = word.trim_matches(['(', ')', '"']);
         let is_operator = matches!(bare, "AND" | "OR" | "NOT" | "");
         let is_plain = !bare.contains(['(', ')', '"']);
-        (!is_operator).then(|| if is_plain { bare.to_owned() } else { quote(bare) })
+        (!is_operator).then(|| if is_plain { bare.to_owned() } else { quoted(bare) })
     };
     words(text).filter_map(word).collect::<Vec<_>>().join(" ")
 }

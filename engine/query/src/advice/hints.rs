@@ -3,7 +3,7 @@
 use super::command_line;
 use crate::error::{Alert, AlertCode};
 use crate::interpreter::history::Field;
-use crate::interpreter::interpret::{Interpreter, quote};
+use crate::interpreter::interpret::{Interpreter, quoted};
 use crate::interpreter::ticket::TicketAttribute::{Author, Milestone, State};
 use crate::options::LanguageNames;
 use crate::patterns::names::NameMatch;
@@ -62,11 +62,11 @@ pub(crate) fn word(term: &Term, interpreter: &mut Interpreter<'_>) {
         (AlertCode::LooksLikeRegex, message, format!("/{}/", text.replace('/', "\\/")))
     } else if let Some((name, value)) = split_name(text) {
         let (hint, instead) = if value.is_empty() {
-            ("a qualifier's value follows it without a space", quote(text))
+            ("a qualifier's value follows it without a space", quoted(text))
         } else if interpreter.mode.history.is_none() && Field::named(name).is_some() {
             ("it needs `type:diff`", format!("type:diff {text}"))
         } else {
-            ("there is no such qualifier", quote(text))
+            ("there is no such qualifier", quoted(text))
         };
         let message = format!("`{name}:` is searched for as text: {hint}");
         (AlertCode::LooksLikeQualifier, message, instead)

@@ -2,7 +2,7 @@
 //! such as `return nil, ErrGone`, usually mean the phrase.
 
 use crate::error::{Alert, AlertCode};
-use crate::interpreter::interpret::quote;
+use crate::interpreter::interpret::quoted;
 use crate::options::ParseOptions;
 use crate::parse::{find_pattern_type, parse_once, read};
 use crate::query::Query;
@@ -71,7 +71,7 @@ pub fn together(input: &str, options: &ParseOptions<'_>) -> Option<Together> {
     let instead = |text: &str| [&input[..first], text, &input[last..]].concat();
     let all: Vec<&str> = words.iter().map(|word| &input[word.clone()]).collect();
     Some(Together {
-        phrase: instead(&quote(&input[first..last])),
+        phrase: instead(&quoted(&input[first..last])),
         apart: instead(&all.join(" AND ")),
     })
 }
@@ -147,7 +147,7 @@ mod tests {
         );
         assert_eq!(found, Some(expected));
         for message in ["db: pool: limit reached", "file not found", "no such file or folder"] {
-            assert_eq!(of(message).map(|one| one.phrase), Some(quote(message)));
+            assert_eq!(of(message).map(|one| one.phrase), Some(quoted(message)));
         }
         for one in [
             "main",

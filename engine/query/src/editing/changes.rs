@@ -8,7 +8,7 @@ use super::restate::with_whole_words;
 use super::sets::{GLOBAL_SET, restricted_to, with_groups};
 use crate::interpreter::predicates::Predicate;
 use crate::interpreter::structure::terms;
-use crate::parse::quoted_phrase;
+use crate::parse::as_phrase;
 use crate::patterns::repository_names::{MAX_LIST_BYTES, RepositoryNames};
 use crate::printing::terms::{all_of, negated};
 use crate::query::Query;
@@ -53,7 +53,7 @@ impl Query {
     /// so that terms can be added.
     #[must_use]
     pub fn grouped(&self) -> Self {
-        let quoted = self.is_literal().then(|| quoted_phrase(self.text()));
+        let quoted = self.is_literal().then(|| as_phrase(self.text()));
         self.changed(quoted.as_deref().unwrap_or(self.text().trim()))
     }
 

@@ -2,25 +2,12 @@
 
 use crate::advice::foreign_syntax::with_slashes;
 use crate::interpreter::dependencies::is_dependency_type;
-use crate::interpreter::interpret::quote;
 use crate::interpreter::structure::terms;
 use crate::options::ParseOptions;
-use crate::parse::{find_pattern_type, quoted_phrase, read};
+use crate::parse::{as_phrase, find_pattern_type, read};
 use crate::patterns::regex::escaped;
 use crate::syntax::lex::{Form, Name, PatternType, Term, Token, Value};
 use crate::syntax::qualifiers::Qualifier;
-
-/// Returns the query with its words joined into one quoted phrase. Its qualifiers are kept.
-#[must_use]
-pub fn as_phrase(input: &str) -> String {
-    quoted_phrase(input)
-}
-
-/// Quotes a text, so that it parses as one literal term.
-#[must_use]
-pub fn quoted(text: &str) -> String {
-    quote(text)
-}
 
 /// Returns a regular expression as a term, with its slashes escaped.
 #[must_use]
@@ -37,7 +24,7 @@ pub fn with_whole_words(input: &str, options: &ParseOptions<'_>) -> String {
     let Some(pattern_type) = pattern_type else { return input.to_owned() };
     let Ok((tokens, _)) = read(input, pattern_type, options) else {
         // A query with a syntax error is treated as one phrase.
-        let phrase = quoted_phrase(input);
+        let phrase = as_phrase(input);
         return if phrase == input { phrase } else { with_whole_words(&phrase, options) };
     };
     if terms(&tokens).any(is_dependency_type) {

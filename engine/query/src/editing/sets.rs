@@ -5,10 +5,10 @@ use std::ops::Range;
 
 use super::outline::{Item, Outline};
 use crate::error::QueryError;
-use crate::interpreter::interpret::quote;
+use crate::interpreter::interpret::quoted;
 use crate::interpreter::structure::terms;
 use crate::options::ParseOptions;
-use crate::parse::{Source, find_pattern_type, parse, quoted_phrase, read};
+use crate::parse::{Source, as_phrase, find_pattern_type, parse, read};
 use crate::syntax::lex::{Form, Name, PatternType, Term, Token};
 use crate::syntax::qualifiers::Qualifier;
 use crate::tree::{Filter, Matcher, Node, Pattern};
@@ -80,7 +80,7 @@ impl Source<'_> {
 pub fn with_groups(input: &str, options: &ParseOptions<'_>) -> String {
     let Some(tokens) = tokens_of(input, options) else {
         return match parse(input, options).map(|query| query.root) {
-            Ok(Node::Pattern(Pattern { matcher: Matcher::Literal(text), .. })) => quote(&text),
+            Ok(Node::Pattern(Pattern { matcher: Matcher::Literal(text), .. })) => quoted(&text),
             _ => input.to_owned(),
         };
     };
@@ -94,7 +94,7 @@ pub fn with_groups(input: &str, options: &ParseOptions<'_>) -> String {
             text.replace_range(position, "patterntype:literal");
         }
     }
-    quoted_phrase(&text)
+    as_phrase(&text)
 }
 
 /// Returns the query with a filter that applies to all of its alternatives.

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use super::about::About;
 use super::dates::{self, DateRange};
-use super::interpret::{Interpreter, Nesting, quote};
+use super::interpret::{Interpreter, Nesting, quoted};
 use super::past::{PastRevision, is_dated, is_past};
 use super::predicates::Predicate;
 use crate::advice::rewrite::without;
@@ -383,7 +383,7 @@ impl Interpreter<'_> {
 /// Prints a term for a rewrite, with quotes only around a value that has spaces.
 fn suggested(name: &str, value: &str) -> String {
     match value.contains(char::is_whitespace) {
-        true => format!("{name}:{}", quote(value)),
+        true => format!("{name}:{}", quoted(value)),
         false => format!("{name}:{value}"),
     }
 }

@@ -203,11 +203,11 @@ impl Interpreter<'_> {
     }
 
     fn unknown(&self, name: &str, term: &Term) -> QueryError {
-        let quoted = quote(&self.input[term.position.clone()]);
+        let literal = quoted(&self.input[term.position.clone()]);
         let error = |message: String| {
             term.error(
                 ErrorCode::UnknownQualifier,
-                format!("{message}; to search for the text, write `{quoted}`"),
+                format!("{message}; to search for the text, write `{literal}`"),
             )
         };
         if let Some(field) = Field::named(name) {
@@ -300,6 +300,7 @@ fn split_container(text: &str) -> (Option<&str>, &str) {
 }
 
 /// Quotes a text, so that it parses as one literal term.
-pub(crate) fn quote(text: &str) -> String {
+#[must_use]
+pub fn quoted(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }

@@ -4,7 +4,7 @@
 
 use super::about::About;
 use super::history::{Field, HistoryKind};
-use super::interpret::{Interpreter, quote};
+use super::interpret::{Interpreter, quoted};
 use super::structure::{ValueOf, ValueTerm, terms};
 use crate::error::{ErrorCode, QueryError};
 use crate::query::Query;
@@ -81,8 +81,10 @@ impl Interpreter<'_> {
         let Some(first) = pull_request_term(self.tokens) else { return Ok(()) };
         let written = &self.input[first.position.clone()];
         let refused = |reason: &str| {
-            let message =
-                format!("`{written}` {reason}; to search for the text, write `{}`", quote(written));
+            let message = format!(
+                "`{written}` {reason}; to search for the text, write `{}`",
+                quoted(written)
+            );
             Err(QueryError::new(ErrorCode::NotSupportedHere, first.position.clone(), message))
         };
         if self.mode.about != About::Code || self.mode.history == Some(HistoryKind::Commit) {

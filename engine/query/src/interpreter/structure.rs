@@ -7,8 +7,8 @@ use super::about::About;
 use super::dependencies::is_dependency_type;
 use super::interpret::Interpreter;
 use crate::error::{ErrorCode, QueryError};
-use crate::options::ParseOptions;
-use crate::parse::{Source, shifted, words};
+use crate::parse::{shifted, words};
+use crate::query::Query;
 use crate::syntax::group::Raw;
 use crate::syntax::lex::{Form, Name, PatternType, Term, Token, Value};
 use crate::syntax::qualifiers::Qualifier;
@@ -141,14 +141,15 @@ pub(crate) fn terms(tokens: &[Token]) -> impl Iterator<Item = &Term> {
     })
 }
 
-impl Source<'_> {
-    pub(crate) fn has_structure(&self, options: &ParseOptions<'_>) -> bool {
+impl Query {
+    /// Returns whether the query has `in:`, `patterntype:ast`, `type:dependency`, `file:has.owner(…)` or `select:value.…`.
+    pub fn has_structure(&self) -> bool {
         // A cheap check of the text, which spares most callers the lexer.
         let lower = self.text().to_ascii_lowercase();
         ["in:", ":ast", "dependency", "has.owner(", VALUE_PREFIX]
             .iter()
             .any(|part| lower.contains(part))
-            && terms(self.tokens(options)).any(is_of_structure)
+            && terms(self.parsed_tokens()).any(is_of_structure)
     }
 }
 

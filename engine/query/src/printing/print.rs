@@ -6,7 +6,7 @@ use crate::interpreter::about::About;
 use crate::interpreter::dates::{DAY, day};
 use crate::interpreter::dependencies;
 use crate::interpreter::history::{Field, HistoryKind};
-use crate::interpreter::interpret::quote;
+use crate::interpreter::interpret::quoted;
 use crate::interpreter::past::{is_commit_id, is_past};
 use crate::interpreter::structure::{ValueOf, ValueTerm};
 use crate::options::{LanguageNames, ParseOptions};
@@ -172,7 +172,7 @@ fn print_value(term: &ValueTerm) -> String {
         ValueOf::Version => "version".to_owned(),
     };
     let equal = term.equal.as_ref().map(|value| format!("={value}")).unwrap_or_default();
-    format!("select:{}", quote(&format!("value.{name}{equal}")))
+    format!("select:{}", quoted(&format!("value.{name}{equal}")))
 }
 
 fn print_node(node: &Node) -> Option<String> {
@@ -201,7 +201,7 @@ fn print_node(node: &Node) -> Option<String> {
 
 fn print_pattern(pattern: &Pattern) -> String {
     let (text, value) = match &pattern.matcher {
-        Matcher::Literal(text) => (text, quote(text)),
+        Matcher::Literal(text) => (text, quoted(text)),
         Matcher::Regex(source) => (source, in_slashes(source)),
     };
     let mut terms =
@@ -225,22 +225,20 @@ fn print_pattern(pattern: &Pattern) -> String {
 }
 
 fn print_filter(filter: &Filter) -> Option<String> {
-    let quoted = |name: &str, value: &str| format!("{name}:{}", quote(value));
+    let term = |name: &str, value: &str| format!("{name}:{}", quoted(value));
     Some(match filter {
         Filter::Repository(NameMatch::Regex(source)) => format!("repo:{}", in_slashes(source)),
         Filter::Repository(
             NameMatch::Exact(name) | NameMatch::Substring(name) | NameMatch::Glob(name),
-        ) => quoted("repo", name),
+        ) => term("repo", name),
         Filter::Repositories(names) => names.filter(),
         Filter::Predicate(predicate) => format!("repo:{predicate}"),
-        Filter::Set(name) => quoted("set", name),
-        Filter::Organisation(name) => quoted("org", name),
-        Filter::Revision(NameMatch::Exact(name)) | Filter::PastRevision(name) => {
-            quoted("rev", name)
-        }
+        Filter::Set(name) => term("set", name),
+        Filter::Organisation(name) => term("org", name),
+        Filter::Revision(NameMatch::Exact(name)) | Filter::PastRevision(name) => term("rev", name),
         Filter::Revision(NameMatch::Glob(glob)) => format!("rev:{glob}"),
         Filter::Revision(NameMatch::Substring(_) | NameMatch::Regex(_)) => return None,
-        Filter::Language(name) => quoted("lang", name),
+        Filter::Language(name) => term("lang", name),
         Filter::Archived(inclusion) => format!("archived:{inclusion}"),
         Filter::Fork(inclusion) => format!("fork:{inclusion}"),
         Filter::PullRequest(None) => "pr:open".to_owned(),
@@ -250,9 +248,9 @@ fn print_filter(filter: &Filter) -> Option<String> {
         Filter::Generated => "is:generated".to_owned(),
         Filter::Visibility(Visibility::Public) => "is:public".to_owned(),
         Filter::Visibility(Visibility::Private) => "is:private".to_owned(),
-        Filter::License(name) => quoted("license", name),
-        Filter::Topic(name) => quoted("topic", name),
-        Filter::Author(part) => quoted("author", part),
+        Filter::License(name) => term("license", name),
+        Filter::Topic(name) => term("topic", name),
+        Filter::Author(part) => term("author", part),
         Filter::Updated(range) => {
             let last = range.to.map(|to| to.saturating_sub(1));
             let [from, last] = [range.from, last].map(|end| end.map(instant).unwrap_or_default());
@@ -261,7 +259,7 @@ fn print_filter(filter: &Filter) -> Option<String> {
         Filter::Ticket(filter) => {
             let (name, seconds) = (filter.attribute.as_str(), &filter.seconds);
             match &filter.value {
-                Some(value) => quoted(name, value),
+                Some(value) => term(name, value),
                 None => {
                     format!("{name}:{}..{}", instant(*seconds.start()), instant(*seconds.end()))
                 }

@@ -1,6 +1,6 @@
 //! Prints terms and groups of terms, so that no other crate spells the syntax of a query.
 
-use crate::interpreter::interpret::quote;
+use crate::interpreter::interpret::quoted;
 use crate::syntax::qualifiers::Qualifier;
 
 const HAS_OWNER: &str = "has.owner(";
@@ -8,7 +8,7 @@ const HAS_OWNER: &str = "has.owner(";
 impl Qualifier {
     /// Prints a term with its value in quotes, even if it needs none.
     pub fn quoting(self, value: &str) -> String {
-        format!("{}:{}", self.name(), quote(value))
+        format!("{}:{}", self.name(), quoted(value))
     }
 
     /// Prints a term whose value has a syntax that quotes would turn into text, such as a glob. The value must be one

@@ -2,7 +2,7 @@
 
 use crate::editing::restate::in_slashes;
 use crate::interpreter::history::Field;
-use crate::interpreter::interpret::quote;
+use crate::interpreter::interpret::quoted;
 
 /// The meaning of the name before a colon. Most qualifiers have several names, such as `lang:` and `l:`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,15 +48,21 @@ pub enum Qualifier {
 }
 
 impl Qualifier {
-    /// Finds a qualifier by any of its names, ignoring case. `in:`, `pr:`, `submodules:` and the fields of commits are
-    /// not found, as they are text in most queries.
+    /// Finds a qualifier by any of its names, ignoring case: Sourcegraph's users write `patternType:`. `in:`, `pr:`,
+    /// `submodules:` and the fields of commits are not found, as they are text in most queries.
     pub fn named(name: &str) -> Option<Self> {
-        find(name)
+        // These are not in `NAMES`, so that similar words in code, such as `contexts:`, are not taken for misspellings.
+        if name.eq_ignore_ascii_case("set") || name.eq_ignore_ascii_case("context") {
+            return Some(Self::Set);
+        }
+        let found = NAMES.iter().find(|(known, _)| known.eq_ignore_ascii_case(name));
+        found.map(|(_, qualifier)| *qualifier)
     }
 
     /// Lists the names of all qualifiers but `in:`, `pr:` and `submodules:`, which depend on their values.
     pub fn all_names() -> impl Iterator<Item = &'static str> {
-        let fields = Field::ALL.into_iter().map(Field::as_str).filter(|name| find(name).is_none());
+        let fields =
+            Field::ALL.into_iter().map(Field::as_str).filter(|name| Self::named(name).is_none());
         NAMES.into_iter().map(|(name, _)| name).chain(["set", "context"]).chain(fields)
     }
 
@@ -143,7 +149,7 @@ pub fn term(name: &str, value: &str) -> String {
     let is_plain = |c: char| c.is_alphanumeric() || "+#._-/".contains(c);
     match value.chars().all(is_plain) && !value.starts_with('/') {
         true => format!("{name}:{value}"),
-        false => format!("{name}:{}", quote(value)),
+        false => format!("{name}:{}", quoted(value)),
     }
 }
 
@@ -189,21 +195,9 @@ const NAMES: [(&str, Qualifier); 38] = [
     ("patterntype", Qualifier::PatternType),
 ];
 
-/// Finds a qualifier by name, ignoring case: Sourcegraph's users write `patternType:`.
-pub(crate) fn find(name: &str) -> Option<Qualifier> {
-    // These are not in `NAMES`, so that similar words in code, such as `contexts:`, are not taken for misspellings.
-    if name.eq_ignore_ascii_case("set") || name.eq_ignore_ascii_case("context") {
-        return Some(Qualifier::Set);
-    }
-    NAMES
-        .iter()
-        .find(|(known, _)| known.eq_ignore_ascii_case(name))
-        .map(|(_, qualifier)| *qualifier)
-}
-
-/// Like [`find`], but also finds `pr:` and `submodules:` before a valid value.
+/// Like [`Qualifier::named`], but also finds `pr:` and `submodules:` before a valid value.
 pub(crate) fn find_with_value(name: &str, value: &str) -> Option<Qualifier> {
-    find(name).or_else(|| crate::interpreter::other_code::qualifier(name, value))
+    Qualifier::named(name).or_else(|| crate::interpreter::other_code::qualifier(name, value))
 }
 
 /// Returns the qualifiers of which `name` may be a misspelling, the nearest first. Names of four or five letters may
@@ -266,8 +260,8 @@ mod tests {
 
     #[test]
     fn names_are_found_in_any_case() {
-        assert_eq!(find("patternType"), Some(Qualifier::PatternType));
-        assert_eq!(find("R"), Some(Qualifier::Repository));
-        assert_eq!(find("repository"), None);
+        assert_eq!(Qualifier::named("patternType"), Some(Qualifier::PatternType));
+        assert_eq!(Qualifier::named("R"), Some(Qualifier::Repository));
+        assert_eq!(Qualifier::named("repository"), None);
     }
 }
