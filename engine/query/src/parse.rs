@@ -330,14 +330,12 @@ pub(super) fn find_pattern_type(input: &str) -> Result<PatternType, QueryError> 
 
 /// Returns the words between spaces, each with its start.
 pub(super) fn words(input: &str) -> impl Iterator<Item = (usize, &str)> {
-    let mut at = 0;
-    std::iter::from_fn(move || {
-        let rest = &input[at..];
-        let start = at + rest.find(|c: char| !c.is_whitespace())?;
-        let word = input[start..].split(char::is_whitespace).next()?;
-        at = start + word.len();
-        Some((start, word))
-    })
+    input.split_whitespace().map(move |word| (offset(input, word), word))
+}
+
+/// Returns the offset of `part`, which must be a slice of `input`.
+pub(super) fn offset(input: &str, part: &str) -> usize {
+    part.as_ptr().addr() - input.as_ptr().addr()
 }
 
 /// Splits a text into its qualifiers and one phrase of all other words.

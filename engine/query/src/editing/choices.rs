@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use crate::printing::terms::all_of;
 use crate::query::Query;
 use crate::syntax::qualifiers::Qualifier;
 use crate::syntax::tokens::{Token, TokenKind};
@@ -72,7 +73,7 @@ impl Query {
         };
         let all = self.choices().into_iter();
         let all = all.filter(|choice| choice.qualifiers.iter().all(names_repositories));
-        all.map(|choice| &self.text()[choice.place]).collect::<Vec<_>>().join(" ")
+        all_of(all.map(|choice| &self.text()[choice.place]))
     }
 
     /// Returns the query without a setting such as `case:yes`; `None` if the query lacks the setting.
@@ -130,9 +131,7 @@ impl Query {
     /// Replaces a word, and leaves one space on each side of it.
     fn with_word(&self, place: &Range<usize>, instead: &str) -> Self {
         let parts = [self.text()[..place.start].trim(), instead, self.text()[place.end..].trim()];
-        self.changed(
-            &parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" "),
-        )
+        self.changed(&all_of(parts))
     }
 }
 

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use crate::parse::{parse_once, words};
+use crate::parse::{offset, parse_once, words};
 use crate::query::Query;
 use crate::syntax::lex::split_name;
 use crate::syntax::qualifiers::{Qualifier, find_with_value};
@@ -112,7 +112,7 @@ fn is_windows_path(word: &str) -> bool {
 /// Returns the places of the qualifiers that a question would have. Neighbours and their operators share a place.
 fn runs_of_qualifiers(input: &str) -> Vec<Range<usize>> {
     let others = split(input).words.into_iter().map(|word| {
-        let start = word.as_ptr().addr() - input.as_ptr().addr();
+        let start = offset(input, word);
         (start, start + word.len())
     });
     let (mut runs, mut at) = (Vec::new(), 0);

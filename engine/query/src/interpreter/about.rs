@@ -141,8 +141,7 @@ impl Interpreter<'_> {
         if !matches!(filter.attribute, Attribute::Author | Attribute::Updated) {
             self.kind_qualifiers.of_issues.push(term.position.clone());
         }
-        self.filters.push((Filter::Ticket(filter.clone()), term.position.clone()));
-        Node::Filter(Filter::Ticket(filter))
+        self.written(Filter::Ticket(filter), &term.position)
     }
 
     /// Returns an error for the first qualifier that does not apply to the kind of documents searched.

@@ -13,6 +13,7 @@ use crate::interpreter::ticket::TicketAttribute as Attribute;
 use crate::patterns::names::{NameMatch, is_glob};
 use crate::patterns::regex::compile_source;
 use crate::patterns::repository_names::RepositoryNames;
+use crate::syntax::group::single_or;
 use crate::syntax::lex::{Form, Term, is_predicate};
 use crate::syntax::qualifiers::Qualifier;
 use crate::tree::{Case, Filter, Inclusion, Node, Visibility};
@@ -94,7 +95,7 @@ impl Interpreter<'_> {
         self.unknown_attributes.push((filter.clone(), alert));
     }
 
-    fn written(&mut self, filter: Filter, position: &Range<usize>) -> Node {
+    pub(super) fn written(&mut self, filter: Filter, position: &Range<usize>) -> Node {
         self.filters.push((filter.clone(), position.clone()));
         Node::Filter(filter)
     }
@@ -126,10 +127,7 @@ impl Interpreter<'_> {
         if let Some(revision) = revision {
             parts.push(self.revisions(revision, Form::Bare, term)?);
         }
-        Ok(match parts.len() {
-            1 => parts.swap_remove(0),
-            _ => Node::And(parts),
-        })
+        Ok(single_or(parts, Node::And))
     }
 
     fn repository_name(&mut self, name: &str, term: &Term) -> Result<NameMatch, QueryError> {
@@ -204,11 +202,7 @@ impl Interpreter<'_> {
             };
             nodes.push(self.written(filter, &term.position));
         }
-        match nodes.len() {
-            0 => Err(no_revision(term)),
-            1 => Ok(nodes.swap_remove(0)),
-            _ => Ok(Node::Or(nodes)),
-        }
+        if nodes.is_empty() { Err(no_revision(term)) } else { Ok(single_or(nodes, Node::Or)) }
     }
 
     fn organisation(&self, term: &Term) -> Result<Filter, QueryError> {

@@ -125,13 +125,9 @@ impl Interpreter<'_> {
             Name::Known(Qualifier::Milestone | Qualifier::Mentions | Qualifier::Field(_))
                 if self.mode.about == About::Code =>
             {
-                checked(Pattern {
-                    matcher: Matcher::Literal(self.input[term.position.clone()].to_owned()),
-                    case,
-                    scope: Scope::Either,
-                    position: term.position.clone(),
-                })
-                .map(Some)
+                let matcher = Matcher::Literal(self.input[term.position.clone()].to_owned());
+                let pattern = Pattern::new(matcher, case, Scope::Either, term.position.clone());
+                Ok(Some(Node::Pattern(pattern)))
             }
             Name::Other(name) => Err(self.unknown(name, term)),
             Name::Known(Qualifier::Field(field)) => Err(self.unknown(field.as_str(), term)),
@@ -194,12 +190,8 @@ impl Interpreter<'_> {
         if value.form == Form::Slashes {
             return self.pattern(term, true, scope, case);
         }
-        checked(Pattern {
-            matcher: Matcher::Literal(name.to_owned()),
-            case,
-            scope,
-            position: value.position.clone(),
-        })
+        let matcher = Matcher::Literal(name.to_owned());
+        Ok(Node::Pattern(Pattern::new(matcher, case, scope, value.position.clone())))
     }
 
     fn unknown(&self, name: &str, term: &Term) -> QueryError {

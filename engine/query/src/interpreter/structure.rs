@@ -7,7 +7,7 @@ use super::about::About;
 use super::dependencies::is_dependency_type;
 use super::interpret::Interpreter;
 use crate::error::{ErrorCode, QueryError};
-use crate::parse::{shifted, words};
+use crate::parse::{offset, shifted, words};
 use crate::query::Query;
 use crate::syntax::group::Raw;
 use crate::syntax::lex::{Form, Name, PatternType, Term, Token, Value};
@@ -121,8 +121,8 @@ impl ValueTerm {
 /// Returns the argument of `file:has.owner(…)`, and `None` for other terms.
 pub(crate) fn owner_in(term: &Term) -> Option<&str> {
     let is_of_files = matches!(term.name, Name::Known(Qualifier::File | Qualifier::Path));
-    let owner = term.value.text.strip_prefix("has.owner(")?.strip_suffix(')')?;
-    (is_of_files && term.value.form == Form::Bare).then_some(owner.trim())
+    let owner = Qualifier::owner_in(&term.value.text)?;
+    (is_of_files && term.value.form == Form::Bare).then_some(owner)
 }
 
 fn is_of_structure(term: &Term) -> bool {
@@ -157,8 +157,7 @@ impl Query {
 pub(crate) fn with_shape(input: &str) -> Vec<Token> {
     let question::Parts { tokens, words: text } = question::split(input);
     let (Some(first), Some(last)) = (text.first(), text.last()) else { return tokens };
-    let offset = |word: &str| word.as_ptr().addr() - input.as_ptr().addr();
-    let (start, mut end) = (offset(first), offset(last) + last.len());
+    let (start, mut end) = (offset(input, first), offset(input, last) + last.len());
     // Within brackets, `type:x` is code.
     let unclosed = |text: &str| {
         text.matches(['(', '[', '{']).count() as isize

@@ -99,11 +99,7 @@ pub(crate) fn with_either_line_end(syntax: Hir) -> Hir {
 fn has_line_feed(syntax: &Hir) -> bool {
     match syntax.kind() {
         HirKind::Literal(literal) => literal.0.contains(&b'\n'),
-        HirKind::Capture(Capture { sub, .. }) | HirKind::Repetition(Repetition { sub, .. }) => {
-            has_line_feed(sub)
-        }
-        HirKind::Concat(all) | HirKind::Alternation(all) => all.iter().any(has_line_feed),
-        HirKind::Empty | HirKind::Class(_) | HirKind::Look(_) => false,
+        other => other.subs().iter().any(has_line_feed),
     }
 }
 

@@ -148,7 +148,7 @@ impl Parser<'_> {
     }
 }
 
-fn single_or(mut parts: Vec<Raw>, many: fn(Vec<Raw>) -> Raw) -> Raw {
+pub(crate) fn single_or<T>(mut parts: Vec<T>, many: fn(Vec<T>) -> T) -> T {
     if parts.len() == 1 { parts.swap_remove(0) } else { many(parts) }
 }
 
