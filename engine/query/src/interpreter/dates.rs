@@ -60,8 +60,9 @@ pub(crate) fn parse_range(text: &str, now: i64) -> Option<DateRange> {
     if let Some((from, to)) = text.split_once("..") {
         return parse_between(from, to, now);
     }
-    let (comparison, rest) = split_comparison(text);
-    Some(match (comparison, parse_moment(rest, now)?) {
+    let comparison = [">=", "<=", ">", "<"].into_iter().find(|one| text.starts_with(one));
+    let comparison = comparison.unwrap_or_default();
+    Some(match (comparison, parse_moment(&text[comparison.len()..], now)?) {
         ("", Moment::Span { start, end }) => DateRange { from: Some(start), to: Some(end) },
         (">", Moment::Span { end, .. }) => DateRange::since(end),
         (">=", Moment::Span { start, .. }) => DateRange::since(start),
@@ -92,16 +93,6 @@ fn parse_between(from: &str, to: &str, now: i64) -> Option<DateRange> {
         text => Some(parse_moment(text, now)?.bounds().end),
     };
     (from.is_some() || to.is_some()).then_some(DateRange { from, to })
-}
-
-fn split_comparison(text: &str) -> (&str, &str) {
-    let length = text.find(|c| !matches!(c, '<' | '>' | '=')).unwrap_or(text.len());
-    let (comparison, rest) = text.split_at(length);
-    match comparison {
-        "" | ">" | ">=" | "<" | "<=" => (comparison, rest),
-        // An unknown operator is left in the text, so that parsing it as a date fails.
-        _ => ("", text),
-    }
 }
 
 fn parse_moment(text: &str, now: i64) -> Option<Moment> {
@@ -142,12 +133,7 @@ fn parse_date(text: &str) -> Option<Moment> {
         (None, _) => (day_number(year, 1, 1)?, day_number(year + 1, 1, 1)?),
         (Some(month), None) => {
             let month = month?;
-            let next = if month == 12 {
-                day_number(year + 1, 1, 1)?
-            } else {
-                day_number(year, month + 1, 1)?
-            };
-            (day_number(year, month, 1)?, next)
+            (day_number(year, month, 1)?, day_number(year + month / 12, month % 12 + 1, 1)?)
         }
         (Some(month), Some(day)) => {
             let first = day_number(year, month?, day?)?;

@@ -123,17 +123,16 @@ impl Interpreter<'_> {
         case: Case,
     ) -> Result<Node, QueryError> {
         let is_regex = self.is_regexp() && term.value.form == Form::Bare;
-        match (self.mode.history, field) {
+        let (scope, case) = match (self.mode.history, field) {
             // `Scope::Content` also matches a commit by its id, so text that looks like an id keeps the field's scope.
             (Some(HistoryKind::Commit), Field::Message) if !is_commit_id(&term.value.text) => {
-                self.pattern(term, is_regex, Scope::Content, case)
+                (Scope::Content, case)
             }
             // Names of people match in any case, as in searches of code.
-            (_, Field::Author | Field::Committer) => {
-                self.pattern(term, is_regex, Scope::Field(field), Case::Insensitive)
-            }
-            _ => self.pattern(term, is_regex, Scope::Field(field), case),
-        }
+            (_, Field::Author | Field::Committer) => (Scope::Field(field), Case::Insensitive),
+            _ => (Scope::Field(field), case),
+        };
+        self.pattern(term, is_regex, scope, case)
     }
 
     /// Returns an error for the first qualifier that does not apply to history queries.

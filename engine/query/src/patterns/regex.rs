@@ -146,16 +146,14 @@ fn syntax_of_source(source: &str, case: Case, position: &Range<usize>) -> Result
             .case_insensitive(case == Case::Insensitive)
             .build()
             .translate(source, &tree);
-        Ok(syntax.map_err(Error::from)?)
+        Ok(with_either_line_end(syntax.map_err(Error::from)?))
     };
     let error = match parse(source) {
-        Ok(syntax) => return Ok(with_either_line_end(syntax)),
+        Ok(syntax) => return Ok(syntax),
         Err(error) => error,
     };
     match with_literal_braces(source).filter(|_| is_about_braces(&error)) {
-        Some(escaped) => parse(&escaped)
-            .map(with_either_line_end)
-            .map_err(|error| explain(&error, &escaped, position)),
+        Some(escaped) => parse(&escaped).map_err(|error| explain(&error, &escaped, position)),
         None => Err(explain(&error, source, position)),
     }
 }
@@ -211,13 +209,11 @@ fn syntax_message(error: &ast::Error, source: &str) -> String {
 }
 
 fn look_around(from: &str) -> &'static str {
-    match from.as_bytes().get(2..4) {
-        Some([b'=', _]) => "look-ahead (`(?=`)",
-        Some([b'!', _]) => "negative look-ahead (`(?!`)",
-        Some(b"<=") => "look-behind (`(?<=`)",
-        Some(b"<!") => "negative look-behind (`(?<!`)",
-        _ if from.starts_with("(?=") => "look-ahead (`(?=`)",
-        _ if from.starts_with("(?!") => "negative look-ahead (`(?!`)",
+    match from.as_bytes() {
+        [_, _, b'=', ..] => "look-ahead (`(?=`)",
+        [_, _, b'!', ..] => "negative look-ahead (`(?!`)",
+        [_, _, b'<', b'=', ..] => "look-behind (`(?<=`)",
+        [_, _, b'<', b'!', ..] => "negative look-behind (`(?<!`)",
         _ => "look-around",
     }
 }
