@@ -13,7 +13,7 @@ use crate::syntax::group::Raw;
 use crate::syntax::lex::{Form, Name, PatternType, Term, Token, Value};
 use crate::syntax::qualifiers::Qualifier;
 use crate::syntax::question;
-use crate::tree::{Case, Matcher, Node, Pattern, ResultType, Scope, Select};
+use crate::tree::{Case, Matcher, Mode, Node, Pattern, ResultType, Scope, Select};
 
 const REGIONS: [(&str, Region); 3] =
     [("code", Region::Code), ("comment", Region::Comment), ("string", Region::String)];
@@ -213,24 +213,24 @@ impl Interpreter<'_> {
     /// Refuses the terms about structure in a query whose results are not files of code.
     pub(crate) fn check_structure(&self) -> Result<(), QueryError> {
         let options = &self.query_options;
+        let Mode { about, history, pattern_type, .. } = self.mode;
         let reads_text = !matches!(options.result_type, ResultType::Path | ResultType::Symbol)
             && !matches!(options.select, Some(Select::Symbol(_)));
         for term in terms(self.tokens).filter(|term| is_of_structure(term)) {
             let is_filter = owner_in(term).is_some();
-            let reason =
-                if matches!(self.mode.about, About::Tickets(_)) || self.mode.history.is_some() {
-                    "applies only to files of code; leave it out, or leave out `type:`"
-                } else if self.mode.pattern_type == PatternType::Question && !is_filter {
-                    "does not apply to a question; search with `patterntype:exact`"
-                } else if !reads_text && !is_filter && ValueTerm::read(term).is_none() {
-                    "applies to the text of files, and not to their paths or definitions"
-                } else if self.mode.pattern_type == PatternType::Ast
-                    && terms(self.tokens).all(|term| term.name != Name::None)
-                {
-                    "needs a pattern, such as `$X.unwrap()`"
-                } else {
-                    continue;
-                };
+            let reason = if matches!(about, About::Tickets(_)) || history.is_some() {
+                "applies only to files of code; leave it out, or leave out `type:`"
+            } else if pattern_type == PatternType::Question && !is_filter {
+                "does not apply to a question; search with `patterntype:exact`"
+            } else if !reads_text && !is_filter && ValueTerm::read(term).is_none() {
+                "applies to the text of files, and not to their paths or definitions"
+            } else if pattern_type == PatternType::Ast
+                && terms(self.tokens).all(|term| term.name != Name::None)
+            {
+                "needs a pattern, such as `$X.unwrap()`"
+            } else {
+                continue;
+            };
             return Err(self.fault(ErrorCode::NotSupportedHere, term, reason));
         }
         Ok(())

@@ -157,8 +157,13 @@ pub(crate) fn plain_words<'a>(input: &'a str, options: &ParseOptions<'_>) -> Vec
     }
     let Parts { tokens: qualifiers, words } = split(input);
     let is_exact = |term: &Term| match term.qualifier() {
-        Some(Qualifier::PatternType | Qualifier::Symbol | Qualifier::Content) => true,
-        Some(Qualifier::In | Qualifier::PullRequest) => true,
+        Some(
+            Qualifier::PatternType
+            | Qualifier::Symbol
+            | Qualifier::Content
+            | Qualifier::In
+            | Qualifier::PullRequest,
+        ) => true,
         Some(Qualifier::Case) => !term.value.text.eq_ignore_ascii_case("no"),
         _ => false,
     };
