@@ -115,10 +115,7 @@ impl Forges {
         if is_first_reading && self.manager.catalog().count_jobs().await? > LONG_QUEUE {
             return Ok(());
         }
-        let all = self.manager.catalog().connections(None).await?;
-        let Some(connection) = all.into_iter().find(|one| one.id == connection) else {
-            return Ok(());
-        };
+        let Some(connection) = self.connection(connection).await? else { return Ok(()) };
         match self.accounts_of(&connection).await? {
             Some(id) => self.sync(id).await,
             None => Ok(()),
@@ -133,9 +130,7 @@ impl Accounts {
         runtime: Handle,
     ) -> Result<Self, ManagerError> {
         let gone = || ManagerError::NotFound { what: id.to_string() };
-        let all = forges.manager.catalog().connections(None).await?;
-        let found = all.into_iter().find(|one| one.id == id && wants_issues(one));
-        let connection = found.ok_or_else(gone)?;
+        let connection = forges.connection(id).await?.filter(wants_issues).ok_or_else(gone)?;
         let forge = forges.open_connection(&connection, Priority::Other).await;
         let forge = forge.map_err(|error| failure(&connection.url, error.to_string()))?;
         Ok(Self { forges, connection, forge, runtime })

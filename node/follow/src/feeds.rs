@@ -96,18 +96,15 @@ impl Forges {
         scanned_at: OffsetDateTime,
     ) {
         let follow = async {
-            let current = self.manager.catalog().connection_and_owner(connection.id).await?;
-            match current
-                .filter(|(now, _)| now.kind == connection.kind && now.listed_at <= Some(scanned_at))
+            if let Some(current) = self.connection(connection.id).await?
+                && current.kind == connection.kind
+                && current.listed_at <= Some(scanned_at)
             {
-                Some((current, _)) => {
-                    let address = self.address_of(&current)?;
-                    let account =
-                        self.access_of(&current, &address).await?.accounts.main().to_owned();
-                    Ok(Feeds::new(self, &current, Kind::Gitlab, account).await?.follow().await?)
-                }
-                None => Ok::<(), ScanError>(()),
+                let address = self.address_of(&current)?;
+                let account = self.access_of(&current, &address).await?.accounts.main().to_owned();
+                Feeds::new(self, &current, Kind::Gitlab, account).await?.follow().await?;
             }
+            Ok::<(), ScanError>(())
         };
         if let Err(error) = follow.await {
             tracing::warn!(%error, "cannot read a forge's changes between two scans");

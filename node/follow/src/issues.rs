@@ -195,8 +195,7 @@ impl IssueSource {
     ) -> Result<Self, ManagerError> {
         let address = DocumentAddress::Issues { connection, forge_id: id };
         let gone = || ManagerError::NotFound { what: address.to_string() };
-        let all = forges.manager.catalog().connections(None).await?;
-        let connection = all.into_iter().find(|one| one.id == connection).ok_or_else(gone)?;
+        let connection = forges.connection(connection).await?.ok_or_else(gone)?;
         let failed = |detail| failure(&connection.url, detail);
         let forge = forges.open_connection(&connection, Priority::Other).await;
         let forge = forge.map_err(|error| failed(error.to_string()))?;

@@ -189,6 +189,12 @@ impl Forges {
         );
     }
 
+    /// Returns `None` if the connection was removed.
+    async fn connection(&self, id: Uuid) -> Result<Option<Connection>, ManagerError> {
+        let found = self.manager.catalog().connection_and_owner(id).await?;
+        Ok(found.map(|(connection, _)| connection))
+    }
+
     async fn wait_for_right_clock(&self, work: &str) {
         if let Some(cluster) = &self.cluster {
             cluster.wait_for_right_clock(work).await;

@@ -89,8 +89,7 @@ impl Forges {
         let code = code_of_pull_requests(&StoredUrl::Documents { address }.to_string())
             .ok_or_else(gone)?;
         let (id, forge_id, name) = catalog.pull_request_source(code).await?.ok_or_else(gone)?;
-        let all = catalog.connections(None).await?;
-        let connection = all.into_iter().find(|one| one.id == id).ok_or_else(gone)?;
+        let connection = self.connection(id).await?.ok_or_else(gone)?;
         let companion = catalog.pull_requests_of(&connection.tenant, code).await?;
         let companion = companion.ok_or_else(gone)?.repository.id;
         // The scan adds a companion in the right shard.

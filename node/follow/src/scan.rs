@@ -228,8 +228,7 @@ impl Forges {
     /// Queries a forge about one repository, after a webhook has reported a change.
     pub(super) async fn scan_repository(&self, id: Uuid, forge_id: &str) -> Result<(), ScanError> {
         let catalog = self.manager.catalog();
-        let all = catalog.connections(None).await?;
-        let Some(connection) = all.into_iter().find(|one| one.id == id) else { return Ok(()) };
+        let Some(connection) = self.connection(id).await? else { return Ok(()) };
         let address = self.address_of(&connection)?;
         let forge = self.open_connection(&connection, Priority::Permissions).await?;
         let wanted = filter_of(&connection);

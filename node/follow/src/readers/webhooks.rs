@@ -58,9 +58,7 @@ impl Forges {
     ) -> Result<bool, ManagerError> {
         let catalog = self.manager.catalog();
         let Some(forge_id) = &change.repository else { return Ok(false) };
-        let Some((connection, _)) = catalog.connection_and_owner(id).await? else {
-            return Ok(false);
-        };
+        let Some(connection) = self.connection(id).await? else { return Ok(false) };
         let Some(known) = catalog.connected(id).await?.remove(forge_id) else { return Ok(false) };
         let is_in_doubt = match known.connected.readers {
             Some(_) => change.may_lose,
@@ -116,8 +114,8 @@ impl Forges {
         change: &AccessChange,
     ) -> Result<(), ManagerError> {
         let catalog = self.manager.catalog();
-        let found = catalog.connection_and_owner(id).await?;
-        let Some((connection, _)) = found.filter(|found| found.0.by_forge) else { return Ok(()) };
+        let found = self.connection(id).await?;
+        let Some(connection) = found.filter(|found| found.by_forge) else { return Ok(()) };
         let (settled_at, mut doubts) = (self.settled_at(), Vec::new());
         for doubt in self.doubts_of(id, change).await? {
             let at = catalog.add_doubt_until(id, &doubt, settled_at).await?;
@@ -246,8 +244,7 @@ impl Forges {
             }
         }
         for (id, (first, last)) in times {
-            let found = self.manager.catalog().connection_and_owner(id).await?;
-            let Some((connection, _)) = found else { continue };
+            let Some(connection) = self.connection(id).await? else { continue };
             let read = async {
                 let _turn = self.reading_turn.lock().await;
                 let forge = self.open_connection(&connection, Priority::Permissions).await?;
