@@ -7,7 +7,6 @@ use std::time::Instant;
 
 use aeterna_forge::{Account, Forge, ForgeError, Priority};
 use aeterna_index::{RepositoryId, Ticket, TicketKind};
-use aeterna_node_api::connections::ConnectionFilter;
 use aeterna_node_service::cluster::local_repository_id;
 use aeterna_repo::catalog::Connection;
 use aeterna_repo::collection::{ACCOUNTS, account, behind_sign_in, collection};
@@ -22,7 +21,7 @@ use uuid::Uuid;
 
 use super::compat::DocumentAddress;
 use super::issues::{AT_ONCE, MAX_READ_TIME, digest, failure, forge_failure};
-use super::{Forges, caller_of};
+use super::{Forges, caller_of, filter_of, from_stored, to_stored};
 
 /// Interval at which an account is queried again, as forges do not report changes of accounts.
 const QUERY_INTERVAL: Duration = Duration::days(1);
@@ -69,10 +68,6 @@ pub(super) struct Accounts {
     runtime: Handle,
 }
 
-fn wants_issues(connection: &Connection) -> bool {
-    serde_json::from_str::<ConnectionFilter>(&connection.filter).unwrap_or_default().issues
-}
-
 impl Forges {
     /// Returns the repository that contains the connection's account documents.
     pub(super) async fn accounts_of(
@@ -92,7 +87,7 @@ impl Forges {
         connection: &Connection,
     ) -> Result<(), ManagerError> {
         let caller = caller_of(&collection(&connection.tenant, ACCOUNTS));
-        match (self.accounts_of(connection).await?, wants_issues(connection)) {
+        match (self.accounts_of(connection).await?, filter_of(connection).issues) {
             // The sync makes the owning node remove the documents, because their source is gone.
             (Some(id), false) => self.sync(id).await,
             (None, true) => {
@@ -130,7 +125,8 @@ impl Accounts {
         runtime: Handle,
     ) -> Result<Self, ManagerError> {
         let gone = || ManagerError::NotFound { what: id.to_string() };
-        let connection = forges.connection(id).await?.filter(wants_issues).ok_or_else(gone)?;
+        let found = forges.connection(id).await?;
+        let connection = found.filter(|one| filter_of(one).issues).ok_or_else(gone)?;
         let forge = forges.open_connection(&connection, Priority::Other).await;
         let forge = forge.map_err(|error| failure(&connection.url, error.to_string()))?;
         Ok(Self { forges, connection, forge, runtime })
@@ -169,7 +165,7 @@ impl Accounts {
                     Err(ForgeError::Moved { .. }) => None,
                     // The forge may have a rate limit. Index what was read so far, and continue
                     // later.
-                    Err(_) if has_read => return into.reached(cursor.text()).map(|()| false),
+                    Err(_) if has_read => return into.reached(to_stored(&cursor)).map(|()| false),
                     Err(error) => return Err(forge_failure(&self.connection.url, &error)),
                 };
                 let at = OffsetDateTime::now_utc().unix_timestamp();
@@ -189,9 +185,9 @@ impl Accounts {
                     .insert(login.clone(), AccountRecord { at, document, has_visibility: true });
                 has_read = true;
             }
-            into.reached(cursor.text())?;
+            into.reached(to_stored(&cursor))?;
         }
-        into.reached(cursor.text())?;
+        into.reached(to_stored(&cursor))?;
         Ok(true)
     }
 }
@@ -202,7 +198,7 @@ impl Documents for Accounts {
         cursor: Option<&str>,
         into: &mut dyn DocumentSink,
     ) -> Result<bool, ManagerError> {
-        self.runtime.block_on(self.read_all(Cursor::new(cursor), into))
+        self.runtime.block_on(self.read_all(from_stored(cursor.unwrap_or_default()), into))
     }
 
     fn branches(&self) -> &'static [&'static str] {
@@ -210,7 +206,7 @@ impl Documents for Accounts {
     }
 
     fn has_changed(&self, cursor: Option<&str>) -> Result<bool, ManagerError> {
-        let cursor = Cursor::new(cursor);
+        let cursor: Cursor = from_stored(cursor.unwrap_or_default());
         if cursor.0.len() > BATCH && !self.forges.compared_accounts.begin(self.connection.id) {
             return Ok(false);
         }
@@ -226,16 +222,6 @@ impl Documents for Accounts {
 }
 
 impl Cursor {
-    /// Parses a stored cursor. If it is unreadable, all accounts are read again.
-    fn new(text: Option<&str>) -> Self {
-        text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
-    }
-
-    fn text(&self) -> String {
-        // Serialisation cannot fail: there are only strings and numbers.
-        serde_json::to_string(self).unwrap_or_default()
-    }
-
     fn is_due(&self, login: &str) -> bool {
         let record = self.0.get(login).filter(|record| record.has_visibility);
         // Each account has its own hour, so that those of the first reading are not all due together.

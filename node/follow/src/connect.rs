@@ -17,7 +17,7 @@ use super::detect::DetectedForge;
 use super::rights::Rights;
 use super::scan::ScanError;
 use super::widening::{ChangedBy, WIDEN, Widening};
-use super::{Filter, Forges, caller_of, filter_of};
+use super::{Filter, Forges, caller_of, filter_of, to_stored};
 
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectError {
@@ -158,7 +158,7 @@ impl Forges {
             kind: address.kind.to_string(),
             url: before.as_ref().map_or(url, |before| before.url.clone()),
             server_path: address.server.path().to_owned(),
-            filter: text_of(&filter),
+            filter: to_stored(&filter),
             by_forge,
             created_by: caller.principal.clone(),
         };
@@ -374,7 +374,7 @@ impl Forges {
         let is_same_forge = |one: &Connection| {
             self.is_named_by(one, &request.url)
                 && request.kind.as_ref().is_none_or(|kind| *kind == one.kind)
-                && one.filter == text_of(&request.filter.of(filter_of(one)))
+                && one.filter == to_stored(&request.filter.of(filter_of(one)))
                 && request
                     .permissions
                     .is_none_or(|one_of| one.by_forge == (one_of == Permissions::Forge))
@@ -430,9 +430,4 @@ fn has_same_api(before: &Connection, new: &NewConnection) -> bool {
 
 pub fn webhook_path(kind: &str, id: Uuid) -> String {
     format!("/hooks/{kind}/{id}")
-}
-
-fn text_of(filter: &ConnectionFilter) -> String {
-    // Serialisation cannot fail: there are only strings and numbers.
-    serde_json::to_string(filter).unwrap_or_default()
 }

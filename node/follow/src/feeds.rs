@@ -23,7 +23,7 @@ use tokio_util::sync::CancellationToken;
 use self::slices::{MAX_SEARCHED, Slices};
 use super::budget::pace::{hourly, shortest_rounds};
 use super::scan::ScanError;
-use super::{Forges, filter_of};
+use super::{Forges, filter_of, from_stored, to_stored};
 
 /// The repositories of a connection that has no more than these keep their usual polls.
 pub(super) const FEW_REPOSITORIES: u64 = 25;
@@ -47,12 +47,6 @@ pub(super) struct FeedStates {
     pub(super) slices: Slices,
     /// Whether listing all projects at each poll would take too much of the allowance.
     is_listing_costly: bool,
-}
-
-impl FeedStates {
-    pub(super) fn parse(text: &str) -> Self {
-        serde_json::from_str(text).unwrap_or_default()
-    }
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -84,7 +78,7 @@ impl Forges {
         let is_slower = connection.kind == Kind::Gitlab.as_str()
             // Permissions must outlast two failed scans.
             && self.readers_last >= 6 * period
-            && catalog.feeds(connection.id).await.is_ok_and(|all| FeedStates::parse(&all.state).is_listing_costly);
+            && catalog.feeds(connection.id).await.is_ok_and(|all| from_stored::<FeedStates>(&all.state).is_listing_costly);
         if is_slower { 2 * period } else { period }
     }
 
@@ -176,7 +170,7 @@ impl<'a> Feeds<'a> {
         if before.state.is_empty() && !matches!(self.kind, Kind::Github | Kind::Gitlab) {
             return Ok(());
         }
-        let mut states = FeedStates::parse(&before.state);
+        let mut states: FeedStates = from_stored(&before.state);
         let pushes = self.read(Feed::Pushes, &mut states.pushes).await;
         let mut tickets = self.read(Feed::Tickets, &mut states.tickets).await;
         let followed = catalog.followed_by(id).await?;
@@ -323,8 +317,7 @@ impl<'a> Feeds<'a> {
         states.is_listing_costly =
             states.pushes.works() && repositories > PAGE && pace.is_listing_costly();
         Ok(StoredFeeds {
-            // Serialisation cannot fail: there are only strings and numbers.
-            state: serde_json::to_string(&states).unwrap_or_default(),
+            state: to_stored(&states),
             code_check_seconds: seconds.filter(|_| states.pushes.works()),
             ticket_check_seconds: seconds.filter(|_| states.tickets.works()),
         })
@@ -337,8 +330,7 @@ impl<'a> Feeds<'a> {
             return Ok(());
         }
         let (catalog, id) = (self.forges.manager.catalog(), self.connection.id);
-        let before: Stamps =
-            serde_json::from_str(&catalog.feed_stamps(id).await?).unwrap_or_default();
+        let before: Stamps = from_stored(&catalog.feed_stamps(id).await?);
         if before == *stamps {
             return Ok(());
         }
@@ -355,8 +347,8 @@ impl<'a> Feeds<'a> {
                 }
             }
         }
-        let planned = self.planned(FeedStates::parse(&stored.state), followed.len() as u64).await?;
-        let stamps = serde_json::to_string(stamps).unwrap_or_default();
+        let planned = self.planned(from_stored(&stored.state), followed.len() as u64).await?;
+        let stamps = to_stored(stamps);
         Ok(catalog.set_feeds(id, &planned, Some(&stamps)).await?)
     }
 }

@@ -17,7 +17,7 @@ use uuid::Uuid;
 
 use self::apply::{Applied, Applier};
 use super::compat::DocumentAddress;
-use super::{Forges, caller_of};
+use super::{Forges, caller_of, from_stored};
 
 /// Interval at which the catalog is checked for changes.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -155,7 +155,7 @@ impl Forges {
         pending: &PendingRepository,
         code: Option<RepositoryId>,
     ) -> Result<(), ManagerError> {
-        let wanted: ConnectionFilter = serde_json::from_str(&pending.filter).unwrap_or_default();
+        let wanted: ConnectionFilter = from_stored(&pending.filter);
         let catalog = self.manager.catalog();
         let code = match (code.filter(|_| wanted.issues), pending.issues) {
             (None, None) => return Ok(()),

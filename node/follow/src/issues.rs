@@ -27,11 +27,11 @@ use tokio::runtime::Handle;
 use uuid::Uuid;
 
 use self::inventory::Inventory;
-use super::Forges;
 use super::accounts::Accounts;
 use super::client::fetch_error;
 use super::compat::DocumentAddress;
 use super::names::Renamed;
+use super::{Forges, from_stored, to_stored};
 
 /// Maximum time to read issues before indexing those read so far.
 pub(super) const MAX_READ_TIME: Time = Time::from_secs(60);
@@ -146,7 +146,7 @@ impl Documents for IssueSource {
         into: &mut dyn DocumentSink,
     ) -> Result<bool, ManagerError> {
         self.runtime.block_on(async {
-            let read = self.read_pages(Cursor::new(cursor), into).await;
+            let read = self.read_pages(from_stored(cursor.unwrap_or_default()), into).await;
             if self.has_new_accounts.load(Ordering::Relaxed)
                 && let Err(error) =
                     self.forges.read_accounts(self.connection, cursor.is_none()).await
@@ -158,7 +158,7 @@ impl Documents for IssueSource {
     }
 
     fn has_changed(&self, cursor: Option<&str>) -> Result<bool, ManagerError> {
-        self.runtime.block_on(self.is_other_than(&Cursor::new(cursor)))
+        self.runtime.block_on(self.is_other_than(&from_stored(cursor.unwrap_or_default())))
     }
 
     fn wiki(&self) -> Option<Wiki> {
@@ -170,19 +170,9 @@ impl Documents for IssueSource {
 }
 
 impl Cursor {
-    /// Parses a stored cursor. If it is unreadable, all issues are read again.
-    fn new(text: Option<&str>) -> Self {
-        text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
-    }
-
     fn has_names_older_than(&self, age: Duration) -> bool {
         let asked = OffsetDateTime::from_unix_timestamp(self.names_at);
         asked.is_ok_and(|asked| OffsetDateTime::now_utc() - asked > age)
-    }
-
-    fn text(&self) -> String {
-        // Serialisation cannot fail: there are only strings and numbers.
-        serde_json::to_string(self).unwrap_or_default()
     }
 }
 
@@ -245,7 +235,7 @@ impl IssueSource {
         match self.read_reported(&mut cursor, into).await {
             // The forge may have a rate limit. Index what was read so far, and continue later.
             Err(_) if !cursor.notified.is_empty() && !into.is_stopped() => {
-                return into.reached(cursor.text()).map(|()| false);
+                return into.reached(to_stored(&cursor)).map(|()| false);
             }
             read => read?,
         }
@@ -269,11 +259,11 @@ impl IssueSource {
                 Ok(()) if started.elapsed() < MAX_READ_TIME => {}
                 Ok(()) => return Ok(false),
                 Err(error) if is_current && error.retry_after().is_some() => {
-                    return into.reached(cursor.text()).map(|()| false);
+                    return into.reached(to_stored(&cursor)).map(|()| false);
                 }
                 Err(error @ ManagerError::Git(GitError::Fetch { .. })) if is_current => {
                     tracing::info!(%error, "the search for deleted issues is postponed");
-                    return into.reached(cursor.text()).map(|()| true);
+                    return into.reached(to_stored(&cursor)).map(|()| true);
                 }
                 Err(_) if has_advanced(&cursor) && !into.is_stopped() => return Ok(false),
                 Err(error) => return Err(error),
@@ -467,7 +457,7 @@ impl IssueSource {
             // A page may need more requests than the forge's rate limit allows at once.
             Err(_) => (cursor.unfinished, cursor.read_of_page) = (Some((begun, next)), read),
         }
-        into.reached(cursor.text())?;
+        into.reached(to_stored(cursor))?;
         outcome
     }
 

@@ -86,6 +86,8 @@ use aeterna_node_service::config::{Config, ConfiguredConnection};
 use aeterna_repo::catalog::{Connection, JobKind};
 use aeterna_repo::{ManagerError, RepoManager};
 use aeterna_repo_send_sync::SendSync;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use tokio::sync::{Mutex, Notify};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
@@ -349,7 +351,17 @@ impl Forges {
 }
 
 fn filter_of(connection: &Connection) -> ConnectionFilter {
-    serde_json::from_str(&connection.filter).unwrap_or_default()
+    from_stored(&connection.filter)
+}
+
+/// Parses stored JSON. An unreadable text counts as the default, so a reading with such a cursor starts again.
+fn from_stored<T: DeserializeOwned + Default>(text: &str) -> T {
+    serde_json::from_str(text).unwrap_or_default()
+}
+
+fn to_stored(value: &impl Serialize) -> String {
+    // Serialisation cannot fail: there are only strings and numbers.
+    serde_json::to_string(value).unwrap_or_default()
 }
 
 /// Returns the caller for the node's background work on behalf of a tenant.

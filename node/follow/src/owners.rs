@@ -10,9 +10,9 @@ use aeterna_repo::catalog::{Connection, TokenFilter};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::Forges;
 use super::compat::creator;
 use super::rights::Rights;
+use super::{Forges, to_stored};
 
 /// Number of the creator's newest tokens that are tried for a connection without a stored owner.
 const MAX_TOKENS: u32 = 100;
@@ -36,8 +36,7 @@ impl Forges {
             }
             _ => Owner::Server,
         };
-        // Serialisation cannot fail: there are only strings.
-        serde_json::to_string(&owner).unwrap_or_default()
+        to_stored(&owner)
     }
 
     /// Returns why a connection leaves all its repositories alone, if it does.

@@ -23,6 +23,7 @@ use self::schedule::Due;
 pub(super) use self::schedule::Plan;
 pub(super) use self::webhooks::Unsettled;
 use super::scan::ScanError;
+use super::to_stored;
 
 /// From this number of restricted repositories on, a connection reads teams and groups. Below it, an organisation may have
 /// many more teams than the connection has repositories.
@@ -34,13 +35,6 @@ struct Source {
     name: String,
     visibility: Visibility,
     sets: Option<Vec<String>>,
-}
-
-impl Source {
-    fn text(&self) -> String {
-        // Serialisation cannot fail for strings.
-        serde_json::to_string(self).unwrap_or_default()
-    }
 }
 
 /// A reading, and the reason if the forge has refused it.
@@ -131,7 +125,8 @@ impl<'a> Readings<'a> {
     ) -> Result<Option<Answer>, ScanError> {
         let sets = self.usable(sets).await?;
         let source = Source { name: listed.name.clone(), visibility: listed.shown_to, sets };
-        let is_stored = self.stored.get(&listed.id).is_some_and(|one| one.source == source.text());
+        let is_stored =
+            self.stored.get(&listed.id).is_some_and(|one| one.source == to_stored(&source));
         if may_keep && is_stored && self.forge.sets().is_some() {
             return Ok(None);
         }
@@ -148,7 +143,7 @@ impl<'a> Readings<'a> {
             Some(sets) => sets.direct_readers(listed).await,
             None => self.forge.identified_readers(listed).await,
         };
-        let nobody = Reading { at, source: Some(source.text()), ..Reading::default() };
+        let nobody = Reading { at, source: Some(to_stored(&source)), ..Reading::default() };
         let IdentifiedReaders { logins, ids, pull_requests, .. } = match found {
             Err(error) if self.affects_one_repository(&error) => {
                 let problem = ForgeProblem { reason: error.to_string(), missing_since: None };

@@ -12,7 +12,7 @@ use time::OffsetDateTime;
 use super::pace::{HOUR, Pace, hourly, shortest_rounds};
 use super::{Accounts, Share};
 use crate::feeds::{FEW_REPOSITORIES, FeedStates, PAGE};
-use crate::{Forges, filter_of};
+use crate::{Forges, filter_of, from_stored};
 
 fn seconds_since(at: OffsetDateTime) -> u64 {
     u64::try_from((OffsetDateTime::now_utc() - at).whole_seconds()).unwrap_or(0)
@@ -108,7 +108,7 @@ impl Forges {
         budget: &mut ConnectionBudget,
     ) -> Result<(), ManagerError> {
         let stored = self.manager.catalog().feeds(connection.id).await?;
-        let FeedStates { pushes, tickets, slices, .. } = FeedStates::parse(&stored.state);
+        let FeedStates { pushes, tickets, slices, .. } = from_stored(&stored.state);
         let noticed_at = match kind {
             Kind::Github | Kind::Gitea | Kind::Bitbucket => {
                 Some(connection.listed_at.unwrap_or(connection.created_at))

@@ -12,6 +12,7 @@ use aeterna_repo::{DocumentSink, ManagerError};
 use serde::{Deserialize, Serialize};
 
 use super::{Cursor, IssueSource};
+use crate::to_stored;
 
 /// Missing issues to confirm individually before progress is saved.
 const MAX_CONFIRMED: usize = 1_000;
@@ -110,7 +111,7 @@ impl IssueSource {
             reading.pages += 1;
             reading.is_complete = page.next.is_none();
             reading.next = page.next;
-            return into.reached(cursor.text());
+            return into.reached(to_stored(cursor));
         }
         let missing = self.missing(&reading.there, into)?;
         for (branch, folder, key) in missing.iter().take(MAX_CONFIRMED) {
@@ -128,7 +129,7 @@ impl IssueSource {
         if missing.len() <= MAX_CONFIRMED {
             cursor.inventory = Inventory { at: now, pages: reading.pages, reading: None };
         }
-        into.reached(cursor.text())
+        into.reached(to_stored(cursor))
     }
 
     fn missing(
