@@ -15,7 +15,6 @@ use aeterna_repo::catalog::forge_budgets::{
 use aeterna_repo::catalog::now;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use tokio::sync::Notify;
 
 use super::Forges;
 use super::client::ForgeAccess;
@@ -212,7 +211,7 @@ fn refusal(
 
 impl Forges {
     pub(super) async fn store_spending(&self) {
-        while self.wait_unless_stopped(tokio::time::sleep(STORE_INTERVAL), &Notify::new()).await {
+        while self.sleep(STORE_INTERVAL).await {
             self.manager.budgets().store_all(self.manager.catalog()).await;
         }
     }

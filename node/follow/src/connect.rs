@@ -8,7 +8,6 @@ use aeterna_node_api::connections::{ConnectionChange, ConnectionFilter, Permissi
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::{CatalogError, Connection, NewConnection};
 use aeterna_repo::manager::check_connection_branches;
-use tokio::sync::Notify;
 use url::Url;
 use uuid::Uuid;
 
@@ -338,14 +337,7 @@ impl Forges {
                 }
             }
             left = failed;
-            if !left.is_empty()
-                && !self
-                    .wait_unless_stopped(
-                        tokio::time::sleep(super::scan::RETRIES.delay(0)),
-                        &Notify::new(),
-                    )
-                    .await
-            {
+            if !left.is_empty() && !self.sleep(super::scan::RETRIES.delay(0)).await {
                 return;
             }
         }

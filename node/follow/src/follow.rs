@@ -42,9 +42,10 @@ impl Forges {
                     }
                 }
             }
-            let pending = self.manager.catalog().wait_for(Work::ForgeChanges, POLL_INTERVAL);
-            if !self.wait_unless_stopped(pending, &self.changed).await {
-                return;
+            tokio::select! {
+                () = self.stop.cancelled() => return,
+                () = self.changed.notified() => {}
+                () = self.manager.catalog().wait_for(Work::ForgeChanges, POLL_INTERVAL) => {}
             }
         }
     }

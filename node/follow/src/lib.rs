@@ -316,8 +316,7 @@ impl Forges {
         while access.awaits_poll(id).await? {
             self.asked.notify_one();
             let left = LISTING_TIMEOUT.saturating_sub(started.elapsed());
-            let paused = tokio::time::sleep(LISTING_PAUSES.delay(polls).min(left));
-            if left.is_zero() || !self.wait_unless_stopped(paused, &Notify::new()).await {
+            if left.is_zero() || !self.sleep(LISTING_PAUSES.delay(polls).min(left)).await {
                 break;
             }
             polls += 1;
@@ -340,13 +339,9 @@ impl Forges {
         }
     }
 
-    /// Waits for `end` or until woken. Returns false if the node stops.
-    async fn wait_unless_stopped(&self, end: impl Future<Output = ()>, woken: &Notify) -> bool {
-        tokio::select! {
-            () = self.stop.cancelled() => false,
-            () = woken.notified() => true,
-            () = end => true,
-        }
+    /// Returns false if the node stops.
+    async fn sleep(&self, time: Duration) -> bool {
+        self.stop.run_until_cancelled(tokio::time::sleep(time)).await.is_some()
     }
 }
 

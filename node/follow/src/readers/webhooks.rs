@@ -14,7 +14,6 @@ use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::readings::Doubt;
 use aeterna_repo::catalog::{Connection, ForgeRepository, TrackedRepository, now};
 use parking_lot::Mutex;
-use tokio::sync::Notify;
 use uuid::Uuid;
 
 use super::{LARGE, Readings};
@@ -222,7 +221,7 @@ impl Forges {
 
     /// Asks again about the changes that a forge has had time to settle.
     pub(crate) async fn read_settled(&self) {
-        while self.wait_unless_stopped(tokio::time::sleep(SETTLED_INTERVAL), &Notify::new()).await {
+        while self.sleep(SETTLED_INTERVAL).await {
             let settled = {
                 let mut unsettled = self.unsettled.lock();
                 let later = unsettled.split_off(&(now(), Uuid::nil(), None));
