@@ -15,14 +15,7 @@ const SUSPICIOUS_COUNT: usize = 2;
 /// How long repositories are kept after such a mass disappearance.
 const GRACE_PERIOD: Duration = Duration::days(7);
 
-pub(super) struct MissingRepositories<'a> {
-    connection: &'a Connection,
-    /// Number of private repositories before the scan.
-    private: usize,
-    all: Vec<TrackedRepository>,
-}
-
-fn is_private(known: &TrackedRepository) -> bool {
+pub(super) fn is_private(known: &TrackedRepository) -> bool {
     known.connected.wanted && !known.connected.public && missing_since(known).is_none()
 }
 
@@ -30,49 +23,33 @@ fn missing_since(known: &TrackedRepository) -> Option<i64> {
     known.problem.as_ref().and_then(|problem| problem.missing_since)
 }
 
-impl<'a> MissingRepositories<'a> {
-    pub(super) fn count(known: &HashMap<String, TrackedRepository>) -> usize {
-        known.values().filter(|one| is_private(one)).count()
-    }
+/// Returns whether to ask the forge about a repository that is missing from its list.
+/// Repositories in their [`GRACE_PERIOD`] are skipped.
+pub(super) fn is_due(known: &TrackedRepository, clock: Clock) -> bool {
+    let stays = |since| clock.trusted() - time_of(since) < GRACE_PERIOD;
+    known.connected.wanted && !missing_since(known).is_some_and(stays)
+}
 
-    pub(super) fn new(connection: &'a Connection, private: usize) -> Self {
-        Self { connection, private, all: Vec::new() }
-    }
-
-    /// Returns whether to ask the forge about a repository that is missing from its list.
-    /// Repositories in their [`GRACE_PERIOD`] are skipped.
-    pub(super) fn is_due(known: &TrackedRepository, clock: Clock) -> bool {
-        let stays = |since| clock.trusted() - time_of(since) < GRACE_PERIOD;
-        known.connected.wanted && !missing_since(known).is_some_and(stays)
-    }
-
-    pub(super) fn push(&mut self, known: TrackedRepository) {
-        self.all.push(known);
-    }
-
-    pub(super) fn into_statuses(
-        self,
-        clock: Clock,
-    ) -> Vec<(Option<TrackedRepository>, RepositoryStatus)> {
-        let private = self.all.iter().filter(|one| is_private(one)).count();
-        // A connection of kind `list` is a file that people edit, so its missing entries are deliberate removals.
-        let is_suspicious = self.connection.kind != Kind::List.as_str()
-            && private >= SUSPICIOUS_COUNT
-            && private * 2 >= self.private;
-        let Self { connection, all, .. } = self;
-        let status_of = |known: TrackedRepository| {
-            let status = match is_suspicious && is_private(&known) {
-                true => RepositoryStatus::unconfirmed(
-                    connection,
-                    &known.connected,
-                    lost_access_problem(clock),
-                ),
-                false => RepositoryStatus::gone(connection, &known.connected),
-            };
-            (Some(known), status)
+/// `private_before` is the number of private repositories before the scan.
+pub(super) fn statuses(
+    by: &Connection,
+    missing: Vec<TrackedRepository>,
+    private_before: usize,
+    clock: Clock,
+) -> Vec<(Option<TrackedRepository>, RepositoryStatus)> {
+    let private = missing.iter().filter(|one| is_private(one)).count();
+    // A connection of kind `list` is a file that people edit, so its missing entries are deliberate removals.
+    let is_suspicious = by.kind != Kind::List.as_str()
+        && private >= SUSPICIOUS_COUNT
+        && private * 2 >= private_before;
+    let status_of = |known: TrackedRepository| {
+        let status = match is_suspicious && is_private(&known) {
+            true => RepositoryStatus::unconfirmed(by, &known.connected, lost_access_problem(clock)),
+            false => RepositoryStatus::gone(by, &known.connected),
         };
-        all.into_iter().map(status_of).collect()
-    }
+        (Some(known), status)
+    };
+    missing.into_iter().map(status_of).collect()
 }
 
 /// Returns whether an error of the forge's list shows that none of its repositories is public. An outage or an expired

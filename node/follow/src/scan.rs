@@ -25,10 +25,9 @@ use self::lease::LEASE;
 pub(super) use self::status::{NewReaders, RESTRICTED, RepositoryStatus};
 use super::budget::SharedBudget;
 use super::feeds::{Feeds, Stamps};
-use super::missing::{self, MissingRepositories};
 use super::readers::Readings;
 use super::store::Stored;
-use super::{Filter, Forges, filter_of};
+use super::{Filter, Forges, filter_of, missing};
 
 /// Interval at which the catalog is checked for connections that are due.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -292,11 +291,11 @@ impl<'a> Scan<'a> {
     async fn all(&self, address: &Address, budget: &SharedBudget) -> Result<(), ScanError> {
         let started = Instant::now();
         let mut known = self.forges.manager.catalog().connected(self.connection.id).await?;
-        let mut missing =
-            MissingRepositories::new(self.connection, MissingRepositories::count(&known));
+        let private = known.values().filter(|one| missing::is_private(one)).count();
         self.list(&mut known).await?;
         let clock = self.forges.manager.catalog().clock().await?;
-        known.retain(|_, one| MissingRepositories::is_due(one, clock));
+        known.retain(|_, one| missing::is_due(one, clock));
+        let mut absent = Vec::new();
         // A missing entry does not prove a removal, as lists may be incomplete for a moment. Ask
         // the forge about each missing repository.
         for known in known.into_values().take(MAX_CONFIRMED) {
@@ -304,11 +303,11 @@ impl<'a> Scan<'a> {
             let confirmed = self.confirm(address, Some(&known), &id).await;
             match confirmed.map_err(|error| self.of_forge(error))? {
                 Some(status) => self.unstored.lock().push((Some(known), status)),
-                None => missing.push(known),
+                None => absent.push(known),
             }
             self.store().await?;
         }
-        self.unstored.lock().extend(missing.into_statuses(clock));
+        self.unstored.lock().extend(missing::statuses(self.connection, absent, private, clock));
         self.store().await?;
         self.read_due(address.kind, budget, started).await
     }
