@@ -110,25 +110,6 @@ impl Forges {
         Ok(known.into_iter().find(|one| is_at(one, address)))
     }
 
-    async fn detect(
-        &self,
-        caller: &Actor,
-        request: &ConnectionChange,
-    ) -> Result<DetectedForge, ConnectError> {
-        let kind = request.kind.as_deref().and_then(|kind| kind.parse::<Kind>().ok());
-        let is_anonymous = kind.is_some_and(|kind| !self.may_use_credential(caller, kind));
-        self.find(caller, request).await.map_err(|error| match error {
-            ConnectError::Forge { url, reason } if is_anonymous => {
-                let action = WIDEN.name();
-                let reason = format!(
-                    "{reason}; reading a list with a stored credential needs the action {action}"
-                );
-                ConnectError::Forge { url, reason }
-            }
-            error => error,
-        })
-    }
-
     /// Connects a forge for the caller's tenant, or updates an existing connection with the fields
     /// in the request. The caller becomes the owner of a connection that they add or change.
     pub async fn connect_with(

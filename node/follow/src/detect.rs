@@ -12,6 +12,7 @@ use aeterna_repo::ManagerError;
 use super::Forges;
 use super::connect::{ConnectError, invalid_parameter};
 use super::scan::ScanError;
+use super::widening::WIDEN;
 
 pub(super) struct DetectedForge {
     pub address: Address,
@@ -30,7 +31,7 @@ struct Detection<'a> {
 
 impl Forges {
     /// Determines kind and address of the requested forge by querying it.
-    pub(super) async fn find(
+    pub(super) async fn detect(
         &self,
         caller: &Actor,
         request: &ConnectionChange,
@@ -38,7 +39,7 @@ impl Forges {
         let (known, addresses) = self.possible_addresses(request)?;
         let mut detection =
             Detection { forges: self, caller, is_password_refused: false, reasons: Vec::new() };
-        let reason = match detection.run(addresses, known.is_some()).await {
+        let mut reason = match detection.run(addresses, known.is_some()).await {
             Ok(Some(found))
                 if request.filter.issues == Some(true) && found.forge.tickets().is_none() =>
             {
@@ -55,6 +56,11 @@ impl Forges {
             Ok(None) => detection.summary(known.is_some()),
             Err(error) => error.to_string(),
         };
+        if known.is_some_and(|kind| !self.may_use_credential(caller, kind)) {
+            let action = WIDEN.name();
+            reason +=
+                &format!("; reading a list with a stored credential needs the action {action}");
+        }
         Err(ConnectError::Forge { url: without_secrets(&request.url), reason })
     }
 
