@@ -13,7 +13,7 @@ use aeterna_access::without_secrets;
 use aeterna_backoff::Backoff;
 use aeterna_forge::{Address, AddressError, Forge, ForgeError, Priority, RepositoryDetails};
 use aeterna_repo::ManagerError;
-use aeterna_repo::catalog::{CatalogError, Connection, TrackedRepository, Work};
+use aeterna_repo::catalog::{CatalogError, Connection, Restrictions, TrackedRepository, Work};
 use futures_util::{FutureExt, StreamExt, stream};
 use parking_lot::Mutex;
 use time::OffsetDateTime;
@@ -26,7 +26,6 @@ pub(super) use self::status::{NewReaders, RESTRICTED, RepositoryStatus};
 use super::budget::SharedBudget;
 use super::feeds::{Feeds, Stamps};
 use super::readers::Readings;
-use super::store::Stored;
 use super::{Filter, Forges, filter_of, missing};
 
 /// Interval at which the catalog is checked for connections that are due.
@@ -241,7 +240,8 @@ impl Forges {
                 None => return Ok(()),
             },
         };
-        Ok(self.store_changes(&connection, &scan.stored, vec![(known, status)]).await?)
+        scan.unstored.lock().push((known, status));
+        Ok(scan.store().await?)
     }
 }
 
@@ -257,7 +257,7 @@ struct Scan<'a> {
     connection: &'a Connection,
     forge: &'a dyn Forge,
     filter: Filter<'a>,
-    stored: Stored,
+    restrictions: Restrictions,
     readings: Readings<'a>,
     /// Results that are stored at the end of the page, or before a pause.
     unstored: Mutex<Vec<(Option<TrackedRepository>, RepositoryStatus)>>,
@@ -273,14 +273,14 @@ impl<'a> Scan<'a> {
     ) -> Result<Self, ManagerError> {
         let catalog = forges.manager.catalog();
         let readings = Readings::begin(catalog, connection, forge).await?;
-        let stored = Stored::read(catalog, connection, readings.began).await?;
+        let restrictions = catalog.restrictions(&connection.tenant).await?;
         let unstored = Mutex::default();
         Ok(Self {
             forges,
             connection,
             forge,
             filter,
-            stored,
+            restrictions,
             readings,
             unstored,
             stamps: Mutex::default(),
@@ -356,7 +356,9 @@ impl<'a> Scan<'a> {
         if statuses.is_empty() {
             return Ok(());
         }
-        self.forges.store_changes(self.connection, &self.stored, statuses).await
+        self.forges
+            .store_changes(self.connection, &self.restrictions, self.readings.began, statuses)
+            .await
     }
 
     /// Converts an error that ends the scan. The result names only the forge, because the

@@ -2,70 +2,53 @@
 
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::readings::{Observation, Reading};
-use aeterna_repo::catalog::{
-    Catalog, Connection, ForgeRepository, Restrictions, TrackedRepository,
-};
+use aeterna_repo::catalog::{Connection, ForgeRepository, Restrictions, TrackedRepository};
 
 use super::scan::{NewReaders, RESTRICTED, RepositoryStatus};
 use super::{Forges, filter_of};
 
-/// What the catalog had at the start of a scan.
-pub(super) struct Stored {
-    pub(super) restrictions: Restrictions,
-    /// The catalog's time. Readings from later times take precedence over the scan.
+/// Returns what has to be written about a repository, if anything.
+fn observation(
+    known: Option<&ForgeRepository>,
+    now: ForgeRepository,
+    readers: NewReaders,
+    is_pending: bool,
     began: i64,
-}
-
-impl Stored {
-    pub(super) async fn read(
-        catalog: &Catalog,
-        connection: &Connection,
-        began: i64,
-    ) -> Result<Self, ManagerError> {
-        Ok(Self { restrictions: catalog.restrictions(&connection.tenant).await?, began })
-    }
-
-    /// Returns what has to be written about a repository, if anything.
-    fn observation(
-        &self,
-        known: Option<&ForgeRepository>,
-        now: ForgeRepository,
-        readers: NewReaders,
-        is_pending: bool,
-    ) -> Option<Observation> {
-        let had_nobody = known.is_some_and(|known| known.readers.as_deref() == Some(RESTRICTED));
-        let is_same = known.is_some_and(|known| {
-            known.pushed == now.pushed && known.readers.is_some() == now.readers.is_some()
-        });
-        let reading = match readers {
-            _ if now.readers.is_none() => None,
-            NewReaders::Read(reading) => Some(*reading),
-            NewReaders::Kept => None,
-            NewReaders::NotNeeded if had_nobody => None,
-            NewReaders::NotNeeded | NewReaders::Nobody => {
-                Some(Reading { at: self.began, ..Reading::default() })
-            }
-        };
-        // With its first readers, a repository takes over the restriction of an earlier one with its name.
-        let has_readers = |one: &Reading| !one.code.is_empty() || one.sets.is_some();
-        let is_new =
-            is_pending || !is_same || had_nobody && reading.as_ref().is_some_and(has_readers);
-        (is_new || reading.is_some()).then_some(Observation {
-            repository: now,
-            is_new,
-            is_pending,
-            reading,
-        })
-    }
+) -> Option<Observation> {
+    let had_nobody = known.is_some_and(|known| known.readers.as_deref() == Some(RESTRICTED));
+    let is_same = known.is_some_and(|known| {
+        known.pushed == now.pushed && known.readers.is_some() == now.readers.is_some()
+    });
+    let reading = match readers {
+        _ if now.readers.is_none() => None,
+        NewReaders::Read(reading) => Some(*reading),
+        NewReaders::Kept => None,
+        NewReaders::NotNeeded if had_nobody => None,
+        NewReaders::NotNeeded | NewReaders::Nobody => {
+            Some(Reading { at: began, ..Reading::default() })
+        }
+    };
+    // With its first readers, a repository takes over the restriction of an earlier one with its name.
+    let has_readers = |one: &Reading| !one.code.is_empty() || one.sets.is_some();
+    let is_new = is_pending || !is_same || had_nobody && reading.as_ref().is_some_and(has_readers);
+    (is_new || reading.is_some()).then_some(Observation {
+        repository: now,
+        is_new,
+        is_pending,
+        reading,
+    })
 }
 
 impl Forges {
     /// Stores changes, and schedules a fetch of repositories with new commits. Of an unchanged entry, at most
     /// the time of its reading is written.
+    ///
+    /// `restrictions` and `began` are from the catalog at the start of the scan. Later readings take precedence over it.
     pub(super) async fn store_changes(
         &self,
         connection: &Connection,
-        stored: &Stored,
+        restrictions: &Restrictions,
+        began: i64,
         statuses: Vec<(Option<TrackedRepository>, RepositoryStatus)>,
     ) -> Result<(), ManagerError> {
         let catalog = self.manager.catalog();
@@ -96,7 +79,7 @@ impl Forges {
             }
             let was_restricted =
                 known.as_ref().is_some_and(|known| known.connected.readers.is_some());
-            if is_shown && (was_restricted || stored.restrictions.covers(&now)) {
+            if is_shown && (was_restricted || restrictions.covers(&now)) {
                 shown.push(now.clone());
             }
             // A push is stored only together with its fetch, and is otherwise left to the next poll. New commits must not
@@ -120,11 +103,10 @@ impl Forges {
             }
             let is_pending = described.is_none_or(|known| !is_followed(known, &now));
             let known = known.as_ref().map(|known| &known.connected);
-            observations.extend(stored.observation(known, now, readers, is_pending));
+            observations.extend(observation(known, now, readers, is_pending, began));
         }
         self.manager.note_listed(connection, &public, &closed).await?;
-        let superseded =
-            catalog.record_observations(connection.id, stored.began, &observations).await?;
+        let superseded = catalog.record_observations(connection.id, began, &observations).await?;
         shown.retain(|one| !superseded.contains(&one.forge_id));
         problems.retain(|(forge_id, _)| !superseded.contains(forge_id));
         catalog.record_other_urls(connection, &other_urls).await?;

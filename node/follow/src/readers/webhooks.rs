@@ -18,7 +18,6 @@ use uuid::Uuid;
 
 use super::{LARGE, Readings};
 use crate::scan::{RepositoryStatus, ScanError};
-use crate::store::Stored;
 use crate::{Forges, SCAN_TIMEOUT};
 
 /// Time limit for the readings of one message. Polls do the rest.
@@ -85,9 +84,9 @@ impl Forges {
         known: &TrackedRepository,
         at: i64,
     ) -> Result<(), ManagerError> {
-        let stored = Stored::read(self.manager.catalog(), connection, at).await?;
+        let restrictions = self.manager.catalog().restrictions(&connection.tenant).await?;
         let status = RepositoryStatus::hidden(connection, &known.connected);
-        self.store_changes(connection, &stored, vec![(Some(known.clone()), status)]).await
+        self.store_changes(connection, &restrictions, at, vec![(Some(known.clone()), status)]).await
     }
 
     async fn lags(

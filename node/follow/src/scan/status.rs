@@ -90,7 +90,7 @@ impl Scan<'_> {
         if is_restricted {
             // Readers of a repository that the filter excludes are needed only if someone has added
             // it manually.
-            let is_added = |url: &String| self.stored.restrictions.has_repository(url);
+            let is_added = |url: &String| self.restrictions.has_repository(url);
             if wanted || is_added(&listed.url) || clone_urls.iter().any(is_added) {
                 (readers, why) = match self.readings.of(&listed, sets, may_keep).await? {
                     Some((reading, why)) => (NewReaders::Read(Box::new(reading)), why),
@@ -102,7 +102,7 @@ impl Scan<'_> {
         }
         // A forge can list any URL, but its permissions must not apply to repositories on other
         // servers.
-        let decides = self.stored.restrictions.is_decided_by(self.connection, &listed.url);
+        let decides = self.restrictions.is_decided_by(self.connection, &listed.url);
         let public = decides && listed.shown_to == Visibility::Everyone;
         let (topics, description) = (texts::topics(&listed), texts::description(&listed));
         let ListedRepository { id, name, url, fork, archived, pushed, .. } = listed;
