@@ -134,8 +134,9 @@ impl Forges {
         }
         let (started, since) = (OffsetDateTime::now_utc(), Instant::now());
         let scanning = Box::pin(self.scan(connection, paused));
-        let Some(scanned) = lease::hold(self.manager.catalog(), connection.id, scanning).await
-        else {
+        let catalog = self.manager.catalog();
+        let renew = || catalog.renew_connection(connection.id, after(LEASE));
+        let Some(scanned) = lease::hold(renew, scanning).await else {
             let url = without_secrets(&connection.url);
             let again = self.request_scan(connection.id, connection.has_new_members).await;
             tracing::warn!(
@@ -164,7 +165,6 @@ impl Forges {
             tracing::warn!(url, code, error, "cannot scan a forge");
         }
         let failure = error_parts.as_ref().map(|(code, error)| (*code, error.as_str()));
-        let catalog = self.manager.catalog();
         let recorded = catalog.record_poll_since(connection.id, started, failure, after(next));
         if let Err(error) = recorded.await {
             tracing::warn!(%error, "cannot store the result of a forge's scan");

@@ -3,27 +3,15 @@
 use std::fmt::Display;
 use std::time::Duration;
 
-use aeterna_repo::catalog::Catalog;
 use tokio::time::{Instant, sleep, timeout_at};
 use tokio_util::sync::CancellationToken;
-use uuid::Uuid;
-
-use super::after;
 
 pub(super) const LEASE: Duration = Duration::from_secs(30);
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Runs `work` and renews the lease beside it. If the lease expires, another node may be storing newer results, so the
 /// work is dropped.
-pub(super) async fn hold<T>(
-    catalog: &Catalog,
-    connection: Uuid,
-    work: impl Future<Output = T>,
-) -> Option<T> {
-    renewing(|| catalog.renew_connection(connection, after(LEASE)), work).await
-}
-
-async fn renewing<T, E: Display, R: Future<Output = Result<(), E>>>(
+pub(super) async fn hold<T, E: Display, R: Future<Output = Result<(), E>>>(
     renew: impl Fn() -> R,
     work: impl Future<Output = T>,
 ) -> Option<T> {
@@ -63,10 +51,10 @@ mod tests {
         let calls = Cell::new(0);
         let flaky =
             || ready(if calls.replace(calls.get() + 1) % 3 == 2 { Ok(()) } else { Err("down") });
-        assert_eq!(renewing(flaky, sleep(10 * LEASE)).await, Some(()));
+        assert_eq!(hold(flaky, sleep(10 * LEASE)).await, Some(()));
 
         let too_long = LEASE + Duration::from_secs(1);
-        assert_eq!(renewing(|| ready(Err("down")), sleep(too_long)).await, None);
-        assert_eq!(renewing(pending::<Result<(), &str>>, sleep(too_long)).await, None);
+        assert_eq!(hold(|| ready(Err("down")), sleep(too_long)).await, None);
+        assert_eq!(hold(pending::<Result<(), &str>>, sleep(too_long)).await, None);
     }
 }
