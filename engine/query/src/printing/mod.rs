@@ -1,4 +1,4 @@
-//! Prints trees and terms.
+//! Prints a tree as a canonical query or as an S-expression, and terms for the queries that other crates build.
 
 mod display;
 pub(crate) mod print;
