@@ -33,7 +33,8 @@ const SHARED_MILLIS: i64 = 10_000;
 /// Short, because a request waits for it.
 const ADDITION_TIMEOUT: Duration = Duration::from_secs(5);
 const CHECK_TIMEOUT: Duration = Duration::from_secs(60);
-/// Time in which all nodes reload the readers. A fetch waits for it if its check may have narrowed them.
+/// A fetch waits this long if its check may have narrowed the readers. Nodes reload them twice in this time. One whose
+/// reload is late or fails keeps the former readers, as after any other change of permissions.
 const READERS_DELAY: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
