@@ -66,6 +66,7 @@ mod trees;
 mod unindexed;
 mod upkeep;
 mod uploads;
+mod url_checks;
 mod urls;
 mod usage;
 mod watermark;

@@ -12,7 +12,7 @@ use aeterna_repo::{DEFAULT_TENANT, RepoManager, ShardSource};
 use tempfile::TempDir;
 
 use crate::shared::{SharedStorage, activate_all, quiet, search, settled};
-use crate::support::{Origin, TIMEOUT, add, git, sync};
+use crate::support::{Origin, TIMEOUT, add, git, sync, wait};
 
 const NEVER: Duration = Duration::from_secs(3600);
 
@@ -315,6 +315,30 @@ async fn a_start_asks_only_for_the_mirrors_that_may_differ_from_cold_storage() {
     a.activate_shard(shard, 3, quiet()).await.unwrap();
     until("downloaded", || has_tag(&home)).await;
     a.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_late_upload_of_other_refs_is_followed_by_a_sync() {
+    for was_fetched_again in [false, true] {
+        let shared = SharedStorage::new();
+        let (a, Pushed { origin, id, .. }) = Pushed::start(&shared).await;
+        let home = current_mirror(&shared, "a", id).await;
+        let before = a.get(DEFAULT_TENANT, id).await.unwrap().indexed_at;
+        a.shutdown().await;
+        drop(a);
+
+        // The last sync has fetched a tag, and was recorded without its upload.
+        origin.git(&["tag", "v1"]);
+        git(&home, &["tag", "v1", &origin.head()]);
+        git(&home, &["pack-refs", "--all"]);
+        if was_fetched_again {
+            fs::remove_file(home.join("stored")).unwrap();
+        }
+        let a = shared.open("a").await;
+        activate_all(&a, 1).await;
+        wait(&a, id, |now| now.indexed_at > before).await;
+        a.shutdown().await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
