@@ -157,6 +157,24 @@ async fn a_change_that_waits_for_a_takeover_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_change_of_state_that_waits_for_an_archiving_records_no_transition() {
+    let server = postgres().await;
+    let catalog = Catalog::open(&server, CONNECTIONS, 5).await.unwrap();
+    catalog.raise_epoch(fence(1)).await.unwrap();
+    let owner = catalog.under(fence(1));
+    let id = inserted(&owner, &new("a/b", "u")).await.repository.id;
+    let mut archiving = lock(&server).await;
+    let asked = tokio::spawn(async move { owner.set_state(id, State::Cloning).await });
+    waiting(&server, 1).await;
+    let archive = "INSERT INTO codesearch_archives (repository_id, phase, changed_at) \
+         SELECT id, 'archiving', 0 FROM codesearch_repositories; COMMIT";
+    archiving.execute(archive).await.unwrap();
+    asked.await.unwrap().unwrap();
+    assert_eq!(catalog.record(id).await.unwrap().unwrap().repository.state, State::Cloning);
+    assert!(catalog.transitions(id, 5).await.unwrap().is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_next_owner_does_not_wait_for_a_transaction_whose_node_went_silent() {
     let server = postgres().await;
     let way = DatabaseProxy::to(&server).await;

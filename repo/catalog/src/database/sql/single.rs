@@ -14,6 +14,7 @@ use crate::{Catalog, CatalogError, Pool, now};
 const MAX_DELAY_MILLIS: i64 = 5_000;
 /// Outlasts the locks of a paused node. A statement cannot set its own `statement_timeout`.
 const LOCK_TIMEOUT: &str = "15s";
+const UNCONDITIONAL: &str = "TRUE";
 
 impl Catalog {
     /// Makes a change under the fence, and records the catalog's event.
@@ -23,7 +24,7 @@ impl Catalog {
         parts: &[&'static str],
         values: Values<'_>,
     ) -> Result<(), CatalogError> {
-        if self.try_change(action, "TRUE", parts, values).await? {
+        if self.try_change(action, UNCONDITIONAL, parts, values).await? {
             return Ok(());
         }
         let mut tx = self.begin(action).await?;
@@ -62,12 +63,20 @@ impl Catalog {
     /// the timeout before that.
     fn combine(&self, condition: &str, parts: &[&str], values: usize) -> String {
         let [at, shard, epoch, kind, message] = [1, 2, 3, 4, 5].map(|place| values + place);
+        // The condition sees the state from before the wait for the lock. Each transaction writes the shard's row, so a
+        // new version of that shows that the condition may no longer hold.
+        let is_current = match condition {
+            UNCONDITIONAL => "TRUE".to_owned(),
+            _ => format!(
+                "xmin = (SELECT s.xmin FROM codesearch_shard_epochs s WHERE s.shard = ${shard})"
+            ),
+        };
         let mut sql = format!(
             "WITH target AS (SELECT r.id FROM codesearch_repositories r WHERE r.id = $1 AND ({condition}) \
              AND ABS(EXTRACT(EPOCH FROM statement_timestamp()) * 1000 - ${at}) < {MAX_DELAY_MILLIS} \
              AND CASE WHEN set_config('lock_timeout', '{LOCK_TIMEOUT}', TRUE) <> '' THEN ${shard} IS NULL \
                OR EXISTS (SELECT 1 FROM codesearch_shard_epochs \
-                 WHERE shard = ${shard} AND epoch = ${epoch} FOR NO KEY UPDATE) END FOR KEY SHARE)"
+                 WHERE shard = ${shard} AND epoch = ${epoch} AND {is_current} FOR NO KEY UPDATE) END FOR KEY SHARE)"
         );
         let trim = self.event.as_ref().and_then(|_| self.due_trim("codesearch_events"));
         for (number, part) in parts.iter().copied().chain(trim.as_deref()).enumerate() {
