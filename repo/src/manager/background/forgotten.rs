@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_backoff::Backoff;
-use aeterna_index::{RepositoryId, ShardSet};
+use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
 
 use crate::ManagerError;
@@ -69,7 +69,7 @@ fn begin_if_due(inner: &Inner) -> bool {
 
 async fn survey(inner: Arc<Inner>, cold: Arc<ColdStorage>) {
     let began = Instant::now();
-    let found = without_waiting(find(&inner.catalog, &cold, &inner.index)).await;
+    let found = without_waiting(find(&inner, &cold)).await;
     let mut last = inner.forgotten.lock();
     let mut age = if last.rewinds == 0 { MAX_AGE } else { AGES_AFTER_REWIND.delay(last.surveys) };
     if !found.as_ref().is_ok_and(Vec::is_empty) {
@@ -95,11 +95,8 @@ async fn awaits_or_has_archive(catalog: &Catalog, id: RepositoryId) -> Result<bo
 
 /// A repository's row is written before its data and deleted after the data is retired, so
 /// data is looked for before and after the catalog is asked.
-async fn find(
-    catalog: &Catalog,
-    cold: &ColdStorage,
-    index: &ShardSet,
-) -> Result<Vec<String>, ManagerError> {
+async fn find(inner: &Inner, cold: &ColdStorage) -> Result<Vec<String>, ManagerError> {
+    let catalog = &inner.catalog;
     let archived = BTreeSet::from_iter(cold.archived().await?);
     let mirrored = BTreeSet::from_iter(cold.mirrors().await?);
     let ids: Vec<RepositoryId> = archived.union(&mirrored).copied().map(RepositoryId).collect();
@@ -123,7 +120,7 @@ async fn find(
             // The catalog has lost the archiving.
             [_, archive] if is_known => folders.extend(archive),
             // The upkeep deletes a late upload of a removed repository.
-            _ if catalog.removals(index.number_of(id)).await?.contains(&id) => {}
+            _ if catalog.removals(inner.index.number_of(id)).await?.contains(&id) => {}
             found => folders.extend(found.into_iter().flatten()),
         }
         if folders.len() > MAX_NAMED {

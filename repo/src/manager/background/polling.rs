@@ -22,7 +22,6 @@ use crate::git::{self, RemoteUrl};
 use crate::manager::sources::{documents, pull_requests};
 use crate::manager::state::git_remotes::{ACCESS_DENIED_CODES, KnownForges};
 use crate::manager::state::inner::Inner;
-use crate::manager::state::ownership::Ownership;
 use crate::manager::state::stamps::RefsStamp;
 use crate::{ManagerError, StoredUrl, blocking};
 
@@ -263,7 +262,7 @@ async fn poll(
         (Err(ManagerError::Cold(error)), None) if !error.is_lost() => return Err(error.into()),
         (Err(error), None) if inner.history_archive(id).is_some() && !is_of_archive(&error) => {
             if answers && !inner.stopping() {
-                note_refusal(&inner.catalog, &inner.ownership, id, &error).await?;
+                note_refusal(inner, id, &error).await?;
             }
             false
         }
@@ -284,15 +283,14 @@ fn is_of_archive(error: &ManagerError) -> bool {
 
 /// Records the error of a poll that starts no job, unless it is the repository's last event.
 async fn note_refusal(
-    catalog: &Catalog,
-    ownership: &Ownership,
+    inner: &Inner,
     id: RepositoryId,
     error: &ManagerError,
 ) -> Result<(), ManagerError> {
     let start = format!("a poll has failed ({}), and the history stays archived", error.code());
-    let last = catalog.events(id, 1).await?;
+    let last = inner.catalog.events(id, 1).await?;
     if !last.iter().any(|event| event.message.starts_with(&start)) {
-        ownership.event(id, crate::EventKind::Failed, &format!("{start}: {error}")).await;
+        inner.ownership.event(id, crate::EventKind::Failed, &format!("{start}: {error}")).await;
     }
     Ok(())
 }
@@ -325,21 +323,10 @@ async fn call_remote(
         }
         let mirror = inner.open_refs(&runtime, id, &|| inner.stopping())?;
         if is_of_pull_requests(&tenant) {
-            return Ok(pull_requests::has_changed(
-                &inner.config,
-                &inner.remotes,
-                mirror.as_ref(),
-                &url,
-            )? || has_failed);
+            return Ok(pull_requests::has_changed(&inner, mirror.as_ref(), &url)? || has_failed);
         }
         if let StoredUrl::Documents { address } = StoredUrl::read(&url) {
-            return documents::has_changed(
-                &inner.remotes,
-                &inner.shutdown,
-                &runtime,
-                mirror.as_ref(),
-                (&tenant, address),
-            );
+            return documents::has_changed(&inner, &runtime, mirror.as_ref(), (&tenant, address));
         }
         let url = RemoteUrl::parse_stored(&url, &inner.config.git)?;
         let temporary = inner.config.base_path.join(format!("tmp-{}", Uuid::new_v4()));

@@ -10,8 +10,7 @@ use aeterna_query::tree::{Filter, Node};
 
 use super::idle::archive_idle;
 use crate::ManagerError;
-use crate::catalog::{Catalog, ListFilter, today};
-use crate::manager::state::counters::UsageCounters;
+use crate::catalog::{ListFilter, today};
 use crate::manager::state::inner::Inner;
 
 const FLUSH_INTERVAL: Duration = Duration::from_secs(10);
@@ -48,14 +47,15 @@ pub(crate) async fn run(inner: Arc<Inner>) {
             }
         }
         inner.shutdown.sleep(FLUSH_INTERVAL).await;
-        flush(&inner.catalog, &inner.usage).await;
+        flush(&inner).await;
     }
-    flush(&inner.catalog, &inner.usage).await;
+    flush(&inner).await;
 }
 
-async fn flush(catalog: &Catalog, usage: &UsageCounters) {
+async fn flush(inner: &Inner) {
+    let Inner { catalog, usage, .. } = inner;
     for key in usage.due_names(NAMES_PER_FLUSH) {
-        if let Err(error) = touch_named(catalog, usage, &key.0, &key.1).await {
+        if let Err(error) = touch_named(inner, &key.0, &key.1).await {
             tracing::debug!(%error, "searches by name cannot be recorded yet");
             break;
         }
@@ -75,26 +75,21 @@ async fn flush(catalog: &Catalog, usage: &UsageCounters) {
     }
 }
 
-async fn touch_named(
-    catalog: &Catalog,
-    usage: &UsageCounters,
-    tenant: &str,
-    name: &NameMatch,
-) -> Result<(), ManagerError> {
+async fn touch_named(inner: &Inner, tenant: &str, name: &NameMatch) -> Result<(), ManagerError> {
     let records = match name {
         // PostgreSQL rejects texts with a NUL.
         NameMatch::Substring(part) if !part.contains('\0') => {
             let (tenant, name, limit) = (tenant.to_owned(), Some(part.clone()), MAX_NAMESAKES + 1);
             let filter = ListFilter { tenant, name, state: None, after: None, limit };
-            let found = catalog.list(&filter).await?;
+            let found = inner.catalog.list(&filter).await?;
             if found.len() < limit as usize { found } else { Vec::new() }
         }
         _ => {
             let names = Node::Filter(Filter::Repository(name.clone())).repository_names();
             let names = Vec::from_iter(names.unwrap_or_default());
-            catalog.find_names(tenant, &names).await?
+            inner.catalog.find_names(tenant, &names).await?
         }
     };
-    records.iter().for_each(|record| usage.touch(tenant, record.repository.id));
+    records.iter().for_each(|record| inner.usage.touch(tenant, record.repository.id));
     Ok(())
 }

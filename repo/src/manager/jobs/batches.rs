@@ -8,11 +8,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use aeterna_index::{Applied, BranchKind, ProgressSink, RepositoryId, ShardSet, Sharing, Updates};
+use aeterna_index::{Applied, BranchKind, ProgressSink, RepositoryId, Updates};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::config::ManagerConfig;
 use crate::git::MirrorSource;
 use crate::manager::state::batch_queues::{FirstUpdate, Member};
 use crate::manager::state::inner::Inner;
@@ -78,11 +77,7 @@ async fn write(inner: &Arc<Inner>, mut batch: Vec<Member>) {
     let (updates, senders): (Vec<_>, Vec<_>) = batch.into_iter().unzip();
     let ids: Vec<_> = updates.iter().map(FirstUpdate::id).collect();
     let shared = Arc::clone(inner);
-    match blocking::run("index", move || {
-        apply_all(&shared.config, &shared.index, shared.sharing, &updates)
-    })
-    .await
-    {
+    match blocking::run("index", move || apply_all(&shared, &updates)).await {
         Ok(applied) => {
             for (id, sender) in ids.into_iter().zip(senders) {
                 // The receiver is gone if the job's task was dropped.
@@ -94,9 +89,7 @@ async fn write(inner: &Arc<Inner>, mut batch: Vec<Member>) {
 }
 
 fn apply_all(
-    config: &ManagerConfig,
-    index: &ShardSet,
-    sharing: Sharing,
+    Inner { config, index, sharing, .. }: &Inner,
     batch: &[FirstUpdate],
 ) -> Result<BTreeMap<RepositoryId, Applied>, ManagerError> {
     let Some(first) = batch.first() else { return Ok(BTreeMap::new()) };
@@ -107,7 +100,7 @@ fn apply_all(
     let objects = batch.iter().map(open).collect::<Result<Vec<_>, _>>()?;
     let sources: Vec<_> = objects.iter().map(MirrorSource::new).collect();
     let mut updates = Updates::default();
-    updates.set_sharing(sharing);
+    updates.set_sharing(*sharing);
     for (one, source) in batch.iter().zip(&sources) {
         updates.insert(&one.update, Some(&one.texts), source);
         // Folders are never batched.

@@ -6,8 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use aeterna_files::text::decode_leniently;
 use aeterna_index::{
     Applied, BranchKind, ExclusionRules, IndexError, OmitReason, OmittedContent, OwnersFile, Part,
-    ProgressSink, RepositoryInfo, RepositoryUpdate, RevisionChange, Shard, ShardSet, Sharing,
-    Updates,
+    ProgressSink, RepositoryInfo, RepositoryUpdate, RevisionChange, Shard, Updates,
 };
 use aeterna_repo_model::kind::Kind;
 use gix::hash::ObjectId;
@@ -16,24 +15,18 @@ use gix::objs::tree::EntryKind;
 use super::batches;
 use super::parts::{self, IndexTarget};
 use crate::catalog::Record;
-use crate::config::ManagerConfig;
 use crate::excluded::{Excluded, IGNORE_FILE, MAX_IGNORE_FILE_BYTES};
 use crate::git::{self, Fetched, GitError, MirrorSource, ObjectDb, SelectedRevision, Tips, Trees};
 use crate::manager::folders::code_owners;
-use crate::manager::folders::groups::Folders;
 use crate::manager::sources::pull_requests::Stored;
+use crate::manager::state::inner::Inner;
 use crate::repository::{Phase, Progress};
 use crate::{ManagerError, StoredUrl, license};
 
 const MAX_NOTICES: usize = 20;
 
 pub(crate) struct Indexer<'a> {
-    pub(crate) config: &'a ManagerConfig,
-    pub(crate) index: &'a ShardSet,
-    pub(crate) folders: &'a Folders,
-    pub(crate) sharing: Sharing,
-    pub(crate) indexes_history: bool,
-    pub(crate) report: &'a (dyn Fn(Progress) + Sync),
+    pub(crate) inner: &'a Inner,
     pub(crate) record: &'a Record,
     pub(crate) wanted: &'a IndexTarget,
     pub(crate) fetched: &'a Fetched,
@@ -54,16 +47,11 @@ pub(crate) struct Outcome {
     pub(crate) notices: Vec<String>,
 }
 
-struct Sink<'a> {
-    report: &'a (dyn Fn(Progress) + Sync),
-    cancel: &'a AtomicBool,
-}
-
-impl ProgressSink for Sink<'_> {
+impl ProgressSink for Indexer<'_> {
     fn progress(&self, contents_done: u64, contents_total: u64, bytes_done: u64) {
         let total = Some(contents_total);
         let progress = Progress::new(Phase::Indexing, contents_done, total, bytes_done);
-        (self.report)(progress);
+        self.inner.report(self.record.repository.id, progress);
     }
 
     fn cancelled(&self) -> bool {
@@ -84,7 +72,7 @@ impl Indexer<'_> {
         }?;
         if let Some(pulls) = pulls {
             let id = self.record.repository.id;
-            self.index.shard_of(id)?.set_pull_requests(id, pulls.shown())?;
+            self.inner.index.shard_of(id)?.set_pull_requests(id, pulls.shown())?;
         }
         Ok(outcome)
     }
@@ -95,9 +83,9 @@ impl Indexer<'_> {
 
     fn attempt(&self, whole: bool, pulls: Option<&Stored>) -> Result<Outcome, ManagerError> {
         let id = self.record.repository.id;
-        let shard = self.index.shard_of(id)?;
+        let shard = self.inner.index.shard_of(id)?;
         let held = shard.revisions(id).unwrap_or_default();
-        let git = &self.config.git;
+        let git = &self.inner.config.git;
         let objects = self.fetched.mirror.objects(git.delta_cache_bytes)?;
         let mut notices = damaged_packs(&objects);
         let selected = self.wanted.selected();
@@ -106,8 +94,8 @@ impl Indexer<'_> {
         let mirror = &self.fetched.mirror;
         let stored = if whole { Tips::default() } else { Tips::stored(mirror) };
         let tips = stored.updated((mirror, &objects), &selected);
-        if selected.len() > self.config.max_revisions {
-            let limit = self.config.max_revisions;
+        if selected.len() > self.inner.config.max_revisions {
+            let limit = self.inner.config.max_revisions;
             notices.push(format!(
                 "{} revisions match, more than the limit of {limit} (`indexing.max_revisions`): the \
                  default branch and those with the newest commits are indexed",
@@ -152,7 +140,7 @@ impl Indexer<'_> {
         })?;
         let whole = whole || has_new_rules;
         pending.changes.extend(gone.into_iter().map(|name| RevisionChange::Remove { name }));
-        let snapshots = self.folders.snapshots(id);
+        let snapshots = self.inner.folders.snapshots(id);
         let anew = snapshots.iter().filter(|(_, (_, needs_listing))| *needs_listing);
         let mut again: BTreeSet<String> = anew.map(|(name, _)| name.clone()).collect();
         if !whole {
@@ -166,7 +154,7 @@ impl Indexer<'_> {
                 continue;
             }
             let progress = Progress::new(Phase::Listing, number as u64, Some(total), 0);
-            (self.report)(progress);
+            self.inner.report(self.record.repository.id, progress);
             let old = held.get(&revision.name).filter(|_| is_compared).map(String::as_str);
             match self.change(&objects, revision, old, &mut notices) {
                 Ok(Some(mut change)) => {
@@ -220,7 +208,7 @@ impl Indexer<'_> {
     ) -> Result<Option<OwnersFile>, GitError> {
         let repository = &self.record.repository;
         if self.fetched.mirror.is_of_folders() {
-            let mut snapshots = self.folders.snapshots(repository.id);
+            let mut snapshots = self.inner.folders.snapshots(repository.id);
             let default =
                 repository.default_branch.as_ref().and_then(|name| snapshots.remove(name));
             return Ok(match default {
@@ -232,8 +220,8 @@ impl Indexer<'_> {
         let Some(target) = self.default_target(selected).filter(|_| !excluded.is_empty()) else {
             return Ok(None);
         };
-        let (mut reader, stop) = (objects.reader(), || self.cancel.load(Ordering::Acquire));
-        let mut trees = Trees::new(&mut reader, self.config.git.max_files, &stop);
+        let (mut reader, stop) = (objects.reader(), || self.cancelled());
+        let mut trees = Trees::new(&mut reader, self.inner.config.git.max_files, &stop);
         match code_owners::file_in(&mut trees, target, &|path| excluded.has(path)) {
             // Listing the revision reports unreadable objects.
             Err(GitError::Object { .. }) => Ok(shard.owners_file(repository.id)),
@@ -254,8 +242,8 @@ impl Indexer<'_> {
         let Some(target) = target.filter(|_| !self.fetched.mirror.is_of_folders()) else {
             return Ok(rules);
         };
-        let (mut reader, stop) = (objects.reader(), || self.cancel.load(Ordering::Acquire));
-        let mut trees = Trees::new(&mut reader, self.config.git.max_files, &stop);
+        let (mut reader, stop) = (objects.reader(), || self.cancelled());
+        let mut trees = Trees::new(&mut reader, self.inner.config.git.max_files, &stop);
         let mut read = || {
             let Some(commit) = trees.peel(target)? else { return Ok(None) };
             let root = trees.tree_of(&commit)?;
@@ -286,16 +274,16 @@ impl Indexer<'_> {
         objects: &ObjectDb,
         held: &BTreeMap<String, String>,
     ) -> Result<BTreeSet<String>, ManagerError> {
-        let stop = || self.cancel.load(Ordering::Acquire);
+        let stop = || self.cancelled();
         let (mut reader, mut tree_reader) = (objects.reader(), objects.reader());
-        let mut trees = Trees::new(&mut tree_reader, self.config.git.max_files, &stop);
+        let mut trees = Trees::new(&mut tree_reader, self.inner.config.git.max_files, &stop);
         let mut buffer = Vec::new();
         let mut is_readable = |omitted: &OmittedContent<'_>| {
             let Ok(id) = ObjectId::try_from(omitted.content.as_bytes()) else { return false };
             if omitted.reason == OmitReason::Missing {
                 return reader.header(&id).is_ok();
             }
-            match reader.read(&id, self.config.index.max_file_bytes, &mut buffer) {
+            match reader.read(&id, self.inner.config.index.max_file_bytes, &mut buffer) {
                 Ok(gix::objs::Kind::Blob) => true,
                 // The omitted object was a damaged folder, whose files can be listed now. Other non-file objects stay
                 // omitted.
@@ -320,7 +308,7 @@ impl Indexer<'_> {
         is_unchanged: bool,
     ) -> Result<Option<Part>, GitError> {
         let id = self.record.repository.id;
-        let stop = || self.cancel.load(Ordering::Acquire);
+        let stop = || self.cancelled();
         let needed = match self.wanted {
             _ if self.has_pull_requests() => 1,
             // If no revision changed, the index has the number of parts. The catalog lacks it after an interrupted job.
@@ -328,7 +316,7 @@ impl Indexer<'_> {
                 shard.part(id).map_or(1, |part| part.of)
             }
             IndexTarget::Whole { parts } => parts::count_needed(
-                self.config,
+                &self.inner.config,
                 &self.fetched.mirror,
                 objects,
                 selected,
@@ -347,9 +335,9 @@ impl Indexer<'_> {
         old: Option<&str>,
         notices: &mut Vec<String>,
     ) -> Result<Option<RevisionChange>, GitError> {
-        let stop = || self.cancel.load(Ordering::Acquire);
+        let stop = || self.cancelled();
         let mut reader = objects.reader();
-        let mut trees = Trees::new(&mut reader, self.config.git.max_files, &stop);
+        let mut trees = Trees::new(&mut reader, self.inner.config.git.max_files, &stop);
         let Some(commit) = trees.peel(revision.target)? else {
             notices.push(format!("{} is not indexed: it is not a commit", revision.name));
             return Ok(None);
@@ -364,10 +352,10 @@ impl Indexer<'_> {
             return Ok(Some(RevisionChange::Replace { name, commit: hex, files }));
         }
         let id = self.record.repository.id;
-        if let Some(from) = old.filter(|_| self.indexes_history)
+        if let Some(from) = old.filter(|_| matches!(self.inner.max_commits.get(), Some(1..)))
             && let Ok(before) = ObjectId::from_hex(from.as_bytes())
             && git::is_recent_ancestor(&mut trees, &before, commit)?
-            && let Ok(shard) = self.index.shard_of(id)
+            && let Ok(shard) = self.inner.index.shard_of(id)
         {
             shard.note_fast_forward(id, &name, from, &hex);
         }
@@ -458,7 +446,7 @@ impl Pending<'_> {
             RevisionChange::Remove { .. } => 0,
         };
         self.changes.push(change);
-        if self.entries >= self.indexing.config.batch_entries { self.flush() } else { Ok(()) }
+        if self.entries >= self.indexing.inner.config.batch_entries { self.flush() } else { Ok(()) }
     }
 
     fn take(&mut self) -> RepositoryUpdate {
@@ -475,7 +463,6 @@ impl Pending<'_> {
         crate::failpoint!("index-apply");
         let update = self.take();
         let id = update.repository.id;
-        let sink = Sink { report: self.indexing.report, cancel: self.indexing.cancel };
         let (texts, source) = (self.indexing.record.texts(), MirrorSource::new(self.objects));
         let kind = match StoredUrl::read(&self.indexing.record.repository.url) {
             StoredUrl::WorkingFolders { .. } => BranchKind::WorkingFolders,
@@ -485,9 +472,10 @@ impl Pending<'_> {
         updates.insert(&update, Some(&texts), &source);
         updates.set_branch_kind(id, kind);
         if kind == BranchKind::Revisions {
-            updates.set_sharing(self.indexing.sharing);
+            updates.set_sharing(self.indexing.inner.sharing);
         }
-        let applied = self.shard.apply_all(&updates, &sink)?.remove(&id).unwrap_or_default();
+        let applied =
+            self.shard.apply_all(&updates, self.indexing)?.remove(&id).unwrap_or_default();
         self.applied.documents_added += applied.documents_added;
         self.applied.documents_removed += applied.documents_removed;
         self.applied.contents += applied.contents;

@@ -15,8 +15,8 @@ use super::parts::IndexTarget;
 use super::step::{self, After, Facts, Indexed, Step};
 use super::{batches, follow_up, history_archive};
 use crate::catalog::{
-    Archive, ArchivePhase, Catalog, FetchedFacts, IndexedFacts, Job, JobKind,
-    REQUEST_WITHOUT_FETCH, Record, host_in,
+    Archive, ArchivePhase, FetchedFacts, IndexedFacts, Job, JobKind, REQUEST_WITHOUT_FETCH, Record,
+    host_in,
 };
 use crate::excluded::{has_other_exclusions, owner_of_exclusions};
 use crate::git::{Fetched, Mirror};
@@ -28,11 +28,10 @@ use crate::manager::state::attempts::{Attempt, Work};
 use crate::manager::state::batch_queues::FirstUpdate;
 use crate::manager::state::inner::Inner;
 use crate::manager::state::mirror_queue::Needs;
-use crate::manager::state::ownership::Ownership;
 use crate::manager::state::status::revisions_of;
 use crate::manager::visibility::reconciler::Occasion;
 use crate::repository::{EventKind, State};
-use crate::{ManagerConfig, ManagerError, blocking};
+use crate::{ManagerError, blocking};
 
 /// New exclusions wait for a fetch no longer than this. After a quick one, the repository is indexed only once.
 const RULES_INTERVAL: Duration = Duration::from_secs(3);
@@ -55,15 +54,7 @@ impl SyncJob<'_> {
     ) -> Result<(), ManagerError> {
         let Self { inner, job, cancel, facts, ref record, .. } = *self;
         let id = job.repository;
-        if pull_requests::waits_for_code(
-            &inner.catalog,
-            &inner.index,
-            &inner.ownership,
-            job,
-            &record.repository,
-        )
-        .await?
-        {
+        if pull_requests::waits_for_code(inner, job, &record.repository).await? {
             return Ok(());
         }
         inner.set_state(id, State::Cloning, "fetching started").await?;
@@ -321,8 +312,7 @@ impl SyncJob<'_> {
         inner.reconcile(id, result).await?;
         crate::failpoint!("job-indexed");
         follow_up::begin(inner, id, &outcome.applied).await?;
-        record_notices(&inner.catalog, &inner.config, &inner.ownership, id, &outcome.notices)
-            .await?;
+        record_notices(inner, id, &outcome.notices).await?;
         inner
             .ownership
             .event(id, EventKind::Indexed, &summary(revisions.len(), outcome.applied))
@@ -411,12 +401,7 @@ impl SyncJob<'_> {
         blocking::run("index", move || {
             aeterna_index::yield_to_searches(inner.config.background_nice);
             let indexing = Indexer {
-                config: &inner.config,
-                index: &inner.index,
-                folders: &inner.folders,
-                sharing: inner.sharing,
-                indexes_history: matches!(inner.max_commits.get(), Some(1..)),
-                report: &|progress| inner.report(record.repository.id, progress),
+                inner: &inner,
                 record: &record,
                 wanted: &wanted,
                 fetched: &fetched,
@@ -445,11 +430,11 @@ fn begin_upload(inner: &Inner, id: RepositoryId) -> Result<Option<Instant>, Mana
 }
 
 async fn record_fetch(
-    Inner { catalog, config, ownership, mirrors, .. }: &Inner,
+    inner: &Inner,
     id: RepositoryId,
     fetched: &Arc<Fetched>,
 ) -> Result<(), ManagerError> {
-    record_notices(catalog, config, ownership, id, &fetched.notices).await?;
+    record_notices(inner, id, &fetched.notices).await?;
     let shared = fetched.clone();
     let facts = blocking::run("inspect", move || {
         Ok(FetchedFacts {
@@ -459,30 +444,28 @@ async fn record_fetch(
         })
     })
     .await?;
-    mirrors.note(id, |notes| notes.bytes = facts.size_bytes);
+    inner.mirrors.note(id, |notes| notes.bytes = facts.size_bytes);
     let message = format!(
         "fetched; the remote has {} branches and tags, the mirror {} bytes",
         fetched.refs.refs.len(),
         facts.size_bytes
     );
-    let catalog = ownership.catalog_with_event(id, EventKind::Fetched, &message)?;
+    let catalog = inner.ownership.catalog_with_event(id, EventKind::Fetched, &message)?;
     Ok(catalog.set_fetched(id, &facts).await?)
 }
 
 /// Records each distinct notice only once, as most notices recur with every sync.
 async fn record_notices(
-    catalog: &Catalog,
-    config: &ManagerConfig,
-    ownership: &Ownership,
+    inner: &Inner,
     id: RepositoryId,
     all: &[String],
 ) -> Result<(), ManagerError> {
     if all.is_empty() {
         return Ok(());
     }
-    let known = catalog.events(id, config.max_events).await?;
+    let known = inner.catalog.events(id, inner.config.max_events).await?;
     for notice in all.iter().filter(|text| known.iter().all(|event| &event.message != *text)) {
-        ownership.event(id, EventKind::Notice, notice).await;
+        inner.ownership.event(id, EventKind::Notice, notice).await;
     }
     Ok(())
 }

@@ -10,15 +10,13 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_index::ShardSet;
 use gix::hash::ObjectId;
 use tokio::runtime::Handle;
 
-use crate::catalog::Catalog;
 use crate::git::{Fetched, GitError, Trees, commit_log, write_durably};
 use crate::manager::state::inner::Inner;
 use crate::repository::Repository;
-use crate::{ManagerConfig, ManagerError, blocking};
+use crate::{ManagerError, blocking};
 
 const FILE: &str = "ancestors";
 /// Maximum number of ancestors of a commit. The oldest and the newest are kept.
@@ -96,20 +94,18 @@ fn common_ancestor(
 
 /// Lets a mirror that lacks indexed commits, and the index of commits, serve their ancestors. Blocks.
 pub(crate) fn adopt(
-    catalog: &Catalog,
-    config: &ManagerConfig,
-    index: &ShardSet,
+    inner: &Inner,
     runtime: &Handle,
     repository: &Repository,
 ) -> Result<(), ManagerError> {
-    let (id, home) = (repository.id, config.mirror_path(repository.id));
-    let all = runtime.block_on(catalog.ancestors(id))?;
+    let (id, home) = (repository.id, inner.config.mirror_path(repository.id));
+    let all = runtime.block_on(inner.catalog.ancestors(id))?;
     if home.exists() && read(&home) != all {
         let text = serde_json::to_vec(&all).map_err(std::io::Error::from);
         let path = home.join(FILE);
         write_durably(&path, &text.map_err(GitError::io("cannot write", &path))?)?;
     }
-    if let Ok(shard) = index.shard_of(id) {
+    if let Ok(shard) = inner.index.shard_of(id) {
         shard.note_ancestors(id, &all);
     }
     Ok(())

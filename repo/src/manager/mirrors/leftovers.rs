@@ -13,14 +13,14 @@ use tokio::task::JoinHandle;
 use super::backup::whole;
 use super::inventory::names_in;
 use super::{marks, recorded_commits};
-use crate::catalog::{Catalog, CatalogError};
+use crate::catalog::CatalogError;
 use crate::cold_storage::ColdStorage;
 use crate::git::{GitError, Mirror, remove_folder};
 use crate::leftovers::{self, ManagedFolder};
 use crate::manager::state::inner::Inner;
 use crate::repository::{Repository, State};
 use crate::shards::Exchange;
-use crate::{ManagerConfig, ManagerError, blocking};
+use crate::{ManagerError, blocking};
 
 /// Delay before strays are checked again after a failure.
 const RETRY_DELAY: Duration = Duration::from_secs(30);
@@ -33,12 +33,8 @@ enum Use {
     Unknown,
 }
 
-async fn use_of(
-    catalog: &Catalog,
-    config: &ManagerConfig,
-    id: RepositoryId,
-) -> Result<Use, ManagerError> {
-    let home = config.mirror_path(id);
+async fn use_of(inner: &Inner, id: RepositoryId) -> Result<Use, ManagerError> {
+    let (catalog, home) = (&inner.catalog, inner.config.mirror_path(id));
     match catalog.record(id).await? {
         Some(record) if record.removed || record.repository.state == State::Archived => {
             Ok(Use::None)
@@ -83,7 +79,7 @@ pub(crate) async fn spare_files(
     let (mut spare, mut is_all) = (Vec::new(), true);
     for (kind, path) in folders {
         if let ManagedFolder::Mirror(id) = kind {
-            match use_of(&inner.catalog, &inner.config, id).await? {
+            match use_of(inner, id).await? {
                 Use::Needed(repository) if !is_stored(inner, cold, &repository).await? => {
                     tracing::warn!(shard, repository = %id, "keeping a mirror that cold storage lacks");
                     is_all = false;
@@ -202,9 +198,7 @@ async fn remove_strays(inner: Arc<Inner>, mut ids: Vec<RepositoryId>) -> Vec<Rep
 async fn remove_stray(inner: &Inner, id: RepositoryId) -> Result<bool, ManagerError> {
     let Some(lock) = inner.mirrors.try_lock(id) else { return Ok(false) };
     let home = inner.config.mirror_path(id);
-    if leftovers::classify(&home).is_none()
-        || !matches!(use_of(&inner.catalog, &inner.config, id).await?, Use::None)
-    {
+    if leftovers::classify(&home).is_none() || !matches!(use_of(inner, id).await?, Use::None) {
         return Ok(true);
     }
     // A job may be restoring the repository from its archive.

@@ -59,13 +59,7 @@ impl Pass<'_> {
             outcome = self.exchange(backup, &repository, &mut is_complete);
         }
         if !is_complete && inner.cluster.is_some() {
-            ancestors::adopt(
-                &inner.catalog,
-                &inner.config,
-                &inner.index,
-                self.runtime,
-                &repository,
-            )?;
+            ancestors::adopt(inner, self.runtime, &repository)?;
         }
         let outcome = outcome?;
         if !is_complete {

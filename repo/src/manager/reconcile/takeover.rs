@@ -6,7 +6,7 @@ use std::collections::HashSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use aeterna_index::{IndexError, RepositoryId, Shard, ShardSet};
+use aeterna_index::{IndexError, RepositoryId, Shard};
 
 use super::changes;
 use crate::catalog::{Catalog, CatalogError, JobKind, PageFilter, Record};
@@ -21,7 +21,7 @@ use crate::{ManagerConfig, ManagerError, blocking, git};
 
 pub(crate) async fn reconcile(inner: &Inner) -> Result<(), ManagerError> {
     if inner.cluster.is_none() {
-        check_catalog(&inner.catalog, &inner.config, &inner.index).await?;
+        check_catalog(inner).await?;
     }
     clean_disk(&inner.catalog, &inner.config).await?;
     changes::repair_families(inner).await;
@@ -84,11 +84,7 @@ async fn clean_index(shard: Arc<Shard>, catalog: &Catalog) -> Result<(), Manager
 
 /// Fails if the catalog has none of the repositories on disk. The database was then emptied or
 /// belongs to another server, and reconciling would delete everything.
-async fn check_catalog(
-    catalog: &Catalog,
-    config: &ManagerConfig,
-    index: &ShardSet,
-) -> Result<(), ManagerError> {
+async fn check_catalog(Inner { catalog, config, index, .. }: &Inner) -> Result<(), ManagerError> {
     let shards = index.shards();
     let indexed: Vec<RepositoryId> =
         shards.iter().flat_map(|shard| shard.repositories()).map(|info| info.id).collect();
@@ -204,7 +200,7 @@ async fn plan_work(
     if record.removed {
         return Ok(catalog.request_job(id, JobKind::Remove).await?);
     }
-    attempts::take_over_repository(&inner.index, &inner.running, catalog, record).await?;
+    attempts::take_over_repository(inner, catalog, record).await?;
     inner.schedule_commits(id);
     let shard = inner.index.shard_of(id)?;
     let difference = difference(&shard, repository);

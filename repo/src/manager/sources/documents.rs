@@ -2,7 +2,6 @@
 //! source.
 
 use std::fs;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use aeterna_index::RepositoryId;
@@ -16,19 +15,17 @@ use crate::catalog::Record;
 use crate::git::{self, Fetched, Git, Mirror};
 use crate::manager::mirrors::cursor_path;
 use crate::manager::model::document_source::Documents;
-use crate::manager::state::git_remotes::GitRemotes;
 use crate::manager::state::inner::Inner;
-use crate::manager::state::shutdown::Shutdown;
 
-fn open(remotes: &GitRemotes, address: &str) -> Result<Box<dyn Documents>, ManagerError> {
-    let source = remotes.access.documents.as_deref();
+fn open(inner: &Inner, address: &str) -> Result<Box<dyn Documents>, ManagerError> {
+    let source = inner.remotes.access.documents.as_deref();
     let none = || ManagerError::Internal("no source of documents".to_owned());
     source.ok_or_else(none)?.open(address)
 }
 
 /// Updates the mirror from the source of its documents. Returns whether everything was read. Blocks.
 pub(crate) fn fetch(
-    inner: &Arc<Inner>,
+    inner: &Inner,
     runtime: &Handle,
     record: &Record,
     address: &str,
@@ -54,16 +51,10 @@ pub(crate) fn fetch(
     let config = &inner.config.git;
     let git = Git { program: &config.git_program, timeout: config.bundle_timeout, stop: &stop };
     let cursor = fs::read_to_string(cursor_path(&mirror)).ok();
-    let documents = open(&inner.remotes, address)?;
+    let documents = open(inner, address)?;
     let mut importing = Importer::new(git, &mirror, documents.branches());
     let is_all = documents.read(cursor.as_deref(), &mut importing)?;
-    let at = WikiMirror {
-        remotes: &inner.remotes,
-        shutdown: &inner.shutdown,
-        runtime,
-        tenant: &repository.tenant,
-        mirror: &mirror,
-    };
+    let at = WikiMirror { inner, runtime, tenant: &repository.tenant, mirror: &mirror };
     let read = match is_all {
         true => at.read(documents.wiki().as_ref(), &mut importing, &stop),
         false => Ok(()),
@@ -99,8 +90,7 @@ pub(crate) fn join_packs(
 
 /// Whether the source of the documents or their wiki has changes. Blocks.
 pub(crate) fn has_changed(
-    remotes: &GitRemotes,
-    shutdown: &Shutdown,
+    inner: &Inner,
     runtime: &Handle,
     mirror: Option<&Mirror>,
     (tenant, address): (&str, &str),
@@ -108,7 +98,7 @@ pub(crate) fn has_changed(
     // A missing mirror is still being restored from cold storage.
     let Some(mirror) = mirror else { return Ok(false) };
     let cursor = fs::read_to_string(cursor_path(mirror)).ok();
-    let documents = open(remotes, address)?;
-    let at = WikiMirror { remotes, shutdown, runtime, tenant, mirror };
+    let documents = open(inner, address)?;
+    let at = WikiMirror { inner, runtime, tenant, mirror };
     Ok(documents.has_changed(cursor.as_deref())? || at.has_changed(documents.wiki().as_ref())?)
 }

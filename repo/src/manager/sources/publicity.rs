@@ -25,7 +25,7 @@ use crate::catalog::{Catalog, Connection, now};
 use crate::git::{self, FetchContext, GitError, Remote, RemoteUrl};
 use crate::manager::state::handle::RepoManager;
 use crate::manager::state::inner::Inner;
-use crate::{DEFAULT_TENANT, ManagerConfig, ManagerError, Repository, blocking};
+use crate::{DEFAULT_TENANT, ManagerError, Repository, blocking};
 
 /// Checks begin at half of the evidence's lifetime, so a remote gets three of them before it closes.
 const ROUNDS_PER_LIFETIME: u32 = 6;
@@ -180,10 +180,10 @@ impl RepoManager {
     ) -> Result<(), ManagerError> {
         let (inner, tenant) = (&self.inner, by.tenant.as_str());
         let Some(lifetime) = inner.evidence_lifetime(tenant) else { return Ok(()) };
-        let closed = trusted_urls(&inner.catalog, &inner.config, by, closed).await?;
+        let closed = trusted_urls(inner, by, closed).await?;
         let closed: Vec<String> = closed.iter().map(RemoteUrl::key).collect();
         inner.catalog.end_evidence(tenant, &closed).await?;
-        let public = trusted_urls(&inner.catalog, &inner.config, by, public).await?;
+        let public = trusted_urls(inner, by, public).await?;
         let (certain, others): (Vec<_>, Vec<_>) = public
             .into_iter()
             .partition(|url| is_conclusive(&by.url, &by.server_path, &url.to_string()));
@@ -195,8 +195,7 @@ impl RepoManager {
 /// A forge can list any URL. It is believed at its own host and port, and for the repositories that its connection was
 /// allowed to mark as public.
 async fn trusted_urls(
-    catalog: &Catalog,
-    config: &ManagerConfig,
+    inner: &Inner,
     by: &Connection,
     urls: &[String],
 ) -> Result<Vec<RemoteUrl>, ManagerError> {
@@ -204,10 +203,10 @@ async fn trusted_urls(
     let (mut own, others): (Vec<_>, Vec<_>) = urls
         .iter()
         .filter(|url| place(url).is_some())
-        .filter_map(|url| RemoteUrl::parse(url, &config.git).ok())
+        .filter_map(|url| RemoteUrl::parse(url, &inner.config.git).ok())
         .partition(|url| authority(&url.to_string()) == forge);
     let keys: Vec<String> = others.iter().map(RemoteUrl::key).collect();
-    let followed = catalog.followed_as_public(by, &keys).await?;
+    let followed = inner.catalog.followed_as_public(by, &keys).await?;
     own.extend(others.into_iter().filter(|url| followed.contains(&url.key())));
     Ok(own)
 }
@@ -279,7 +278,7 @@ fn plan(
         for (check, _, url) in same.iter().take_while(|_| !inner.stopping()) {
             let limit = match check {
                 Check::Origins => {
-                    update_origins(&inner.catalog, runtime, facts, url)?;
+                    update_origins(inner, runtime, facts, url)?;
                     continue;
                 }
                 Check::Renew => same.len(),
@@ -299,7 +298,7 @@ fn plan(
 
 /// A repository that has left the disk keeps its last origins. Blocks.
 fn update_origins(
-    catalog: &Catalog,
+    inner: &Inner,
     runtime: &Handle,
     facts: &PublicFacts,
     path: &str,
@@ -309,7 +308,12 @@ fn update_origins(
     let origins = git::origins(Path::new(path)).unwrap_or_else(last);
     let are_known = origins.iter().any(|origin| facts.is_known(origin));
     if before.is_none_or(|(last, were_known)| last != origins || are_known && !were_known) {
-        runtime.block_on(catalog.record_origins(DEFAULT_TENANT, path, &origins, are_known))?;
+        runtime.block_on(inner.catalog.record_origins(
+            DEFAULT_TENANT,
+            path,
+            &origins,
+            are_known,
+        ))?;
     }
     Ok(())
 }

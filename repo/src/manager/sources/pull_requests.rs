@@ -15,45 +15,42 @@ use tokio::runtime::Handle;
 
 pub(crate) use self::stored::Stored;
 use self::update::Update;
-use crate::catalog::{Catalog, Job, JobKind, host_in, now};
+use crate::catalog::{Job, JobKind, host_in, now};
 use crate::collection::code_of_pull_requests;
 use crate::git::{self, Fetched, Git, GitError, Mirror, MirrorPaths, ScratchMirror, Trees};
 use crate::manager::folders::code_owners;
 use crate::manager::model::document_source::OpenPullRequests;
 use crate::manager::state::attempts::POSTPONED;
-use crate::manager::state::git_remotes::GitRemotes;
 use crate::manager::state::inner::Inner;
-use crate::manager::state::ownership::Ownership;
 use crate::repository::{Repository, State};
-use crate::{ManagerConfig, ManagerError, StoredUrl, blocking};
+use crate::{ManagerError, StoredUrl, blocking};
 
 /// Only the pull requests with the highest numbers are indexed.
 const MAX_INDEXED: usize = 500;
 /// A postponed job runs after this time, or when the code is indexed.
 const POSTPONED_MILLIS: i64 = 300_000;
 
-fn list(remotes: &GitRemotes, url: &str) -> Result<OpenPullRequests, ManagerError> {
-    match (&remotes.access.documents, StoredUrl::read(url)) {
+fn list(inner: &Inner, url: &str) -> Result<OpenPullRequests, ManagerError> {
+    match (&inner.remotes.access.documents, StoredUrl::read(url)) {
         (Some(source), StoredUrl::Documents { address }) => source.pull_requests(address),
         _ => Err(ManagerError::Internal("no source of pull requests".to_owned())),
     }
 }
 
-fn max_indexed(config: &ManagerConfig) -> usize {
-    MAX_INDEXED.min(config.max_revisions)
+fn max_indexed(inner: &Inner) -> usize {
+    MAX_INDEXED.min(inner.config.max_revisions)
 }
 
 /// Returns whether a job has anything to do. Makes no git request. Blocks.
 pub(crate) fn has_changed(
-    config: &ManagerConfig,
-    remotes: &GitRemotes,
+    inner: &Inner,
     mirror: Option<&Mirror>,
     url: &str,
 ) -> Result<bool, ManagerError> {
-    let listed = list(remotes, url)?;
+    let listed = list(inner, url)?;
     let Some(before) = mirror.map(Stored::read).transpose()? else { return Ok(true) };
     let mut after = before.clone();
-    after.relist(listed, max_indexed(config));
+    after.relist(listed, max_indexed(inner));
     let time = now();
     Ok(after != before || after.entries.iter().any(|one| one.due_at.is_some_and(|at| at <= time)))
 }
@@ -65,9 +62,7 @@ pub(crate) fn next_attempt(mirror: &Mirror) -> Result<Option<i64>, ManagerError>
 
 /// Postpones the first job of a companion while the code is being indexed. Returns whether it did.
 pub(crate) async fn waits_for_code(
-    catalog: &Catalog,
-    index: &ShardSet,
-    ownership: &Ownership,
+    Inner { catalog, index, ownership, .. }: &Inner,
     job: &Job,
     repository: &Repository,
 ) -> Result<bool, ManagerError> {
@@ -132,7 +127,7 @@ impl Fetch<'_> {
 
     fn run_in(&self, place: MirrorPaths<'_>, scratch: &Path) -> Result<Fetched, ManagerError> {
         let inner = self.inner;
-        let listed = list(&inner.remotes, &self.repository.url)?;
+        let listed = list(inner, &self.repository.url)?;
         let code = self.runtime.block_on(inner.catalog.record(self.code))?;
         let gone = || ManagerError::NotFound { what: self.repository.name.clone() };
         let code = code.filter(|code| !code.removed).ok_or_else(gone)?.repository;
@@ -146,7 +141,7 @@ impl Fetch<'_> {
         if self.kind == JobKind::Reindex {
             stored.entries.iter_mut().for_each(stored::Entry::renew);
         }
-        stored.relist(listed, max_indexed(&inner.config));
+        stored.relist(listed, max_indexed(inner));
         let scratch = ScratchMirror::create(scratch, hash, borrowed.as_ref().ok())?;
         let updated = self.copy_rules(&code, borrowed.as_ref().ok(), &mut stored).and(borrowed);
         let mut update = Update::new(self, &code, &scratch, &mut stored.entries);

@@ -14,8 +14,7 @@ use crate::git::{
     self, Document, DocumentText, Fetched, GitError, Mirror, MirrorPaths, Page, RemoteUrl,
 };
 use crate::manager::model::document_source::{DocumentSink as _, Wiki};
-use crate::manager::state::git_remotes::GitRemotes;
-use crate::manager::state::shutdown::Shutdown;
+use crate::manager::state::inner::Inner;
 
 /// Subfolders of a document mirror: the wiki's git mirror, and its temporary folder during the first fetch.
 const FOLDERS: (&str, &str) = ("wiki", "wiki-new");
@@ -26,8 +25,7 @@ const COMMIT_FILE: &str = "wiki-commit";
 const MISSING_FILE: &str = "wiki-missing";
 
 pub(super) struct WikiMirror<'a> {
-    pub(super) remotes: &'a GitRemotes,
-    pub(super) shutdown: &'a Shutdown,
+    pub(super) inner: &'a Inner,
     pub(super) runtime: &'a Handle,
     pub(super) tenant: &'a str,
     pub(super) mirror: &'a Mirror,
@@ -83,20 +81,24 @@ impl WikiMirror<'_> {
         wiki: &Wiki,
         stop: &(dyn Fn() -> bool + Sync),
     ) -> Result<Option<Fetched>, ManagerError> {
-        let url = RemoteUrl::parse_stored(&wiki.url, &self.remotes.config)?;
+        let url = RemoteUrl::parse_stored(&wiki.url, &self.inner.config.git)?;
         let (home, temporary) = (self.path(FOLDERS.0), self.path(FOLDERS.1));
         let place = MirrorPaths { home: &home, temporary: &temporary };
-        let fetched =
-            self.remotes.call_remote(self.runtime, (self.tenant, &url), stop, |remote, context| {
+        let fetched = self.inner.remotes.call_remote(
+            self.runtime,
+            (self.tenant, &url),
+            stop,
+            |remote, context| {
                 git::fetch_except(
-                    &self.remotes.access.own_files,
+                    &self.inner.remotes.access.own_files,
                     remote,
                     place,
                     &[],
                     false,
                     context,
                 )
-            });
+            },
+        );
         git::remove_folder(&temporary)?;
         let fetched = allow_missing_wiki(fetched, !self.commit().is_empty())?;
         if fetched.is_none() {
@@ -113,7 +115,7 @@ impl WikiMirror<'_> {
     /// Polls look for a missing wiki only at their longest interval. Jobs always do, as a webhook may have reported it.
     fn was_just_missing(&self) -> bool {
         let at = fs::read_to_string(self.path(MISSING_FILE)).ok().and_then(|at| at.parse().ok());
-        let interval = self.remotes.access.quiet_interval.unwrap_or_default();
+        let interval = self.inner.remotes.access.quiet_interval.unwrap_or_default();
         at.is_some_and(|at: i64| u128::from(now().abs_diff(at)) < interval.as_millis())
     }
 
@@ -124,10 +126,10 @@ impl WikiMirror<'_> {
         if !has_pages && self.was_just_missing() {
             return Ok(false);
         }
-        let url = RemoteUrl::parse_stored(&wiki.url, &self.remotes.config)?;
+        let url = RemoteUrl::parse_stored(&wiki.url, &self.inner.config.git)?;
         let (known, temporary) = (Mirror::open(&self.path(FOLDERS.0))?, self.path(FOLDERS.1));
-        let stop = || self.shutdown.is_requested();
-        let asked = self.remotes.call_remote(
+        let stop = || self.inner.stopping();
+        let asked = self.inner.remotes.call_remote(
             self.runtime,
             (self.tenant, &url),
             &stop,

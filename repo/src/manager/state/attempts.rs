@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_backoff::Backoff;
-use aeterna_index::{RepositoryId, ShardSet};
+use aeterna_index::RepositoryId;
 use aeterna_repo_model::kind::Kind;
 use parking_lot::Mutex;
 use tokio::sync::RwLock;
@@ -30,7 +30,6 @@ use tokio::time::Instant;
 pub(crate) use self::attempt::Attempt;
 use self::memory::Monitor;
 use super::inner::Inner;
-use super::running::RunningJobs;
 use crate::ManagerError;
 use crate::catalog::{Catalog, JobKind, Record};
 
@@ -280,16 +279,15 @@ pub(crate) async fn take_over(inner: &Inner, shard: Option<u32>) -> Result<(), M
 
 /// Watches the pending work of a repository that is taken over. If it is set aside, requests the job that reports this.
 pub(crate) async fn take_over_repository(
-    index: &ShardSet,
-    running: &RunningJobs,
+    inner: &Inner,
     catalog: &Catalog,
     Record { repository, .. }: &Record,
 ) -> Result<(), ManagerError> {
-    let (attempts, id) = (&running.attempts, repository.id);
+    let (attempts, id) = (&inner.running.attempts, repository.id);
     if repository.next_attempt_at.is_some() {
         attempts.watch(id, Work::Job);
     }
-    if index.shard_of(id)?.history_pending(id) {
+    if inner.index.shard_of(id)?.history_pending(id) {
         attempts.watch(id, Work::LastChanges);
     }
     if attempts.is_set_aside(id) && repository.last_error_code.as_deref() != Some(SET_ASIDE) {
