@@ -9,17 +9,14 @@ use gix::objs::Kind;
 use gix::objs::tree::EntryKind;
 
 use super::revisions::{Resolved, Revisions, indexed, unknown};
-use crate::config::GitConfig;
 use crate::git::{
     BlameWalk, GitError, LineOrigins, MAX_BLAMED_BYTES, Mirror, PathLog, Trees, ignored_commits,
     parse_cursor, path_log,
 };
 use crate::manager::model::types::{FileContent, TreeEntry, TreeKind};
 use crate::manager::model::validation::{check_path, shortened};
-use crate::manager::state::ancestries::Ancestries;
-use crate::manager::state::blames::{BlameKey, UnfinishedBlames};
+use crate::manager::state::blames::BlameKey;
 use crate::manager::state::inner::Inner;
-use crate::manager::state::mirror_queue::MirrorQueue;
 use crate::repository::{Repository, State};
 use crate::{ManagerError, blocking};
 
@@ -27,20 +24,15 @@ const HISTORY_DEADLINE: Duration = Duration::from_secs(5);
 pub(super) const HISTORY_CACHE_BYTES: usize = 64 << 20;
 
 pub(crate) struct ReadRequest {
-    repository: Repository,
+    inner: Arc<Inner>,
+    pub(super) repository: Repository,
     revision: Option<String>,
-    mirror: std::path::PathBuf,
-    ancestries: Arc<Ancestries>,
-    blames: Arc<UnfinishedBlames>,
-    repairs: Arc<MirrorQueue>,
-    is_cluster: bool,
-    git: GitConfig,
     path: Vec<u8>,
 }
 
 impl ReadRequest {
     pub(crate) fn new(
-        inner: &Inner,
+        inner: &Arc<Inner>,
         repository: Repository,
         wanted: Option<&str>,
         path: &[u8],
@@ -57,21 +49,7 @@ impl ReadRequest {
             _ => None,
         };
         let revision = wanted.filter(|wanted| !wanted.is_empty()).or(only).map(str::to_owned);
-        Ok(Self {
-            mirror: inner.config.mirror_path(repository.id),
-            repository,
-            revision,
-            ancestries: Arc::clone(&inner.ancestries),
-            blames: Arc::clone(&inner.blames),
-            repairs: Arc::clone(&inner.mirrors),
-            is_cluster: inner.cluster.is_some(),
-            git: inner.config.git.clone(),
-            path,
-        })
-    }
-
-    pub(crate) fn repository(&self) -> &Repository {
-        &self.repository
+        Ok(Self { inner: Arc::clone(inner), repository, revision, path })
     }
 
     fn display_path(&self) -> String {
@@ -84,7 +62,7 @@ impl ReadRequest {
         read: impl FnOnce(&mut Trees<'_, '_>, &Revisions<'_>, Resolved) -> Result<T, ManagerError>,
     ) -> Result<T, ManagerError> {
         let result = self.read_mirror(cache_bytes, read);
-        result.inspect_err(|error| self.repairs.report(self.repository.id, error))
+        result.inspect_err(|error| self.inner.mirrors.report(self.repository.id, error))
     }
 
     fn read_mirror<T>(
@@ -92,7 +70,7 @@ impl ReadRequest {
         cache_bytes: usize,
         read: impl FnOnce(&mut Trees<'_, '_>, &Revisions<'_>, Resolved) -> Result<T, ManagerError>,
     ) -> Result<T, ManagerError> {
-        let Some(mirror) = Mirror::open(&self.mirror)? else {
+        let Some(mirror) = Mirror::open(&self.inner.config.mirror_path(self.repository.id))? else {
             return Err(ManagerError::NotCloned {
                 name: self.repository.name.clone(),
                 state: self.repository.state,
@@ -103,12 +81,12 @@ impl ReadRequest {
             repository: (&self.repository).into(),
             mirror: &mirror,
             objects: &objects,
-            ancestries: &self.ancestries,
-            is_cluster: self.is_cluster,
+            inner: &self.inner,
         };
         let at = revisions.resolve(self.revision.as_deref())?;
         let mut reader = objects.reader();
-        read(&mut Trees::new(&mut reader, self.git.max_files, &|| false), &revisions, at)
+        let max_files = self.inner.config.git.max_files;
+        read(&mut Trees::new(&mut reader, max_files, &|| false), &revisions, at)
     }
 
     fn entry(
@@ -151,7 +129,7 @@ impl ReadRequest {
     pub(crate) fn file(&self) -> Result<FileContent, ManagerError> {
         self.with_trees(1, |trees, revisions, at| {
             let (kind, id) = self.file_entry(trees, &at)?;
-            let (mut content, limit) = (Vec::new(), self.git.max_file_bytes);
+            let (mut content, limit) = (Vec::new(), self.inner.config.git.max_file_bytes);
             match revisions.objects.reader().read(&id, limit, &mut content) {
                 Ok(_) => {}
                 Err(ReadError::TooLarge(size)) => return Err(self.too_large(size, limit)),
@@ -186,8 +164,9 @@ impl ReadRequest {
         let Some(id) = ObjectId::try_from(id.as_bytes()).ok().filter(is_exact) else {
             return Ok(None);
         };
-        if content.len() as u64 > self.git.max_file_bytes {
-            return Err(self.too_large(content.len() as u64, self.git.max_file_bytes));
+        let limit = self.inner.config.git.max_file_bytes;
+        if content.len() as u64 > limit {
+            return Err(self.too_large(content.len() as u64, limit));
         }
         Ok(Some(FileContent {
             path: self.path.clone(),
@@ -243,13 +222,13 @@ impl ReadRequest {
             let ignored = ignored_commits(trees, &lists)?;
             let (repository, path) = (self.repository.id, self.path.clone());
             let key = BlameKey { repository, commit: at.commit, path, ignored };
-            let walk = match self.blames.take(&key) {
+            let walk = match self.inner.blames.take(&key) {
                 Some(walk) => walk,
                 None => BlameWalk::new(trees, &self.path, at.commit)?,
             };
             let walk = walk.advance(trees, &key.ignored, until)?;
             let mut blame = walk.origins();
-            blame.is_unfinished = blame.is_unfinished && self.blames.keep(key, walk);
+            blame.is_unfinished = blame.is_unfinished && self.inner.blames.keep(key, walk);
             revisions
                 .apply_mailmap(trees, blame.origins.iter_mut().map(|one| &mut one.commit.author))?;
             Ok(blame)
@@ -277,18 +256,15 @@ impl ReadRequest {
 }
 
 /// Reads a file from the mirror, or from the index if the mirror has not arrived.
-pub(super) async fn read_file(
-    inner: &Arc<Inner>,
-    reading: ReadRequest,
-) -> Result<FileContent, ManagerError> {
+pub(super) async fn read_file(reading: ReadRequest) -> Result<FileContent, ManagerError> {
     let reading = Arc::new(reading);
-    if inner.may_lack_mirror(&reading.repository) {
-        let (inner, reading) = (Arc::clone(inner), Arc::clone(&reading));
+    if reading.inner.may_lack_mirror(&reading.repository) {
+        let reading = Arc::clone(&reading);
         let indexed = blocking::run("indexed-file", move || {
-            if inner.has_mirror_soon(&reading.repository)? {
+            if reading.inner.has_mirror_soon(&reading.repository)? {
                 return Ok(None);
             }
-            reading.indexed_file(&inner.index.shard_of(reading.repository.id)?.snapshot())
+            reading.indexed_file(&reading.inner.index.shard_of(reading.repository.id)?.snapshot())
         });
         match indexed.await {
             Ok(Some(file)) => return Ok(file),
@@ -300,7 +276,7 @@ pub(super) async fn read_file(
             Err(error) => return Err(error),
         }
     }
-    inner.wait_for_mirror(&reading.repository).await?;
+    reading.inner.wait_for_mirror(&reading.repository).await?;
     blocking::run("file", move || reading.file()).await
 }
 

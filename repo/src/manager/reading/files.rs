@@ -63,7 +63,7 @@ impl Operations<'_> {
         path: &[u8],
     ) -> Result<FileContent, ManagerError> {
         let reading = self.read_request(id, revision, path).await?;
-        let file = read_file(&self.manager.inner, reading).await?;
+        let file = read_file(reading).await?;
         self.manager.inner.usage.read(self.tenant, id);
         Ok(file)
     }
@@ -154,7 +154,7 @@ impl Operations<'_> {
         path: &[u8],
     ) -> Result<ReadRequest, ManagerError> {
         let reading = self.read_request(id, revision, path).await?;
-        self.manager.inner.wait_for_mirror(reading.repository()).await?;
+        self.manager.inner.wait_for_mirror(&reading.repository).await?;
         self.manager.inner.usage.touch(self.tenant, id);
         Ok(reading)
     }

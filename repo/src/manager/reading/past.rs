@@ -145,8 +145,7 @@ impl Commits {
             },
             mirror: &self.mirror,
             objects: &self.objects,
-            ancestries: &self.inner.ancestries,
-            is_cluster: self.inner.cluster.is_some(),
+            inner: &self.inner,
         }
     }
 

@@ -16,7 +16,7 @@ use crate::ManagerError;
 use crate::git::{Ancestry, GitError, Mirror, ObjectDb, Trees, committed, node};
 use crate::manager::mirrors::ancestors;
 use crate::manager::model::validation::shortened;
-use crate::manager::state::ancestries::Ancestries;
+use crate::manager::state::inner::Inner;
 use crate::repository::{Repository, Revision};
 
 const MIN_ABBREVIATION: usize = 7;
@@ -53,8 +53,7 @@ pub(super) struct Revisions<'r> {
     pub(super) repository: Indexed<'r>,
     pub(super) mirror: &'r Mirror,
     pub(super) objects: &'r ObjectDb,
-    pub(super) ancestries: &'r Ancestries,
-    pub(super) is_cluster: bool,
+    pub(super) inner: &'r Inner,
 }
 
 impl Revisions<'_> {
@@ -99,7 +98,7 @@ impl Revisions<'_> {
 
     /// Returns commits of the mirror that are known to be ancestors of those of `tips` that it lacks.
     fn stand_ins(&self, tips: &[ObjectId]) -> Vec<ObjectId> {
-        let is_missing = |tip: &ObjectId| self.is_cluster && !self.objects.has(tip);
+        let is_missing = |tip: &ObjectId| self.inner.cluster.is_some() && !self.objects.has(tip);
         let missing: Vec<ObjectId> = tips.iter().copied().filter(is_missing).collect();
         if missing.is_empty() {
             return missing;
@@ -154,7 +153,7 @@ impl Revisions<'_> {
         let mut readable = Vec::new();
         if !commits.is_empty() {
             let starts = [tips.as_slice(), &self.stand_ins(&tips)].concat();
-            let ancestry = self.ancestries.of(self.repository.id);
+            let ancestry = self.inner.ancestries.of(self.repository.id);
             let mut ancestry = ancestry.try_lock_until(until).ok_or_else(pending)?;
             self.with_trees(|trees| {
                 ancestry.set_tips(trees, &starts)?;
@@ -175,7 +174,7 @@ impl Revisions<'_> {
     /// Fails if the mirror lacks an indexed commit. A mirror restored from cold storage may lag behind the index until
     /// its next fetch.
     fn check_restored(&self, indexed: &[ObjectId]) -> Result<(), ManagerError> {
-        if self.is_cluster && !indexed.iter().all(|commit| self.objects.has(commit)) {
+        if self.inner.cluster.is_some() && !indexed.iter().all(|commit| self.objects.has(commit)) {
             return Err(ManagerError::MirrorPending { name: self.repository.name.to_owned() });
         }
         Ok(())

@@ -43,7 +43,7 @@ impl Operations<'_> {
     ) -> Result<Vec<(DeclaredSubmodule, String)>, ManagerError> {
         // This does not count as use of the repository, because every `repo add` asks for it.
         let reading = self.read_request(id, revision, b"").await?;
-        self.manager.inner.wait_for_mirror(reading.repository()).await?;
+        self.manager.inner.wait_for_mirror(&reading.repository).await?;
         blocking::run("submodules", move || pinned(&reading, limit)).await
     }
 
@@ -137,7 +137,7 @@ fn pinned(
         }
         let file = trees.file(&at.commit, GITMODULES, MAX_GITMODULES_BYTES)?;
         let declared = file.map(|(_, text)| declared_submodules(text)).unwrap_or_default();
-        let is_named = reading.repository().revisions.iter().any(|one| one.name == at.name);
+        let is_named = reading.repository.revisions.iter().any(|one| one.name == at.name);
         let mut pinned = Vec::new();
         for mut one in declared {
             if pinned.len() < limit
