@@ -27,7 +27,6 @@ use aeterna_index::search::{UnindexedRepository, Visible};
 use aeterna_index::{RepositoryId, ShardSet, Sharing};
 use aeterna_repo_boxed::boxed;
 use parking_lot::Mutex;
-use tokio::runtime::Handle;
 
 use self::background::{
     commit_index, history, maintenance, moves, polling, progress, upkeep, usage, watermark,
@@ -129,7 +128,7 @@ impl RepoManager {
             catalog.join_cluster(cluster.cluster, cluster.shards, number_of).await?;
         }
         let inner = Arc::new(Inner::new(config, remotes, sharing, catalog, Arc::new(index)));
-        inner.index.read_revisions_from(Box::new(past::Mirrors::new(&inner)));
+        inner.index.read_revisions_from(Box::new(past::Mirrors(Arc::downgrade(&inner))));
         content_check::check_before_serving(&inner.config, inner.index.shards()).await?;
         match is_emptied {
             // Reconciling would delete the mirrors and the index to match the empty catalog.
@@ -138,9 +137,9 @@ impl RepoManager {
             false => takeover::reconcile(&inner).await?,
         }
         let supervisor = Supervisor::default();
-        let start_thread = |name, run: fn(&Arc<Inner>, &Handle)| {
-            let (inner, runtime) = (inner.clone(), Handle::current());
-            supervisor.start_thread(name, move || run(&inner, &runtime))
+        let start_thread = |name, run: fn(&Arc<Inner>)| {
+            let inner = inner.clone();
+            supervisor.start_thread(name, move || run(&inner))
         };
         let mut threads = vec![
             start_thread("maintenance", maintenance::run)?,

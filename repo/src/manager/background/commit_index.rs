@@ -15,7 +15,6 @@ use std::time::{Duration, Instant};
 
 use aeterna_index::{CommitUpdate, IndexError, Maintenance, RepositoryId, RepositoryInfo, Shard};
 use aeterna_repo_model::kind::Kind;
-use tokio::runtime::Handle;
 
 use self::lanes::Turn;
 use self::step::{Bases, Listing, Step, is_read};
@@ -135,7 +134,6 @@ fn limit_of(inner: &Inner, id: RepositoryId) -> u64 {
 
 /// Reads and stores the steps of one attempt. Returns the repositories that need another step.
 fn attempt_steps(
-    runtime: &Handle,
     shard: &Shard,
     mut step: Step<'_>,
     turn: &mut Turn<'_>,
@@ -148,13 +146,12 @@ fn attempt_steps(
     }
     let is_cancelled = || inner.stopping() || !inner.ownership.owns_repository(id);
     let counted = (step.limit > 0).then_some(id);
-    let mut attempt =
-        runtime.block_on(Attempt::begin(inner, Work::Commits, counted, &is_cancelled));
-    let updates = read_steps(runtime, &mut attempt, shard, step, turn, listing);
+    let mut attempt = inner.block_on(Attempt::begin(inner, Work::Commits, counted, &is_cancelled));
+    let updates = read_steps(&mut attempt, shard, step, turn, listing);
     let unfinished = store(inner, shard, &updates);
     let mut watched = unfinished.clone();
     watched.retain(|id| attempts.is_watched(*id, Work::Commits));
-    runtime.block_on(attempt.end(|id| updates.0.iter().any(|update| update.repository.id == id)));
+    inner.block_on(attempt.end(|id| updates.0.iter().any(|update| update.repository.id == id)));
     for id in watched {
         attempts.watch(id, Work::Commits);
     }
@@ -163,7 +160,6 @@ fn attempt_steps(
 
 /// Runs a step. For a batch, also runs the first steps of other new repositories of the shard.
 fn read_steps(
-    runtime: &Handle,
     attempt: &mut Attempt<'_>,
     shard: &Shard,
     mut step: Step<'_>,
@@ -192,7 +188,7 @@ fn read_steps(
             None => return (updates, bases),
         }
         if step.limit > 0 {
-            runtime.block_on(attempt.add(step.id));
+            inner.block_on(attempt.add(step.id));
         }
     }
 }
@@ -217,7 +213,7 @@ fn store(inner: &Inner, shard: &Shard, (updates, bases): &Updates) -> Vec<Reposi
     }
 }
 
-pub(crate) fn merge(inner: &Arc<Inner>, runtime: &Handle) {
+pub(crate) fn merge(inner: &Arc<Inner>) {
     aeterna_index::yield_to_searches(inner.config.background_nice);
     while !inner.stopping() {
         inner.backlog.commit_merges.wait(RETRY_DELAY);
@@ -227,9 +223,9 @@ pub(crate) fn merge(inner: &Arc<Inner>, runtime: &Handle) {
             }
             // These segments are small, so their merges are not counted. They only wait for suspects.
             let is_cancelled = || inner.stopping();
-            let turn = runtime.block_on(Attempt::begin(inner, Work::Merge, None, &is_cancelled));
+            let turn = inner.block_on(Attempt::begin(inner, Work::Merge, None, &is_cancelled));
             let result = shard.maintain_commits_sharing(inner.sharing, &is_cancelled);
-            runtime.block_on(turn.end(|_| result.is_ok()));
+            inner.block_on(turn.end(|_| result.is_ok()));
             match result {
                 Ok(Maintenance::Idle) => {}
                 Ok(_) => inner.backlog.commit_merges.wake(),

@@ -11,7 +11,6 @@ use aeterna_index::{
     ContentId, FileEntry, History, HistoryGaps, HistoryUpdate, LastChange, RepositoryId, Shard,
 };
 use gix::hash::ObjectId;
-use tokio::runtime::Handle;
 
 use crate::ManagerError;
 use crate::git::{
@@ -35,7 +34,7 @@ const BATCH_REPOSITORIES: usize = 64;
 /// A batch takes no further repository after this time.
 const BATCH_TIME: Duration = Duration::from_secs(1);
 
-pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
+pub(crate) fn run(inner: &Arc<Inner>) {
     aeterna_index::yield_to_searches(inner.config.background_nice);
     let (queue, mut failed) = (&inner.backlog.history, BTreeSet::new());
     let mut deferral = Deferral::new(HISTORY_DELAY);
@@ -59,7 +58,7 @@ pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
         }
         let is_cancelled = || HistoryReader { inner, id: first }.should_stop();
         let attempt = Attempt::begin(inner, Work::LastChanges, Some(first), &is_cancelled);
-        let mut attempt = runtime.block_on(attempt);
+        let mut attempt = inner.block_on(attempt);
         let mut fail = |id, error: &ManagerError| {
             // A cancelled reading is retried too, because this node may serve the shard again.
             if !matches!(error, ManagerError::Git(GitError::Cancelled)) {
@@ -67,8 +66,8 @@ pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
             }
             failed.insert(id);
         };
-        let (ids, updates) = read_batch(inner, (runtime, &mut attempt), &shard, first, &mut fail);
-        if let Err(error) = store(inner, runtime, &shard, &updates) {
+        let (ids, updates) = read_batch(inner, &mut attempt, &shard, first, &mut fail);
+        if let Err(error) = store(inner, &shard, &updates) {
             updates.iter().for_each(|(id, ..)| fail(*id, &error));
         }
         for id in ids {
@@ -79,7 +78,7 @@ pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
                 }
             }
         }
-        runtime.block_on(attempt.end(|id| updates.iter().any(|(read, ..)| *read == id)));
+        inner.block_on(attempt.end(|id| updates.iter().any(|(read, ..)| *read == id)));
     }
 }
 
@@ -88,7 +87,7 @@ type Update = (RepositoryId, HistoryUpdate, HistoryGaps);
 /// Reads a repository and, if it is small, other small ones that wait in its shard. Returns them with their updates.
 fn read_batch(
     inner: &Inner,
-    (runtime, attempt): (&Handle, &mut Attempt<'_>),
+    attempt: &mut Attempt<'_>,
     shard: &Shard,
     first: RepositoryId,
     fail: &mut dyn FnMut(RepositoryId, &ManagerError),
@@ -108,18 +107,13 @@ fn read_batch(
             next = inner.backlog.history.take_first(joins).map(|(id, ())| id);
         }
         if let Some(id) = next {
-            runtime.block_on(attempt.add(id));
+            inner.block_on(attempt.add(id));
         }
     }
     (ids, updates)
 }
 
-fn store(
-    inner: &Inner,
-    runtime: &Handle,
-    shard: &Shard,
-    updates: &[Update],
-) -> Result<(), ManagerError> {
+fn store(inner: &Inner, shard: &Shard, updates: &[Update]) -> Result<(), ManagerError> {
     if updates.is_empty() {
         return Ok(());
     }
@@ -135,11 +129,11 @@ fn store(
         }
     };
     let events: Vec<_> = updates.iter().map(|(id, update, _)| (*id, summary(update))).collect();
-    runtime.block_on(inner.ownership.events(EventKind::HistoryReady, &events));
+    inner.block_on(inner.ownership.events(EventKind::HistoryReady, &events));
     for (id, _) in events {
         // The index may have changed meanwhile.
         inner.schedule_history(id);
-        if let Err(error) = runtime.block_on(inner.publish(id)) {
+        if let Err(error) = inner.block_on(inner.publish(id)) {
             tracing::warn!(repository = %id, %error, "cannot notify watchers");
         }
     }

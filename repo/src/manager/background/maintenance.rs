@@ -8,7 +8,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
 use aeterna_index::{IndexError, Maintenance, Shard, ShardSet};
-use tokio::runtime::Handle;
 
 use self::schedule::MergeSchedule;
 use crate::ManagerError;
@@ -33,7 +32,7 @@ const BULK_STEPS: usize = 16;
 /// The deferrals of the shards that may have work, by number.
 type Deferrals = BTreeMap<u32, Deferral>;
 
-pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
+pub(crate) fn run(inner: &Arc<Inner>) {
     aeterna_index::yield_to_searches(inner.config.background_nice);
     let mut swept = None::<Instant>;
     let mut released = Instant::now();
@@ -59,7 +58,7 @@ pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
         let started = Instant::now();
         let is_merging = started >= next_merge && request_quiet_merge(inner, &mut schedule);
         if is_due || is_merging {
-            if let Err(error) = sweep(inner, runtime, &mut deferrals) {
+            if let Err(error) = sweep(inner, &mut deferrals) {
                 deferrals.clear();
                 publish_deferrals(&inner.backlog, &deferrals);
                 handle_failure(&inner.backlog, &inner.pauses, &inner.shutdown, &error);
@@ -73,7 +72,7 @@ pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
             let pause = started.elapsed();
             (next_merge, timeout) = (Instant::now() + pause, timeout.min(pause));
         }
-        if let Err(error) = reindex_damaged(inner, runtime) {
+        if let Err(error) = reindex_damaged(inner) {
             tracing::error!(%error, "cannot record damage to the index");
         }
         if released.elapsed() >= MEMORY_RELEASE_INTERVAL {
@@ -105,13 +104,9 @@ fn request_quiet_merge(inner: &Inner, schedule: &mut MergeSchedule) -> bool {
     true
 }
 
-fn sweep(
-    inner: &Arc<Inner>,
-    runtime: &Handle,
-    deferrals: &mut Deferrals,
-) -> Result<(), ManagerError> {
+fn sweep(inner: &Arc<Inner>, deferrals: &mut Deferrals) -> Result<(), ManagerError> {
     for shard in inner.ownership.owned_shards() {
-        content_check::complete(inner, runtime, &shard)?;
+        content_check::complete(inner, &shard)?;
     }
     let (mut busy, mut behind_symbols) = (true, Deferral::new(MAINTENANCE_DELAY));
     while busy && !inner.stopping() {
@@ -129,8 +124,8 @@ fn sweep(
             if deferral.waits(is_bulk && crowded != Some(number), Instant::now()) {
                 inner.backlog.bulk.set_deferred_maintenance(true);
                 if urgent.contains(&number) && inner.pauses.current().is_none() {
-                    let result = extract_lasting_symbols(inner, runtime, &shard);
-                    busy |= finish_step(inner, runtime, result)?;
+                    let result = extract_lasting_symbols(inner, &shard);
+                    busy |= finish_step(inner, result)?;
                 }
                 continue;
             }
@@ -143,8 +138,8 @@ fn sweep(
                 if inner.stopping() || inner.pauses.current().is_some() {
                     return Ok(());
                 }
-                let result = maintain(inner, runtime, &shard);
-                if !finish_step(inner, runtime, result)? {
+                let result = maintain(inner, &shard);
+                if !finish_step(inner, result)? {
                     deferrals.remove(&number);
                     break;
                 }
@@ -154,11 +149,11 @@ fn sweep(
         }
         publish_deferrals(&inner.backlog, deferrals);
     }
-    report_ready_symbols(inner, runtime)
+    report_ready_symbols(inner)
 }
 
 /// Runs one step, leaving out the segments of repositories that are set aside.
-fn maintain(inner: &Inner, runtime: &Handle, shard: &Shard) -> Result<Maintenance, IndexError> {
+fn maintain(inner: &Inner, shard: &Shard) -> Result<Maintenance, IndexError> {
     let (attempts, number) = (&inner.running.attempts, shard.number());
     let except = attempts.set_aside();
     let due = match attempts.watches_maintenance(number) {
@@ -172,12 +167,12 @@ fn maintain(inner: &Inner, runtime: &Handle, shard: &Shard) -> Result<Maintenanc
     };
     let id = due.map(|(_, id)| id).inspect(|id| attempts.watch(*id, work));
     let is_cancelled = || inner.stopping() || !inner.ownership.owns_shard(number);
-    let attempt = runtime.block_on(Attempt::begin(inner, work, id, &is_cancelled));
+    let attempt = inner.block_on(Attempt::begin(inner, work, id, &is_cancelled));
     if id.is_none() {
-        attempt.watch_shard(runtime, number);
+        attempt.watch_shard(number);
     }
     let result = shard.maintain_except(inner.sharing, &except, &|| inner.stopping());
-    runtime.block_on(attempt.end(|_| result.is_ok()));
+    inner.block_on(attempt.end(|_| result.is_ok()));
     if matches!(result, Ok(Maintenance::Idle)) {
         attempts.maintenance_done(number);
     }
@@ -185,11 +180,7 @@ fn maintain(inner: &Inner, runtime: &Handle, shard: &Shard) -> Result<Maintenanc
 }
 
 /// This step is neither counted nor leaves out segments, so it yields to [`maintain`] where that matters.
-fn extract_lasting_symbols(
-    inner: &Inner,
-    runtime: &Handle,
-    shard: &Shard,
-) -> Result<Maintenance, IndexError> {
+fn extract_lasting_symbols(inner: &Inner, shard: &Shard) -> Result<Maintenance, IndexError> {
     let (attempts, number) = (&inner.running.attempts, shard.number());
     if attempts.watches_maintenance(number)
         || attempts.set_aside().iter().any(inner.ownership.in_shard(number))
@@ -197,9 +188,9 @@ fn extract_lasting_symbols(
         return Ok(Maintenance::Idle);
     }
     let is_cancelled = || inner.stopping() || !inner.ownership.owns_shard(number);
-    let attempt = runtime.block_on(Attempt::begin(inner, Work::Symbols, None, &is_cancelled));
+    let attempt = inner.block_on(Attempt::begin(inner, Work::Symbols, None, &is_cancelled));
     let result = shard.extract_lasting_symbols(inner.sharing, &|| inner.stopping());
-    runtime.block_on(attempt.end(|_| result.is_ok()));
+    inner.block_on(attempt.end(|_| result.is_ok()));
     result
 }
 
@@ -211,7 +202,6 @@ fn lacking_symbols(backlog: &Backlog, index: &ShardSet) -> BTreeSet<u32> {
 /// Reports what a step of maintenance has made searchable. Returns whether a step was due.
 fn finish_step(
     inner: &Arc<Inner>,
-    runtime: &Handle,
     result: Result<Maintenance, IndexError>,
 ) -> Result<bool, ManagerError> {
     match result {
@@ -220,7 +210,7 @@ fn finish_step(
         Err(error) => Err(error.into()),
         Ok(_) => {
             inner.backlog.step_ended.notify_waiters();
-            report_ready_symbols(inner, runtime).map(|()| true)
+            report_ready_symbols(inner).map(|()| true)
         }
     }
 }
@@ -250,7 +240,7 @@ fn handle_failure(backlog: &Backlog, pauses: &Pauses, shutdown: &Shutdown, error
     backlog.maintenance.wake();
 }
 
-fn report_ready_symbols(inner: &Arc<Inner>, runtime: &Handle) -> Result<(), ManagerError> {
+fn report_ready_symbols(inner: &Arc<Inner>) -> Result<(), ManagerError> {
     let mut ready: BTreeMap<u32, Vec<_>> = BTreeMap::new();
     for id in inner.backlog.maintenance.ids() {
         if !inner.index.shard_of(id).is_ok_and(|shard| shard.symbols_pending(id)) {
@@ -259,7 +249,7 @@ fn report_ready_symbols(inner: &Arc<Inner>, runtime: &Handle) -> Result<(), Mana
             ready.entry(inner.index.number_of(id)).or_default().push(event);
         }
     }
-    runtime.block_on(async {
+    inner.block_on(async {
         let mut published = Ok(());
         for events in ready.values() {
             inner.ownership.events(EventKind::SymbolsReady, events).await;
@@ -271,7 +261,7 @@ fn report_ready_symbols(inner: &Arc<Inner>, runtime: &Handle) -> Result<(), Mana
     })
 }
 
-fn reindex_damaged(inner: &Arc<Inner>, runtime: &Handle) -> Result<(), ManagerError> {
+fn reindex_damaged(inner: &Arc<Inner>) -> Result<(), ManagerError> {
     for shard in inner.ownership.owned_shards() {
         for damage in shard.take_damage() {
             let file = damage.path.file_name().unwrap_or_default().to_string_lossy().into_owned();
@@ -285,7 +275,7 @@ fn reindex_damaged(inner: &Arc<Inner>, runtime: &Handle) -> Result<(), ManagerEr
             for id in
                 damage.repositories.into_iter().filter(|id| inner.ownership.owns_repository(*id))
             {
-                runtime.block_on(async {
+                inner.block_on(async {
                     inner.ownership.event(id, EventKind::Damaged, &message).await;
                     if inner.catalog.record(id).await?.is_some_and(|record| !record.removed) {
                         inner.request(id, JobKind::Reindex).await?;

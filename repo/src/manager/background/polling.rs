@@ -11,7 +11,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
-use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 use uuid::Uuid;
 
@@ -297,9 +296,9 @@ async fn note_refusal(
 
 /// Returns whether a companion has a pull request to try again. The forge is not asked.
 async fn has_due_pull_request(inner: &Arc<Inner>, id: RepositoryId) -> Result<bool, ManagerError> {
-    let (inner, runtime) = (Arc::clone(inner), Handle::current());
+    let inner = Arc::clone(inner);
     blocking::run("pull-requests", move || {
-        let Some(mirror) = inner.open_refs(&runtime, id, &|| inner.stopping())? else {
+        let Some(mirror) = inner.open_refs(id, &|| inner.stopping())? else {
             return Ok(false);
         };
         let next = pull_requests::next_attempt(&mirror)?;
@@ -314,31 +313,31 @@ async fn call_remote(
     target: PollTarget,
     forges: Arc<KnownForges>,
 ) -> Result<bool, ManagerError> {
-    let (inner, runtime) = (Arc::clone(inner), Handle::current());
+    let inner = Arc::clone(inner);
     blocking::run("ask-remote", move || {
         aeterna_index::yield_to_searches(inner.config.background_nice);
         let PollTarget { id, tenant, url, branches, has_failed, .. } = target;
         if StoredUrl::read(&url).is_of_folders() {
             return inner.folders.has_changed(id, &url);
         }
-        let mirror = inner.open_refs(&runtime, id, &|| inner.stopping())?;
+        let mirror = inner.open_refs(id, &|| inner.stopping())?;
         if is_of_pull_requests(&tenant) {
             return Ok(pull_requests::has_changed(&inner, mirror.as_ref(), &url)? || has_failed);
         }
         if let StoredUrl::Documents { address } = StoredUrl::read(&url) {
-            return documents::has_changed(&inner, &runtime, mirror.as_ref(), (&tenant, address));
+            return documents::has_changed(&inner, mirror.as_ref(), (&tenant, address));
         }
         let url = RemoteUrl::parse_stored(&url, &inner.config.git)?;
         let temporary = inner.config.base_path.join(format!("tmp-{}", Uuid::new_v4()));
         let (stop, stamp) = (|| inner.stopping(), inner.stamp_of(&url));
         let place = (tenant.as_str(), &url);
-        inner.remotes.call_remote_among(&runtime, place, &forges, &stop, |remote, context| {
+        inner.remotes.call_remote_among(place, &forges, &stop, |remote, context| {
             match mirror {
                 Some(mirror) => {
                     // A job may replace the mirror's refs at any time, so its stamp is taken first too.
                     let stamp = stamp.and_then(|stamp| stamp.with_mirror(mirror.path(), &branches));
                     let asked = git::has_changed(remote, &mirror, &branches, context);
-                    inner.note_poll(&runtime, &tenant, (remote, context), asked.as_ref().err());
+                    inner.note_poll(&tenant, (remote, context), asked.as_ref().err());
                     let has_changed = asked?;
                     if let (Some(stamp), false) = (stamp, has_changed) {
                         inner.polls.unchanged.lock().insert(id, stamp);

@@ -14,7 +14,6 @@ use std::time::{Duration, SystemTime};
 
 use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
-use tokio::runtime::Handle;
 
 use self::schedule::Schedule;
 use self::steps::{Upkeep, UpkeepError};
@@ -67,14 +66,14 @@ impl RepoManager {
     }
 }
 
-pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
+pub(crate) fn run(inner: &Arc<Inner>) {
     aeterna_index::yield_to_searches(inner.config.background_nice);
     let every = inner.cluster.as_ref().map_or(UPKEEP_INTERVAL, |all| all.config.garbage_every);
     let mut schedule = Schedule::new(every, SystemTime::now());
     while !inner.stopping() {
         inner.backlog.upkeep.wait(every.clamp(MIN_WAIT, MAX_WAIT));
         for number in 0..inner.index.count() {
-            let Some(upkeep) = Upkeep::of(inner, runtime, number) else { continue };
+            let Some(upkeep) = Upkeep::of(inner, number) else { continue };
             let key = (number, upkeep.is_owner);
             if !schedule.is_due(key, SystemTime::now()) {
                 continue;

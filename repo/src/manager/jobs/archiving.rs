@@ -4,8 +4,6 @@ use std::fs;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use tokio::runtime::Handle;
-
 use super::fetching::{fetch, restore_mirror};
 use crate::catalog::{Archive, Job, JobKind, Record};
 use crate::cold_storage::{ArchiveManifest, BUNDLE};
@@ -64,13 +62,12 @@ pub(super) async fn store(
     record: Record,
     cancel: &Arc<AtomicBool>,
 ) -> Result<(String, u64), ManagerError> {
-    let (id, cold, runtime) = (record.repository.id, inner.archives()?, Handle::current());
+    let (id, cold) = (record.repository.id, inner.archives()?);
     let (inner, cancel) = (inner.clone(), cancel.clone());
     blocking::run("archive", move || {
         aeterna_index::yield_to_searches(inner.config.background_nice);
         let stop = || inner.stopping() || !inner.ownership.owns_repository(id);
-        MirrorBackup { inner: &inner, runtime: &runtime, cold: &cold, id, stop: &stop }
-            .archive(&record, &cancel)
+        MirrorBackup { inner: &inner, cold: &cold, id, stop: &stop }.archive(&record, &cancel)
     })
     .await
 }

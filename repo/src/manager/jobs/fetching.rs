@@ -7,7 +7,6 @@ use std::time::Instant;
 use aeterna_index::RepositoryId;
 use aeterna_repo_model::kind::Kind;
 use gix::hash::ObjectId;
-use tokio::runtime::Handle;
 
 use crate::catalog::{Archive, JobKind, Record};
 use crate::collection::code_of_pull_requests;
@@ -23,10 +22,10 @@ pub(super) async fn verify_mirror(
     id: RepositoryId,
     cancel: &Arc<AtomicBool>,
 ) -> Result<(), ManagerError> {
-    let (inner, cancel, runtime) = (inner.clone(), cancel.clone(), Handle::current());
+    let (inner, cancel) = (inner.clone(), cancel.clone());
     blocking::run("verify-mirror", move || {
         aeterna_index::yield_to_searches(inner.config.background_nice);
-        mirrors::verify(&inner, &runtime, id, &|| cancel.load(Ordering::Acquire))
+        mirrors::verify(&inner, id, &|| cancel.load(Ordering::Acquire))
     })
     .await
 }
@@ -73,12 +72,11 @@ pub(super) async fn restore_mirror(
     }
     let Ok(cold) = inner.archives() else { return Ok(()) };
     let (inner, cancel) = (inner.clone(), cancel.clone());
-    let (repository, runtime) = (record.repository.clone(), Handle::current());
+    let repository = record.repository.clone();
     blocking::run("restore-mirror", move || {
         aeterna_index::yield_to_searches(inner.config.background_nice);
         let (id, stop) = (repository.id, || cancel.load(Ordering::Acquire));
-        let mirrors =
-            MirrorBackup { inner: &inner, runtime: &runtime, cold: &cold, id, stop: &stop };
+        let mirrors = MirrorBackup { inner: &inner, cold: &cold, id, stop: &stop };
         mirrors.restore(&repository)
     })
     .await
@@ -119,15 +117,15 @@ pub(super) async fn fetch(
 ) -> Result<Fetched, ManagerError> {
     let id = record.repository.id;
     let url = record.repository.url.clone();
-    let (inner, cancel, runtime) = (inner.clone(), cancel.clone(), Handle::current());
+    let (inner, cancel) = (inner.clone(), cancel.clone());
     let is_damaged = mirrors::is_damaged(&inner.config.mirror_path(id));
     if let Some(code) = code_of_pull_requests(&url) {
         let repository = record.repository.clone();
         return blocking::run("pull-requests", move || {
             aeterna_index::yield_to_searches(inner.config.background_nice);
-            let (inner, runtime, repository) = (&*inner, &runtime, &repository);
+            let (inner, repository) = (&*inner, &repository);
             let stop = &|| cancel.load(Ordering::Acquire);
-            pull_requests::Fetch { inner, runtime, repository, code, kind, is_damaged, stop }.run()
+            pull_requests::Fetch { inner, repository, code, kind, is_damaged, stop }.run()
         })
         .await;
     }
@@ -138,7 +136,7 @@ pub(super) async fn fetch(
             if is_damaged {
                 git::remove_folder(&reading.config.mirror_path(id))?;
             }
-            documents::fetch(&reading, &runtime, &record, &address, &cancel)
+            documents::fetch(&reading, &record, &address, &cancel)
         })
         .await?;
         if !is_all {
@@ -166,7 +164,7 @@ async fn fetch_git(
     checked: Checked<git::GitError>,
     cancel: Arc<AtomicBool>,
 ) -> Result<Fetched, ManagerError> {
-    let (repository, runtime) = (record.repository.clone(), Handle::current());
+    let repository = record.repository.clone();
     let (id, globs) = (repository.id, repository.branches.clone());
     let pinned = inner.catalog.pinned_commits(record.info().whole()).await?;
     let pinned =
@@ -185,7 +183,7 @@ async fn fetch_git(
             started: Instant::now(),
         };
         let place = MirrorPaths { home: &home, temporary: &temporary };
-        let login = runtime.block_on(inner.remotes.login(&repository.tenant, &url))?;
+        let login = inner.block_on(inner.remotes.login(&repository.tenant, &url))?;
         let remote = inner.remotes.access.remote(&url, login.as_ref());
         let own = &inner.remotes.access.own_files;
         let receive = || match checked {
@@ -197,14 +195,14 @@ async fn fetch_git(
         };
         let stamp = inner.stamp_of(&url);
         let observed = || inner.remotes.access.observer.of("fetch", receive);
-        let fetched = inner.remotes.within_limit(&runtime, &repository.tenant, &remote, observed);
+        let fetched = inner.remotes.within_limit(&repository.tenant, &remote, observed);
         match fetched {
             Ok(_) => inner.note_unchanged(id, stamp, &globs),
             Err(_) => git::remove_folder(&temporary)?,
         }
-        inner.note_fetch(&runtime, &repository, (&remote, &context), fetched.as_ref().err())?;
+        inner.note_fetch(&repository, (&remote, &context), fetched.as_ref().err())?;
         if let (RemoteUrl::Local(path), Ok(_)) = (&url, &fetched) {
-            runtime.block_on(inner.catalog.set_origin(id, git::cloned_from(path).as_ref()))?;
+            inner.block_on(inner.catalog.set_origin(id, git::cloned_from(path).as_ref()))?;
         }
         let fetched = fetched?;
         // Otherwise each sync would look for these commits in all branches and tags.
@@ -213,7 +211,7 @@ async fn fetch_git(
             Vec::from_iter(pinned.iter().filter(|id| !kept.contains(id)).map(ObjectId::to_string));
         if !dropped.is_empty() && !repository.is_further_part() {
             let catalog = inner.ownership.catalog_of(id)?;
-            runtime.block_on(catalog.set_commits_pinned(id, &dropped, false))?;
+            inner.block_on(catalog.set_commits_pinned(id, &dropped, false))?;
         }
         Ok(fetched)
     };

@@ -11,7 +11,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use gix::hash::ObjectId;
-use tokio::runtime::Handle;
 
 use crate::git::{Fetched, GitError, Trees, commit_log, write_durably};
 use crate::manager::state::inner::Inner;
@@ -93,13 +92,9 @@ fn common_ancestor(
 }
 
 /// Lets a mirror that lacks indexed commits, and the index of commits, serve their ancestors. Blocks.
-pub(crate) fn adopt(
-    inner: &Inner,
-    runtime: &Handle,
-    repository: &Repository,
-) -> Result<(), ManagerError> {
+pub(crate) fn adopt(inner: &Inner, repository: &Repository) -> Result<(), ManagerError> {
     let (id, home) = (repository.id, inner.config.mirror_path(repository.id));
-    let all = runtime.block_on(inner.catalog.ancestors(id))?;
+    let all = inner.block_on(inner.catalog.ancestors(id))?;
     if home.exists() && read(&home) != all {
         let text = serde_json::to_vec(&all).map_err(std::io::Error::from);
         let path = home.join(FILE);

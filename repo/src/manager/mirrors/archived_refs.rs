@@ -6,7 +6,6 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use aeterna_index::RepositoryId;
-use tokio::runtime::Handle;
 use uuid::Uuid;
 
 use super::MirrorBackup;
@@ -33,7 +32,6 @@ impl Inner {
     /// Opens a mirror that has a repository's refs, and perhaps no objects. Blocks.
     pub(crate) fn open_refs(
         &self,
-        runtime: &Handle,
         id: RepositoryId,
         stop: &(dyn Fn() -> bool + Sync),
     ) -> Result<Option<Mirror>, ManagerError> {
@@ -43,7 +41,7 @@ impl Inner {
         let home = self.archived_refs_path(id);
         if !is_from(&home, &bundle) {
             let cold = self.archives()?;
-            let backup = MirrorBackup { inner: self, runtime, cold: &cold, id, stop };
+            let backup = MirrorBackup { inner: self, cold: &cold, id, stop };
             let folder = self.config.base_path.join(format!("tmp-{}", Uuid::new_v4()));
             let downloaded = download(&backup, &bundle, &folder, &home);
             remove_folder(&folder)?;

@@ -8,7 +8,6 @@ use std::time::Duration;
 use aeterna_index::RepositoryId;
 use gix::bstr::BString;
 use gix::hash::ObjectId;
-use tokio::runtime::Handle;
 
 use super::marks::Stored;
 use crate::ManagerError;
@@ -26,7 +25,6 @@ pub(super) type Files = BTreeMap<String, ColdFile>;
 #[derive(Clone, Copy)]
 pub(crate) struct MirrorBackup<'a> {
     pub(crate) inner: &'a Inner,
-    pub(crate) runtime: &'a Handle,
     pub(crate) cold: &'a ColdStorage,
     pub(crate) id: RepositoryId,
     pub(crate) stop: &'a (dyn Fn() -> bool + Sync),
@@ -46,7 +44,7 @@ impl MirrorBackup<'_> {
         &self,
         work: impl Future<Output = Result<T, ColdError>>,
     ) -> Result<T, ManagerError> {
-        self.runtime.block_on(async {
+        self.inner.block_on(async {
             tokio::pin!(work);
             loop {
                 tokio::select! {

@@ -83,7 +83,7 @@ impl Compaction<'_> {
         }
         let compacted = self.copy(&tips, &[])?;
         let Some(_lock) = inner.mirrors.try_lock(id) else { return Ok(Outcome::Deferred) };
-        let record = self.pass.runtime.block_on(inner.catalog.record(id))?;
+        let record = inner.block_on(inner.catalog.record(id))?;
         let Some(record) = record else { return Ok(Outcome::Done) };
         // Jobs may have run meanwhile. Their pushes need the commits that they overwrote.
         let now = self::tips(inner, self.mirror, &record.repository)?;
@@ -110,7 +110,7 @@ impl Compaction<'_> {
     /// Alerts compare a push with the commit that it replaced.
     fn has_queued_push(&self) -> Result<bool, ManagerError> {
         let oldest = self.pass.inner.catalog.oldest_push(self.repository.id);
-        Ok(self.pass.runtime.block_on(oldest)?.is_some())
+        Ok(self.pass.inner.block_on(oldest)?.is_some())
     }
 
     fn unreachable_bytes(&self, tips: &[ObjectId]) -> Result<u64, ManagerError> {

@@ -82,7 +82,7 @@ impl MirrorBackup<'_> {
         newest: Option<&ColdManifest>,
     ) -> Result<Option<(Files, Option<Stored>)>, ManagerError> {
         let id = whole(repository);
-        let archive = self.runtime.block_on(self.inner.catalog.archive(id))?;
+        let archive = self.inner.block_on(self.inner.catalog.archive(id))?;
         // In other phases, the archive may be incomplete or about to be deleted.
         let is_archived = archive.as_ref().is_some_and(|archive| {
             matches!(archive.phase, ArchivePhase::Archived | ArchivePhase::Restoring)
@@ -123,7 +123,7 @@ impl MirrorBackup<'_> {
         let Some(bundle) = self.wait(self.cold.newest_archive(id.0))? else { return Ok(None) };
         if !is_recorded && id == self.id {
             let catalog = self.inner.ownership.catalog_of(id)?;
-            self.runtime.block_on(catalog.set_history_restored(id, &bundle))?;
+            self.inner.block_on(catalog.set_history_restored(id, &bundle))?;
         }
         Ok(Some((self.wait(self.cold.read_archive(&bundle))?.files, None)))
     }
@@ -247,7 +247,7 @@ impl MirrorBackup<'_> {
     /// Only the owner records events.
     fn event(&self, kind: EventKind, message: &str) {
         match self.inner.ownership.owns_repository(self.id) {
-            true => self.runtime.block_on(self.inner.ownership.event(self.id, kind, message)),
+            true => self.inner.block_on(self.inner.ownership.event(self.id, kind, message)),
             false => tracing::info!(repository = %self.id, "{message}"),
         }
     }

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
-use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 
 use super::backup::whole;
@@ -149,14 +148,9 @@ impl Strays {
     }
 
     /// Starts to delete the unneeded ones in the background. Those that are needed are checked again after `every`.
-    pub(super) fn remove_unneeded(
-        &mut self,
-        inner: &Arc<Inner>,
-        runtime: &Handle,
-        every: Duration,
-    ) {
+    pub(super) fn remove_unneeded(&mut self, inner: &Arc<Inner>, every: Duration) {
         if let Some(ended) = self.running.take_if(|running| running.is_finished()) {
-            for id in runtime.block_on(ended).unwrap_or_default() {
+            for id in inner.block_on(ended).unwrap_or_default() {
                 self.seen.remove(&id);
             }
         }
@@ -166,7 +160,7 @@ impl Strays {
         let rewinds = inner.catalog.rewinds();
         if !self.waiting.is_empty() {
             let ids = std::mem::take(&mut self.waiting);
-            self.running = Some(runtime.spawn(remove_strays(inner.clone(), ids)));
+            self.running = Some(inner.runtime.spawn(remove_strays(inner.clone(), ids)));
         } else if self.rewinds != rewinds
             || self.seen_since.get_or_insert_with(Instant::now).elapsed() >= every
         {

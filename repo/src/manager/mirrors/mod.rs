@@ -30,7 +30,6 @@ use std::time::Duration;
 
 use aeterna_index::RepositoryId;
 use gix::hash::ObjectId;
-use tokio::runtime::Handle;
 use tracing::field::Empty;
 
 pub(super) use self::backup::{MirrorBackup, copy_metadata_files, files_of, refs_with_objects};
@@ -86,22 +85,22 @@ fn role_for(held: &ShardHandle) -> Option<Role> {
 }
 
 /// Runs passes on a single server. On a cluster node, this thread surveys the disk instead.
-pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
-    let Some(cluster) = &inner.cluster else { return assist(inner, runtime) };
+pub(crate) fn run(inner: &Arc<Inner>) {
+    let Some(cluster) = &inner.cluster else { return assist(inner) };
     if !inner.has_git() {
         tracing::error!("git not found: mirrors are not copied to cold storage");
     }
-    survey::run(inner, cluster, runtime);
+    survey::run(inner, cluster);
 }
 
-pub(crate) fn assist(inner: &Arc<Inner>, runtime: &Handle) {
+pub(crate) fn assist(inner: &Arc<Inner>) {
     aeterna_index::yield_to_searches(inner.config.background_nice);
     while !inner.stopping() {
-        run_next(inner, runtime);
+        run_next(inner);
     }
 }
 
-fn run_next(inner: &Inner, runtime: &Handle) {
+fn run_next(inner: &Inner) {
     // Passes wait in the queue until their shard is searched, and while the disk is full.
     let ready = |id, is_urgent| {
         let role = role(inner, id).filter(|role| is_urgent || *role != Role::Successor);
@@ -111,7 +110,7 @@ fn run_next(inner: &Inner, runtime: &Handle) {
     let id = turn.id;
     let span = tracing::info_span!(parent: None, "mirror", repository = %id, trace_id = Empty);
     let span = spans::begin_trace(span, "mirror").entered();
-    turn.outcome = match (Pass { inner, runtime, turn: &turn, role }).run() {
+    turn.outcome = match (Pass { inner, turn: &turn, role }).run() {
         // The takeover may have requested this pass, and it must be repeated for the owner.
         Ok(Outcome::Done) if role == Role::Successor => Outcome::Deferred,
         Ok(outcome) => outcome,

@@ -3,7 +3,6 @@
 use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
-use tokio::runtime::Handle;
 
 use super::marks::{self, Stored};
 use super::{MirrorBackup, Role, ancestors, compaction, erasure, recorded_commits, role, upload};
@@ -20,7 +19,6 @@ const VERIFY_PAUSE_FACTOR: u32 = 100;
 
 pub(super) struct Pass<'a> {
     pub(super) inner: &'a Inner,
-    pub(super) runtime: &'a Handle,
     pub(super) turn: &'a Turn<'a>,
     pub(super) role: Role,
 }
@@ -42,13 +40,12 @@ impl Pass<'_> {
         {
             // A job may have marked or replaced the mirror while it was read without the lock.
             let Some(_lock) = inner.mirrors.try_lock(id) else { return Ok(Outcome::Deferred) };
-            verify(inner, self.runtime, id, &is_interrupted)?;
+            verify(inner, id, &is_interrupted)?;
         }
         let stop = || self.is_cancelled();
         let cold = inner.cluster.as_ref().filter(|_| inner.has_git());
         let cold = cold.map(|cluster| &*cluster.config.cold);
-        let backup =
-            cold.map(|cold| MirrorBackup { inner, runtime: self.runtime, cold, id, stop: &stop });
+        let backup = cold.map(|cold| MirrorBackup { inner, cold, id, stop: &stop });
         if self.turn.needs.repair {
             inner.mirrors.note(id, |notes| notes.unchecked_uploads = 0);
         }
@@ -59,7 +56,7 @@ impl Pass<'_> {
             outcome = self.exchange(backup, &repository, &mut is_complete);
         }
         if !is_complete && inner.cluster.is_some() {
-            ancestors::adopt(inner, self.runtime, &repository)?;
+            ancestors::adopt(inner, &repository)?;
         }
         let outcome = outcome?;
         if !is_complete {
@@ -115,7 +112,7 @@ impl Pass<'_> {
         // The lease rules out that the record is that of a later owner.
         let has_fetched_last = || {
             let Some(fetched) = marks::fetched(&home) else { return false };
-            let leased = self.runtime.block_on(self.inner.catalog.leased_epochs());
+            let leased = self.inner.block_on(self.inner.catalog.leased_epochs());
             let shard = self.inner.index.number_of(repository.id);
             leased.is_valid && leased.by_shard.get(&shard) == Some(&fetched)
         };
@@ -157,18 +154,18 @@ impl Pass<'_> {
     /// does on the owner.
     fn repository(&self) -> Result<Option<Repository>, ManagerError> {
         let (catalog, id) = (&self.inner.catalog, self.turn.id);
-        let record = self.runtime.block_on(catalog.record(id))?;
+        let record = self.inner.block_on(catalog.record(id))?;
         let repository = record.filter(|record| !record.removed).map(|record| record.repository);
         let mut repository = repository.filter(|repository| repository.state != State::Archived);
         if let Some(found) = &repository
-            && self.runtime.block_on(self.inner.reconcile_history_archive(found))?
+            && self.inner.block_on(self.inner.reconcile_history_archive(found))?
         {
             repository = None;
         }
         // An emptied catalog knows no repository.
         if repository.is_none()
             && self.role == Role::Replica
-            && self.runtime.block_on(catalog.has_cluster())?
+            && self.inner.block_on(catalog.has_cluster())?
             && let Some(_lock) = self.inner.mirrors.try_lock(id)
         {
             remove_folder(&self.inner.config.mirror_path(id))?;
@@ -265,8 +262,8 @@ impl Pass<'_> {
             && !inner.mirrors.notes(id).has_requested_fetch
         {
             let message = "its mirror is damaged or lacks indexed commits; it is fetched again";
-            self.runtime.block_on(inner.ownership.event(id, EventKind::Recovered, message));
-            self.runtime.block_on(inner.request(id, JobKind::Sync))?;
+            inner.block_on(inner.ownership.event(id, EventKind::Recovered, message));
+            inner.block_on(inner.request(id, JobKind::Sync))?;
             inner.mirrors.note(id, |notes| notes.has_requested_fetch = true);
         }
         Ok(())
@@ -298,7 +295,6 @@ fn find_new_damage(
 /// lock. Blocks.
 pub(crate) fn verify(
     inner: &Inner,
-    runtime: &Handle,
     id: RepositoryId,
     stop: &dyn Fn() -> bool,
 ) -> Result<(), ManagerError> {
@@ -307,7 +303,7 @@ pub(crate) fn verify(
     tracing::warn!(repository = %id, damage, "a mirror is damaged, and will be replaced");
     if inner.ownership.owns_repository(id) {
         let message = format!("its mirror is damaged, and will be replaced: {damage}");
-        runtime.block_on(inner.ownership.event(id, EventKind::Damaged, &message));
+        inner.block_on(inner.ownership.event(id, EventKind::Damaged, &message));
     }
     Ok(())
 }

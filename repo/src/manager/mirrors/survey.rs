@@ -8,7 +8,6 @@ use std::time::{Duration, Instant};
 use aeterna_index::search::Visible;
 use aeterna_index::{RepositoryId, Shard};
 use gix::hash::ObjectId;
-use tokio::runtime::Handle;
 
 use super::inventory::Inventory;
 use super::leftovers::Strays;
@@ -22,7 +21,7 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 /// Interval at which a complete copy is checked again.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
 
-pub(super) fn run(inner: &Arc<Inner>, cluster: &Shards, runtime: &Handle) {
+pub(super) fn run(inner: &Arc<Inner>, cluster: &Shards) {
     let (mut inventory, mut strays) = (Inventory::default(), Strays::default());
     let mut copies: BTreeMap<u32, Completeness> = BTreeMap::new();
     let mut listed: Vec<u32> = Vec::new();
@@ -64,7 +63,7 @@ pub(super) fn run(inner: &Arc<Inner>, cluster: &Shards, runtime: &Handle) {
             inner.mirrors.survey.lock().complete = complete.map(|(shard, _)| *shard).collect();
             cluster.table.count_change();
         }
-        strays.remove_unneeded(inner, runtime, cluster.config.mirrors_every);
+        strays.remove_unneeded(inner, cluster.config.mirrors_every);
         if !has_more {
             inner.mirrors.sleep(if is_idle { IDLE_INTERVAL } else { INTERVAL });
         }

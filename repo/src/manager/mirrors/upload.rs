@@ -67,9 +67,9 @@ impl MirrorBackup<'_> {
             self.request_sync_if_late()?;
         }
         marks::set_uploaded(mirror.path(), &uploaded)?;
-        let archive = self.runtime.block_on(self.inner.catalog.archive(self.id))?;
+        let archive = self.inner.block_on(self.inner.catalog.archive(self.id))?;
         if archive.is_some_and(|archive| archive.phase == ArchivePhase::Restored) {
-            self.runtime.block_on(discard_archive(self.inner, self.id));
+            self.inner.block_on(discard_archive(self.inner, self.id));
         }
         Ok(())
     }
@@ -77,9 +77,9 @@ impl MirrorBackup<'_> {
     /// A replica that has the indexed commits looks for other refs once after each sync. So refs that are uploaded after
     /// their sync was recorded need another one. In any other state than `Ready`, a job is running, due or has failed.
     fn request_sync_if_late(&self) -> Result<(), ManagerError> {
-        let record = self.runtime.block_on(self.inner.catalog.record(self.id))?;
+        let record = self.inner.block_on(self.inner.catalog.record(self.id))?;
         if record.is_some_and(|record| !record.removed && record.repository.state == State::Ready) {
-            self.runtime.block_on(self.inner.request(self.id, JobKind::Sync))?;
+            self.inner.block_on(self.inner.request(self.id, JobKind::Sync))?;
         }
         Ok(())
     }
@@ -191,9 +191,9 @@ impl MirrorBackup<'_> {
         let cluster = self.inner.cluster.as_ref().filter(|_| !repository.is_further_part());
         let Some(cluster) = cluster else { return Ok(()) };
         // The newest manifest takes a listing and a read.
-        self.runtime.block_on(self.cold.pace_upkeep(2));
+        self.inner.block_on(self.cold.pace_upkeep(2));
         if let Some(newest) = self.newest(repository)? {
-            let lead = self.runtime.block_on(self.inner.catalog.clock_lead())?;
+            let lead = self.inner.block_on(self.inner.catalog.clock_lead())?;
             let grace = cluster.config.garbage_grace.saturating_add(lead);
             self.wait(self.cold.collect_mirror_garbage(&newest, grace))?;
         }

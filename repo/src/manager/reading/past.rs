@@ -13,7 +13,6 @@ use aeterna_index::{
 use aeterna_query::PastRevision;
 use aeterna_query::past::is_past;
 use gix::hash::ObjectId;
-use tokio::runtime::Handle;
 
 use super::revisions::{Indexed, Revisions};
 use crate::ManagerError;
@@ -34,13 +33,7 @@ const SHALLOW: &str = "the server lacks commits that old, as in a shallow clone"
 const REFS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The reference is weak to avoid a cycle: the manager owns the index, which owns this value.
-pub(crate) struct Mirrors(Weak<Inner>, Handle);
-
-impl Mirrors {
-    pub(crate) fn new(inner: &Arc<Inner>) -> Self {
-        Self(Arc::downgrade(inner), Handle::current())
-    }
-}
+pub(crate) struct Mirrors(pub(crate) Weak<Inner>);
 
 impl RevisionSource for Mirrors {
     fn is_enabled(&self) -> bool {
@@ -58,7 +51,7 @@ impl RevisionSource for Mirrors {
             && !inner.config.mirror_path(repository.id).exists();
         let (mirror, objects) = if is_archived {
             let began = Instant::now();
-            let refs = inner.open_refs(&self.1, repository.id, &|| began.elapsed() >= REFS_TIMEOUT);
+            let refs = inner.open_refs(repository.id, &|| began.elapsed() >= REFS_TIMEOUT);
             let refs =
                 refs.inspect_err(|error| tracing::warn!(%error, "cannot read archived refs"));
             let mirror = refs.ok().flatten().ok_or(HISTORY_ARCHIVED)?;

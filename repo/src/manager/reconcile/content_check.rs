@@ -10,7 +10,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use aeterna_index::{ContentId, IndexError, RepositoryId, Shard};
-use tokio::runtime::Handle;
 
 use crate::catalog::JobKind;
 use crate::git::{Mirror, MirrorSource};
@@ -57,7 +56,7 @@ fn check_shards(shards: &[Arc<Shard>], mirrors: &Path) {
 
 /// Checks the repositories that were not checked before serving, and requests a reindex of those whose mirror lacks
 /// indexed contents.
-pub(crate) fn complete(inner: &Inner, runtime: &Handle, shard: &Shard) -> Result<(), ManagerError> {
+pub(crate) fn complete(inner: &Inner, shard: &Shard) -> Result<(), ManagerError> {
     let lacking = match check(shard, &inner.config.base_path, &|| inner.stopping()) {
         // The shard was released meanwhile.
         Err(ManagerError::Index(IndexError::Closed { .. })) => return Ok(()),
@@ -65,7 +64,7 @@ pub(crate) fn complete(inner: &Inner, runtime: &Handle, shard: &Shard) -> Result
     };
     for id in lacking {
         let message = "the index had contents that the mirror lacks; reindexing";
-        runtime.block_on(async {
+        inner.block_on(async {
             inner.ownership.event(id, EventKind::Recovered, message).await;
             inner.request(id, JobKind::Reindex).await
         })?;

@@ -20,16 +20,12 @@ impl Operations<'_> {
     pub async fn check_remote(&self, url: &str) -> Result<(), ManagerError> {
         let inner = Arc::clone(&self.manager.inner);
         let (url, tenant) = (url.to_owned(), self.tenant.to_owned());
-        let runtime = tokio::runtime::Handle::current();
         blocking::run("check-remote", move || {
             let url = RemoteUrl::parse(&url, &inner.config.git)?;
             let temporary = inner.config.base_path.join(format!("tmp-{}", Uuid::new_v4()));
-            inner.remotes.call_remote(
-                &runtime,
-                (&tenant, &url),
-                &|| inner.stopping(),
-                |remote, context| git::check(remote, &temporary, context),
-            )
+            inner.remotes.call_remote((&tenant, &url), &|| inner.stopping(), |remote, context| {
+                git::check(remote, &temporary, context)
+            })
         })
         .await
     }

@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 
 use aeterna_index::{RepositoryId, ShardSet};
 use aeterna_repo_boxed::boxed;
-use tokio::runtime::Handle;
 use uuid::Uuid;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -182,9 +181,9 @@ impl Inner {
         if turn.is_err() || Instant::now() >= deadline {
             return Ok(Lineage::Unknown);
         }
-        let (inner, runtime) = (Arc::clone(self), Handle::current());
+        let inner = Arc::clone(self);
         blocking::run("read-lineage", move || {
-            let read = inner.read_lineage(&runtime, (&key.0, &key.1), id, deadline);
+            let read = inner.read_lineage((&key.0, &key.1), id, deadline);
             // A repository that cannot be read is added all the same, and its job reports the reason.
             let lineage = read.unwrap_or_else(|error| {
                 tracing::debug!(%error, "cannot compare a repository with its namesakes");
@@ -201,7 +200,6 @@ impl Inner {
 
     fn read_lineage(
         &self,
-        runtime: &Handle,
         (tenant, url): (&str, &str),
         id: Option<RepositoryId>,
         deadline: Instant,
@@ -225,7 +223,7 @@ impl Inner {
         let folder = || self.config.base_path.join(format!("tmp-{}", Uuid::new_v4()));
         let (home, temporary) = (folder(), folder());
         let place = MirrorPaths { home: &home, temporary: &temporary };
-        self.remotes.call_remote(runtime, (tenant, &url), &stop, |remote, context| {
+        self.remotes.call_remote((tenant, &url), &stop, |remote, context| {
             let context =
                 FetchContext { config: &config, location: context.location.clone(), ..*context };
             match Lineage::of_remote(remote, place, &context) {

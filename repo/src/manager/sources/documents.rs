@@ -6,7 +6,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use aeterna_index::RepositoryId;
 use gix::hash::Kind as HashKind;
-use tokio::runtime::Handle;
 
 use super::importer::Importer;
 use super::wiki::WikiMirror;
@@ -26,7 +25,6 @@ fn open(inner: &Inner, address: &str) -> Result<Box<dyn Documents>, ManagerError
 /// Updates the mirror from the source of its documents. Returns whether everything was read. Blocks.
 pub(crate) fn fetch(
     inner: &Inner,
-    runtime: &Handle,
     record: &Record,
     address: &str,
     cancel: &AtomicBool,
@@ -54,7 +52,7 @@ pub(crate) fn fetch(
     let documents = open(inner, address)?;
     let mut importing = Importer::new(git, &mirror, documents.branches());
     let is_all = documents.read(cursor.as_deref(), &mut importing)?;
-    let at = WikiMirror { inner, runtime, tenant: &repository.tenant, mirror: &mirror };
+    let at = WikiMirror { inner, tenant: &repository.tenant, mirror: &mirror };
     let read = match is_all {
         true => at.read(documents.wiki().as_ref(), &mut importing, &stop),
         false => Ok(()),
@@ -91,7 +89,6 @@ pub(crate) fn join_packs(
 /// Whether the source of the documents or their wiki has changes. Blocks.
 pub(crate) fn has_changed(
     inner: &Inner,
-    runtime: &Handle,
     mirror: Option<&Mirror>,
     (tenant, address): (&str, &str),
 ) -> Result<bool, ManagerError> {
@@ -99,6 +96,6 @@ pub(crate) fn has_changed(
     let Some(mirror) = mirror else { return Ok(false) };
     let cursor = fs::read_to_string(cursor_path(mirror)).ok();
     let documents = open(inner, address)?;
-    let at = WikiMirror { inner, runtime, tenant, mirror };
+    let at = WikiMirror { inner, tenant, mirror };
     Ok(documents.has_changed(cursor.as_deref())? || at.has_changed(documents.wiki().as_ref())?)
 }

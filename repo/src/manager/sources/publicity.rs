@@ -16,7 +16,6 @@ use std::time::{Duration, Instant};
 use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::git::{authority, place};
 use futures_util::future::join_all;
-use tokio::runtime::Handle;
 use tokio::task::{AbortHandle, JoinSet};
 use uuid::Uuid;
 
@@ -65,7 +64,6 @@ impl Inner {
     /// Records the outcome of a request without a credential. Blocks.
     fn note_answer(
         &self,
-        runtime: &Handle,
         (tenant, url): (&str, &RemoteUrl),
         started: Instant,
         failure: Option<&GitError>,
@@ -77,7 +75,7 @@ impl Inner {
         };
         if source == Source::Refusal {
             self.answers.0.lock().remove(&url.key());
-            if !runtime.block_on(self.can_close(tenant, url))? {
+            if !self.block_on(self.can_close(tenant, url))? {
                 return Ok(());
             }
         } else if self.answers.0.lock().contains(&url.key()) {
@@ -85,7 +83,7 @@ impl Inner {
         }
         let at = now() - i64::try_from(started.elapsed().as_millis()).unwrap_or(0);
         let urls = std::slice::from_ref(url);
-        runtime.block_on(self.catalog.record_evidence(tenant, urls, source, at, lifetime))?;
+        self.block_on(self.catalog.record_evidence(tenant, urls, source, at, lifetime))?;
         self.answers.0.lock().extend((source == Source::Git).then(|| url.key()));
         Ok(())
     }
@@ -93,14 +91,12 @@ impl Inner {
     /// Blocks.
     pub(crate) fn note_poll(
         &self,
-        runtime: &Handle,
         tenant: &str,
         (remote, context): (&Remote<'_>, &FetchContext<'_>),
         failure: Option<&GitError>,
     ) {
         if remote.login.is_none()
-            && let Err(error) =
-                self.note_answer(runtime, (tenant, remote.url), context.started, failure)
+            && let Err(error) = self.note_answer((tenant, remote.url), context.started, failure)
         {
             tracing::warn!(%error, "cannot record whether a repository is public; will retry");
         }
@@ -109,7 +105,6 @@ impl Inner {
     /// Finds out whether a repository is public, before the result of its fetch is indexed. Blocks.
     pub(crate) fn note_fetch(
         &self,
-        runtime: &Handle,
         repository: &Repository,
         (remote, context): (&Remote<'_>, &FetchContext<'_>),
         failure: Option<&GitError>,
@@ -122,31 +117,26 @@ impl Inner {
             _ if self.evidence_lifetime(tenant).is_none() => {}
             RemoteUrl::Local(path) => {
                 let Some(origins) = git::origins(path) else { return Ok(()) };
-                runtime.block_on(catalog.record_origins(
-                    tenant,
-                    &repository.url,
-                    &origins,
-                    false,
-                ))?;
+                self.block_on(catalog.record_origins(tenant, &repository.url, &origins, false))?;
             }
             RemoteUrl::Http(_) if has_login => {
-                if runtime.block_on(self.can_close(tenant, url))? {
-                    self.ask_anonymously(runtime, url)?;
+                if self.block_on(self.can_close(tenant, url))? {
+                    self.ask_anonymously(url)?;
                 }
             }
-            RemoteUrl::Http(_) => self.note_answer(runtime, (tenant, url), started, failure)?,
+            RemoteUrl::Http(_) => self.note_answer((tenant, url), started, failure)?,
             RemoteUrl::Ssh(_) => {}
         }
         if !matches!(url, RemoteUrl::Local(_)) {
             // This flag serves nodes of the last release, and a server that admits visitors only later.
             let is_open = source == Source::Git && !has_login && matches!(url, RemoteUrl::Http(_));
-            runtime.block_on(catalog.set_anonymous(repository.id, is_open))?;
+            self.block_on(catalog.set_anonymous(repository.id, is_open))?;
         }
         Ok(())
     }
 
     /// Returns whether the remote has given an answer. Blocks.
-    fn ask_anonymously(&self, runtime: &Handle, url: &RemoteUrl) -> Result<bool, ManagerError> {
+    fn ask_anonymously(&self, url: &RemoteUrl) -> Result<bool, ManagerError> {
         let started = Instant::now();
         let context = FetchContext {
             config: &self.config.git,
@@ -158,8 +148,8 @@ impl Inner {
         let temporary = self.config.base_path.join(format!("tmp-{}", Uuid::new_v4()));
         let remote = self.remotes.access.remote(url, None);
         let ask = || git::ask_for_head(&remote, &temporary, &context);
-        let failure = self.remotes.within_limit(runtime, DEFAULT_TENANT, &remote, ask).err();
-        self.note_answer(runtime, (DEFAULT_TENANT, url), started, failure.as_ref())?;
+        let failure = self.remotes.within_limit(DEFAULT_TENANT, &remote, ask).err();
+        self.note_answer((DEFAULT_TENANT, url), started, failure.as_ref())?;
         let outage = failure.filter(|error| finding(Some(error)).is_none());
         if let Some(error) = outage.as_ref().filter(|_| !self.stopping()) {
             tracing::warn!(%error, "cannot check whether a repository is public; will retry");
@@ -247,8 +237,8 @@ async fn run_round(
     hosts.by_host.retain(|_, task| !task.is_finished());
     let facts = inner.catalog.public_facts(DEFAULT_TENANT, lifetime).await?;
     let unused = facts.unused();
-    let (shared, runtime) = (Arc::clone(inner), Handle::current());
-    let due = blocking::run("plan-public-checks", move || plan(&shared, &runtime, &facts)).await?;
+    let shared = Arc::clone(inner);
+    let due = blocking::run("plan-public-checks", move || plan(&shared, &facts)).await?;
     for (host, urls) in due {
         if hosts.tasks.len() >= MAX_CONCURRENT_HOSTS {
             hosts.tasks.join_next().await;
@@ -262,11 +252,7 @@ async fn run_round(
 }
 
 /// Reads the origins of local repositories, and returns the URLs to ask on each host. Blocks.
-fn plan(
-    inner: &Inner,
-    runtime: &Handle,
-    facts: &PublicFacts,
-) -> Result<HashMap<String, Vec<String>>, ManagerError> {
+fn plan(inner: &Inner, facts: &PublicFacts) -> Result<HashMap<String, Vec<String>>, ManagerError> {
     aeterna_index::yield_to_searches(inner.config.background_nice);
     let (mut checks, shuffle) = (facts.checks(), RandomState::new());
     checks.retain(|(_, id, _)| inner.ownership.owns_repository(*id));
@@ -278,7 +264,7 @@ fn plan(
         for (check, _, url) in same.iter().take_while(|_| !inner.stopping()) {
             let limit = match check {
                 Check::Origins => {
-                    update_origins(inner, runtime, facts, url)?;
+                    update_origins(inner, facts, url)?;
                     continue;
                 }
                 Check::Renew => same.len(),
@@ -297,23 +283,13 @@ fn plan(
 }
 
 /// A repository that has left the disk keeps its last origins. Blocks.
-fn update_origins(
-    inner: &Inner,
-    runtime: &Handle,
-    facts: &PublicFacts,
-    path: &str,
-) -> Result<(), ManagerError> {
+fn update_origins(inner: &Inner, facts: &PublicFacts, path: &str) -> Result<(), ManagerError> {
     let before = facts.origins(path);
     let last = || before.clone().unwrap_or_default().0;
     let origins = git::origins(Path::new(path)).unwrap_or_else(last);
     let are_known = origins.iter().any(|origin| facts.is_known(origin));
     if before.is_none_or(|(last, were_known)| last != origins || are_known && !were_known) {
-        runtime.block_on(inner.catalog.record_origins(
-            DEFAULT_TENANT,
-            path,
-            &origins,
-            are_known,
-        ))?;
+        inner.block_on(inner.catalog.record_origins(DEFAULT_TENANT, path, &origins, are_known))?;
     }
     Ok(())
 }
@@ -329,9 +305,8 @@ async fn ask_host(inner: Arc<Inner>, urls: Vec<String>) {
 }
 
 async fn ask(inner: Arc<Inner>, url: String) -> bool {
-    let runtime = Handle::current();
     let asked = blocking::run("ask-anonymously", move || {
-        inner.ask_anonymously(&runtime, &RemoteUrl::parse_stored(&url, &inner.config.git)?)
+        inner.ask_anonymously(&RemoteUrl::parse_stored(&url, &inner.config.git)?)
     });
     asked.await.unwrap_or_else(|error| {
         tracing::warn!(%error, "cannot check whether a repository is public; will retry");

@@ -11,7 +11,6 @@ use std::path::Path;
 use aeterna_index::{PullRequests, RepositoryId, ShardSet};
 use aeterna_repo_model::kind::Kind;
 use gix::hash::{Kind as HashKind, ObjectId};
-use tokio::runtime::Handle;
 
 pub(crate) use self::stored::Stored;
 use self::update::Update;
@@ -104,7 +103,6 @@ pub(crate) async fn note_failure(index: &ShardSet, id: RepositoryId) -> Result<(
 /// The step of a companion's job that brings its mirror up to date.
 pub(crate) struct Fetch<'a> {
     pub(crate) inner: &'a Inner,
-    pub(crate) runtime: &'a Handle,
     pub(crate) repository: &'a Repository,
     pub(crate) code: RepositoryId,
     pub(crate) kind: JobKind,
@@ -128,7 +126,7 @@ impl Fetch<'_> {
     fn run_in(&self, place: MirrorPaths<'_>, scratch: &Path) -> Result<Fetched, ManagerError> {
         let inner = self.inner;
         let listed = list(inner, &self.repository.url)?;
-        let code = self.runtime.block_on(inner.catalog.record(self.code))?;
+        let code = inner.block_on(inner.catalog.record(self.code))?;
         let gone = || ManagerError::NotFound { what: self.repository.name.clone() };
         let code = code.filter(|code| !code.removed).ok_or_else(gone)?.repository;
         let borrowed = self.code_mirror(&code);
@@ -146,7 +144,7 @@ impl Fetch<'_> {
         let updated = self.copy_rules(&code, borrowed.as_ref().ok(), &mut stored).and(borrowed);
         let mut update = Update::new(self, &code, &scratch, &mut stored.entries);
         if inner.history_archive(code.id).is_some() && (update.has_work() || before.is_none()) {
-            self.runtime.block_on(inner.restore_history(code.id))?;
+            inner.block_on(inner.restore_history(code.id))?;
         }
         match updated.and_then(|_| update.run()) {
             Ok(()) => {}
@@ -193,7 +191,7 @@ impl Fetch<'_> {
         }
         // The shard gets these a moment after it gets a new repository.
         stored.rules.patterns =
-            self.runtime.block_on(self.inner.catalog.effective_exclusions(code.id))?;
+            self.inner.block_on(self.inner.catalog.effective_exclusions(code.id))?;
         stored.license.clone_from(&code.license);
         let Some(mirror) = mirror else { return Ok(()) };
         let (head, objects) = (mirror.refs()?.head, mirror.objects(1)?);

@@ -13,7 +13,6 @@ use aeterna_access::credential::Login;
 use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::git::{Location, place};
 use aeterna_repo_model::kind::Kind;
-use tokio::runtime::Handle;
 use uuid::Uuid;
 
 use crate::catalog::resolver::{ForgeHosts, Resolution, ServingForge, UrlCheck, storable_place};
@@ -99,7 +98,7 @@ impl<'a> ForgeUrl<'a> {
     }
 
     async fn ask(&self, limit: Duration, cancel: Arc<AtomicBool>) -> Result<Reached, ManagerError> {
-        let (inner, runtime) = (Arc::clone(self.inner), Handle::current());
+        let inner = Arc::clone(self.inner);
         let (tenant, url) = (self.tenant.to_owned(), self.forge.http_url.clone());
         let started = Instant::now();
         let asking = blocking::run("check-url", move || {
@@ -110,7 +109,7 @@ impl<'a> ForgeUrl<'a> {
             let (remotes, forges) = (&inner.remotes, KnownForges::default());
             let ask = |login: Option<&Login>| {
                 let place = (tenant.as_str(), &url, login);
-                remotes.call_with(&runtime, place, &forges, &stop, |remote, context| {
+                remotes.call_with(place, &forges, &stop, |remote, context| {
                     git::ask_for_head(remote, &temporary, context)
                 })
             };
@@ -118,7 +117,7 @@ impl<'a> ForgeUrl<'a> {
                 Ok(url) => return Ok(Reached { url, needs_credential: Ok(false) }),
                 Err(failure) => failure,
             };
-            let Some(login) = runtime.block_on(remotes.login(&tenant, &url))? else {
+            let Some(login) = inner.block_on(remotes.login(&tenant, &url))? else {
                 return Err(failure.into());
             };
             let needs_credential = if failure.is_permanent() { Ok(true) } else { Err(failure) };

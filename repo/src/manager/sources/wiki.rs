@@ -5,7 +5,6 @@ use std::fs;
 use std::path::PathBuf;
 
 use aeterna_index::{Ticket, TicketKind};
-use tokio::runtime::Handle;
 
 use super::importer::Importer;
 use crate::ManagerError;
@@ -26,7 +25,6 @@ const MISSING_FILE: &str = "wiki-missing";
 
 pub(super) struct WikiMirror<'a> {
     pub(super) inner: &'a Inner,
-    pub(super) runtime: &'a Handle,
     pub(super) tenant: &'a str,
     pub(super) mirror: &'a Mirror,
 }
@@ -84,11 +82,8 @@ impl WikiMirror<'_> {
         let url = RemoteUrl::parse_stored(&wiki.url, &self.inner.config.git)?;
         let (home, temporary) = (self.path(FOLDERS.0), self.path(FOLDERS.1));
         let place = MirrorPaths { home: &home, temporary: &temporary };
-        let fetched = self.inner.remotes.call_remote(
-            self.runtime,
-            (self.tenant, &url),
-            stop,
-            |remote, context| {
+        let fetched =
+            self.inner.remotes.call_remote((self.tenant, &url), stop, |remote, context| {
                 git::fetch_except(
                     &self.inner.remotes.access.own_files,
                     remote,
@@ -97,8 +92,7 @@ impl WikiMirror<'_> {
                     false,
                     context,
                 )
-            },
-        );
+            });
         git::remove_folder(&temporary)?;
         let fetched = allow_missing_wiki(fetched, !self.commit().is_empty())?;
         if fetched.is_none() {
@@ -129,15 +123,13 @@ impl WikiMirror<'_> {
         let url = RemoteUrl::parse_stored(&wiki.url, &self.inner.config.git)?;
         let (known, temporary) = (Mirror::open(&self.path(FOLDERS.0))?, self.path(FOLDERS.1));
         let stop = || self.inner.stopping();
-        let asked = self.inner.remotes.call_remote(
-            self.runtime,
-            (self.tenant, &url),
-            &stop,
-            |remote, context| match &known {
-                Some(known) => git::has_changed(remote, known, &[], context),
-                None => git::check(remote, &temporary, context).map(|()| true),
-            },
-        );
+        let asked =
+            self.inner.remotes.call_remote((self.tenant, &url), &stop, |remote, context| {
+                match &known {
+                    Some(known) => git::has_changed(remote, known, &[], context),
+                    None => git::check(remote, &temporary, context).map(|()| true),
+                }
+            });
         let has_changed = allow_missing_wiki(asked, has_pages)?;
         if has_changed.is_none() {
             self.note_missing()?;

@@ -38,6 +38,7 @@ pub(crate) fn layouts_of(url: &RemoteUrl, connections: &[Connection]) -> Vec<For
 pub(crate) struct KnownForges(tokio::sync::Mutex<HashMap<String, Vec<Connection>>>);
 
 pub(crate) struct GitRemotes {
+    pub(super) runtime: Handle,
     pub(super) catalog: Catalog,
     pub(crate) config: GitConfig,
     pub(crate) access: RemoteAccess,
@@ -86,17 +87,15 @@ impl GitRemotes {
     /// Calls a remote with the tenant's credential. Blocks.
     pub(crate) fn call_remote<T>(
         &self,
-        runtime: &Handle,
         place: (&str, &RemoteUrl),
         stop: &(dyn Fn() -> bool + Sync),
         ask: impl FnOnce(&Remote<'_>, &FetchContext<'_>) -> Result<T, GitError>,
     ) -> Result<T, ManagerError> {
-        self.call_remote_among(runtime, place, &KnownForges::default(), stop, ask)
+        self.call_remote_among(place, &KnownForges::default(), stop, ask)
     }
 
     pub(crate) fn call_remote_among<T>(
         &self,
-        runtime: &Handle,
         (tenant, url): (&str, &RemoteUrl),
         forges: &KnownForges,
         stop: &(dyn Fn() -> bool + Sync),
@@ -105,14 +104,13 @@ impl GitRemotes {
         if let RemoteUrl::Local(path) = url {
             self.access.own_files.check_repository(path)?;
         }
-        let login = runtime.block_on(self.login_among(tenant, url, forges))?;
-        Ok(self.call_with(runtime, (tenant, url, login.as_ref()), forges, stop, ask)?)
+        let login = self.runtime.block_on(self.login_among(tenant, url, forges))?;
+        Ok(self.call_with((tenant, url, login.as_ref()), forges, stop, ask)?)
     }
 
     /// Calls a remote with the given credential. Calls without one have a pause of their own. Blocks.
     pub(crate) fn call_with<T>(
         &self,
-        runtime: &Handle,
         (tenant, url, login): (&str, &RemoteUrl, Option<&Login>),
         forges: &KnownForges,
         stop: &(dyn Fn() -> bool + Sync),
@@ -127,23 +125,21 @@ impl GitRemotes {
         };
         let remote = self.access.remote(url, login);
         let call = || self.access.observer.of("look", || ask(&remote, &context));
-        self.within_limit_among(runtime, tenant, &remote, forges, call)
+        self.within_limit_among(tenant, &remote, forges, call)
     }
 
     /// Makes a call unless the host has asked any node for a pause, and records such a request. Blocks.
     pub(crate) fn within_limit<T>(
         &self,
-        runtime: &Handle,
         tenant: &str,
         remote: &Remote<'_>,
         call: impl FnOnce() -> Result<T, GitError>,
     ) -> Result<T, GitError> {
-        self.within_limit_among(runtime, tenant, remote, &KnownForges::default(), call)
+        self.within_limit_among(tenant, remote, &KnownForges::default(), call)
     }
 
     fn within_limit_among<T>(
         &self,
-        runtime: &Handle,
         tenant: &str,
         remote: &Remote<'_>,
         forges: &KnownForges,
@@ -151,17 +147,18 @@ impl GitRemotes {
     ) -> Result<T, GitError> {
         let RemoteUrl::Http(url) = remote.url else { return call() };
         let tenant = tenant_of(tenant);
-        let account = runtime.block_on(self.account(tenant, remote, forges));
+        let account = self.runtime.block_on(self.account(tenant, remote, forges));
         let account = account
             .unwrap_or_else(|| format!("git {tenant} {}", url.origin().ascii_serialization()));
-        let spent = runtime.block_on(self.budgets.read(&self.catalog, &account, PAUSE_MAX_AGE));
+        let spent =
+            self.runtime.block_on(self.budgets.read(&self.catalog, &account, PAUSE_MAX_AGE));
         if let Some(wait) = time_until(spent.paused_until, now()) {
             return Err(GitError::throttled(remote.url.to_string(), wait));
         }
         call().inspect_err(|error| {
             if let Some(wait) = error.retry_after() {
                 tracing::info!(host = url.host_str(), ?wait, "a git host asks for a pause");
-                runtime.block_on(self.budgets.pause(&self.catalog, &account, wait));
+                self.runtime.block_on(self.budgets.pause(&self.catalog, &account, wait));
             }
         })
     }

@@ -9,6 +9,7 @@ use std::time::Instant;
 use aeterna_index::{RepositoryId, Shard, ShardSet, Sharing};
 use aeterna_repo_send_sync::SendSync;
 use parking_lot::Mutex;
+use tokio::runtime::Handle;
 use tokio::sync::Notify;
 
 use super::ancestries::Ancestries;
@@ -46,6 +47,8 @@ use crate::shards::Shards;
 #[derive(SendSync)]
 pub(crate) struct Inner {
     pub(crate) config: ManagerConfig,
+    /// The runtime in which the manager was opened.
+    pub(crate) runtime: Handle,
     pub(crate) remotes: GitRemotes,
     pub(crate) ownership: Ownership,
     pub(crate) sharing: Sharing,
@@ -127,7 +130,9 @@ impl Inner {
             usage: UsageCounters::default(),
             place_parts: OnceLock::new(),
             max_commits: OnceLock::new(),
+            runtime: Handle::current(),
             remotes: GitRemotes {
+                runtime: Handle::current(),
                 catalog: catalog.clone(),
                 config: config.git.clone(),
                 access: remotes,
@@ -144,6 +149,11 @@ impl Inner {
             index,
             cluster,
         }
+    }
+
+    /// For threads outside of the runtime.
+    pub(crate) fn block_on<T>(&self, work: impl Future<Output = T>) -> T {
+        self.runtime.block_on(work)
     }
 
     pub(crate) fn stopping(&self) -> bool {

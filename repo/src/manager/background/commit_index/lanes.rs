@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_index::{RepositoryId, yield_to_searches};
-use tokio::runtime::Handle;
 
 use super::step::{Listing, Step};
 use super::{LONG_STEP, RETRY_DELAY, SHORT_STEP, STEP_BYTES, attempt_steps, limit_of, pending};
@@ -17,17 +16,17 @@ use crate::manager::state::inner::Inner;
 
 const LOWEST_PRIORITY: i32 = 19;
 
-pub(crate) fn read_pushes(inner: &Arc<Inner>, runtime: &Handle) {
+pub(crate) fn read_pushes(inner: &Arc<Inner>) {
     yield_to_searches(inner.config.background_nice);
     let queue = &inner.backlog.commits;
     while !inner.stopping() {
-        if !Turn::new(inner).run(runtime, queue, &|_| true, SHORT_STEP, &mut None) {
+        if !Turn::new(inner).run(queue, &|_| true, SHORT_STEP, &mut None) {
             queue.wait(RETRY_DELAY);
         }
     }
 }
 
-pub(crate) fn read_first(inner: &Arc<Inner>, runtime: &Handle) {
+pub(crate) fn read_first(inner: &Arc<Inner>) {
     yield_to_searches(inner.config.background_nice);
     let (queue, mut deferral) = (&inner.backlog.first_commits, Deferral::new(HISTORY_DELAY));
     while !inner.stopping() {
@@ -39,14 +38,14 @@ pub(crate) fn read_first(inner: &Arc<Inner>, runtime: &Handle) {
             deferral.done();
         }
         let turn = Turn { is_batch: true, ..Turn::new(inner) };
-        if !turn.run(runtime, queue, &|_| true, SHORT_STEP, &mut None) {
+        if !turn.run(queue, &|_| true, SHORT_STEP, &mut None) {
             queue.wait(RETRY_DELAY);
         }
     }
 }
 
 /// Also retries failed work.
-pub(crate) fn read_older(inner: &Arc<Inner>, runtime: &Handle) {
+pub(crate) fn read_older(inner: &Arc<Inner>) {
     // This work takes all processors for hours, so it also yields to jobs.
     let nice = inner.config.background_nice;
     yield_to_searches(if nice > 0 { LOWEST_PRIORITY } else { nice });
@@ -56,7 +55,7 @@ pub(crate) fn read_older(inner: &Arc<Inner>, runtime: &Handle) {
     while !inner.stopping() {
         let newer_wait = !backlog.bulk.defers_history()
             && backlog.first_commits.has(|id| inner.ownership.owns_repository(id));
-        if !newer_wait && Turn::new(inner).run(runtime, queue, &is_due, LONG_STEP, &mut listing) {
+        if !newer_wait && Turn::new(inner).run(queue, &is_due, LONG_STEP, &mut listing) {
             continue;
         }
         listing = None;
@@ -98,7 +97,6 @@ impl<'a> Turn<'a> {
     /// Returns whether there was work.
     fn run(
         mut self,
-        runtime: &Handle,
         queue: &WorkQueue<()>,
         is_due: &dyn Fn(RepositoryId) -> bool,
         longest: Duration,
@@ -113,7 +111,7 @@ impl<'a> Turn<'a> {
             && !inner.running.attempts.is_set_aside(id)
         {
             let step = Step { inner, id, limit: limit_of(inner, id), longest, room: STEP_BYTES };
-            for id in attempt_steps(runtime, &shard, step, &mut self, listing) {
+            for id in attempt_steps(&shard, step, &mut self, listing) {
                 inner.backlog.older_commits.insert(id, ());
             }
         }

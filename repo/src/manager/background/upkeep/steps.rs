@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_index::{ContentId, IndexError, RepositoryId, Shard};
-use tokio::runtime::Handle;
 
 use crate::ManagerError;
 use crate::catalog::JobKind;
@@ -39,16 +38,15 @@ pub(super) enum UpkeepError {
 
 pub(super) struct Upkeep<'a> {
     pub(super) inner: &'a Inner,
-    runtime: &'a Handle,
     pub(super) shard: Arc<Shard>,
     pub(super) is_owner: bool,
 }
 
 impl<'a> Upkeep<'a> {
     /// Returns `None` unless the shard is served or copied here, and the disk has room.
-    pub(super) fn of(inner: &'a Inner, runtime: &'a Handle, number: u32) -> Option<Self> {
+    pub(super) fn of(inner: &'a Inner, number: u32) -> Option<Self> {
         let (shard, is_owner) = (inner.index.shard(number)?, inner.ownership.owns_shard(number));
-        Some(Self { inner, runtime, shard, is_owner }).filter(|upkeep| !upkeep.is_interrupted())
+        Some(Self { inner, shard, is_owner }).filter(|upkeep| !upkeep.is_interrupted())
     }
 
     pub(super) fn is_interrupted(&self) -> bool {
@@ -71,7 +69,7 @@ impl<'a> Upkeep<'a> {
                 tokio::time::sleep(INTERRUPTION_CHECK_INTERVAL).await;
             }
         };
-        self.runtime.block_on(async {
+        self.inner.block_on(async {
             tokio::select! {
                 biased;
                 () = interrupted => Err(IndexError::Cancelled.into()),
@@ -107,7 +105,7 @@ impl<'a> Upkeep<'a> {
         let mut due = self.wait(inner.catalog.due_retired(number, grace))?;
         due.retain(|retired| inner.index.number_of(retired.repository) == number);
         for retired in due {
-            self.runtime.block_on(cold.pace_upkeep(CHECK_REQUESTS));
+            inner.block_on(cold.pace_upkeep(CHECK_REQUESTS));
             if !self.wait(retirement::collect(inner, &retired))? {
                 result = Err(UpkeepError::Mirror(retired.repository));
             }
@@ -122,7 +120,7 @@ impl<'a> Upkeep<'a> {
                 continue;
             }
             if let Ok(cold) = inner.archives() {
-                self.runtime.block_on(cold.pace_upkeep(CHECK_REQUESTS));
+                inner.block_on(cold.pace_upkeep(CHECK_REQUESTS));
             }
             match inner.mirrors.tend(id, || self.is_interrupted()) {
                 _ if self.is_interrupted() => return Err(UpkeepError::Mirror(id)),
@@ -167,10 +165,9 @@ impl<'a> Upkeep<'a> {
                     continue;
                 }
                 let id = erasure.largest.inspect(|id| attempts.watch(*id, Work::Merge));
-                let attempt =
-                    self.runtime.block_on(Attempt::begin(inner, Work::Merge, id, &is_cancelled));
+                let attempt = inner.block_on(Attempt::begin(inner, Work::Merge, id, &is_cancelled));
                 let erased = self.shard.erase(&erasure, inner.sharing, &is_cancelled);
-                self.runtime.block_on(attempt.end(|_| erased.is_ok()));
+                inner.block_on(attempt.end(|_| erased.is_ok()));
                 is_all &= erased.map_err(ManagerError::from)?;
             }
             if is_all {

@@ -110,9 +110,9 @@ impl<'a> Update<'a> {
     }
 
     fn request(&self, wanted: (&[String], bool), config: &GitConfig) -> Result<Refs, ManagerError> {
-        let Fetch { inner, runtime, stop, .. } = *self.job;
+        let Fetch { inner, stop, .. } = *self.job;
         let url = RemoteUrl::parse_stored(&self.code.url, config)?;
-        inner.remotes.call_remote(runtime, (&self.code.tenant, &url), stop, |remote, context| {
+        inner.remotes.call_remote((&self.code.tenant, &url), stop, |remote, context| {
             let context = FetchContext { config, location: context.location.clone(), ..*context };
             self.scratch.request(remote, wanted, &context)
         })

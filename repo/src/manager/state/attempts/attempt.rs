@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use aeterna_index::{Maintenance, RepositoryId};
 use parking_lot::Mutex;
-use tokio::runtime::Handle;
 use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard};
 use tokio::time::Instant;
 
@@ -119,7 +118,7 @@ impl<'a> Attempt<'a> {
 
     /// For a step of a shard's maintenance that began without a repository. Finding the repository reads the step's
     /// segments, so that is done only if the process grows.
-    pub(crate) fn watch_shard(&self, runtime: &Handle, number: u32) {
+    pub(crate) fn watch_shard(&self, number: u32) {
         let Some(shard) = self.inner.index.shard(number) else { return };
         let (sharing, except) = (self.inner.sharing, self.inner.running.attempts.set_aside());
         let subject = async move {
@@ -133,7 +132,7 @@ impl<'a> Attempt<'a> {
                 if matches!(step, Maintenance::Symbols) { Work::Symbols } else { Work::Merge },
             ))
         };
-        let _entered = runtime.enter();
+        let _entered = self.inner.runtime.enter();
         self.watch_memory(self.inner.catalog.clone(), subject);
     }
 
