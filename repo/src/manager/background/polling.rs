@@ -330,8 +330,9 @@ async fn call_remote(
         let url = RemoteUrl::parse_stored(&url, &inner.config.git)?;
         let temporary = inner.config.base_path.join(format!("tmp-{}", Uuid::new_v4()));
         let (stop, stamp) = (|| inner.stopping(), inner.stamp_of(&url));
-        let place = (tenant.as_str(), &url);
-        inner.remotes.call_remote_among(place, &forges, &stop, |remote, context| {
+        let mut caller = inner.remotes.caller(&tenant, &url);
+        caller.forges = forges;
+        caller.call(&stop, |remote, context| {
             match mirror {
                 Some(mirror) => {
                     // A job may replace the mirror's refs at any time, so its stamp is taken first too.

@@ -96,13 +96,8 @@ pub(super) async fn drop_excluded_pins(
         let Some(mirror) = Mirror::open(&inner.config.mirror_path(repository.id))? else {
             return Ok(false);
         };
-        let context = FetchContext {
-            config: &inner.config.git,
-            stop: &|| cancel.load(Ordering::Acquire),
-            report: &|_| {},
-            location: repository.url,
-            started: Instant::now(),
-        };
+        let stop = || cancel.load(Ordering::Acquire);
+        let context = inner.remotes.context(repository.url, &stop);
         Ok(git::drop_excluded_pins(&mirror, &repository.branches, &context)?)
     })
     .await
@@ -183,7 +178,8 @@ async fn fetch_git(
             started: Instant::now(),
         };
         let place = MirrorPaths { home: &home, temporary: &temporary };
-        let login = inner.block_on(inner.remotes.login(&repository.tenant, &url))?;
+        let caller = inner.remotes.caller(&repository.tenant, &url);
+        let login = caller.login()?;
         let remote = inner.remotes.access.remote(&url, login.as_ref());
         let own = &inner.remotes.access.own_files;
         let receive = || match checked {
@@ -195,7 +191,7 @@ async fn fetch_git(
         };
         let stamp = inner.stamp_of(&url);
         let observed = || inner.remotes.access.observer.of("fetch", receive);
-        let fetched = inner.remotes.within_limit(&repository.tenant, &remote, observed);
+        let fetched = caller.within_limit(login.as_ref(), observed);
         match fetched {
             Ok(_) => inner.note_unchanged(id, stamp, &globs),
             Err(_) => git::remove_folder(&temporary)?,

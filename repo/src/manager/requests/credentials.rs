@@ -23,7 +23,8 @@ impl Operations<'_> {
         blocking::run("check-remote", move || {
             let url = RemoteUrl::parse(&url, &inner.config.git)?;
             let temporary = inner.config.base_path.join(format!("tmp-{}", Uuid::new_v4()));
-            inner.remotes.call_remote((&tenant, &url), &|| inner.stopping(), |remote, context| {
+            let caller = inner.remotes.caller(&tenant, &url);
+            caller.call(&|| inner.stopping(), |remote, context| {
                 git::check(remote, &temporary, context)
             })
         })

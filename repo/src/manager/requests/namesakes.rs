@@ -223,7 +223,7 @@ impl Inner {
         let folder = || self.config.base_path.join(format!("tmp-{}", Uuid::new_v4()));
         let (home, temporary) = (folder(), folder());
         let place = MirrorPaths { home: &home, temporary: &temporary };
-        self.remotes.call_remote((tenant, &url), &stop, |remote, context| {
+        self.remotes.caller(tenant, &url).call(&stop, |remote, context| {
             let context =
                 FetchContext { config: &config, location: context.location.clone(), ..*context };
             match Lineage::of_remote(remote, place, &context) {

@@ -138,17 +138,12 @@ impl Inner {
     /// Returns whether the remote has given an answer. Blocks.
     fn ask_anonymously(&self, url: &RemoteUrl) -> Result<bool, ManagerError> {
         let started = Instant::now();
-        let context = FetchContext {
-            config: &self.config.git,
-            stop: &|| self.stopping() || started.elapsed() > CHECK_TIMEOUT,
-            report: &|_| {},
-            location: url.to_string(),
-            started,
-        };
+        let stop = || self.stopping() || started.elapsed() > CHECK_TIMEOUT;
+        let context = self.remotes.context(url.to_string(), &stop);
         let temporary = self.config.base_path.join(format!("tmp-{}", Uuid::new_v4()));
         let remote = self.remotes.access.remote(url, None);
         let ask = || git::ask_for_head(&remote, &temporary, &context);
-        let failure = self.remotes.within_limit(DEFAULT_TENANT, &remote, ask).err();
+        let failure = self.remotes.caller(DEFAULT_TENANT, url).within_limit(None, ask).err();
         self.note_answer((DEFAULT_TENANT, url), started, failure.as_ref())?;
         let outage = failure.filter(|error| finding(Some(error)).is_none());
         if let Some(error) = outage.as_ref().filter(|_| !self.stopping()) {

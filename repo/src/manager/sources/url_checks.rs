@@ -19,7 +19,6 @@ use crate::catalog::resolver::{ForgeHosts, Resolution, ServingForge, UrlCheck, s
 use crate::catalog::{Catalog, InsertOutcome, NewRepository, Record, now};
 use crate::git::{self, GitError, RemoteUrl};
 use crate::manager::model::validation::shortened;
-use crate::manager::state::git_remotes::KnownForges;
 use crate::manager::state::handle::RepoManager;
 use crate::manager::state::inner::Inner;
 use crate::{ManagerError, Repository, blocking};
@@ -106,10 +105,9 @@ impl<'a> ForgeUrl<'a> {
             let temporary = inner.config.base_path.join(format!("tmp-{}", Uuid::new_v4()));
             let stop =
                 || inner.stopping() || cancel.load(Ordering::Acquire) || started.elapsed() > limit;
-            let (remotes, forges) = (&inner.remotes, KnownForges::default());
+            let caller = inner.remotes.caller(&tenant, &url);
             let ask = |login: Option<&Login>| {
-                let place = (tenant.as_str(), &url, login);
-                remotes.call_with(place, &forges, &stop, |remote, context| {
+                caller.call_with(login, &stop, |remote, context| {
                     git::ask_for_head(remote, &temporary, context)
                 })
             };
@@ -117,7 +115,7 @@ impl<'a> ForgeUrl<'a> {
                 Ok(url) => return Ok(Reached { url, needs_credential: Ok(false) }),
                 Err(failure) => failure,
             };
-            let Some(login) = inner.block_on(remotes.login(&tenant, &url))? else {
+            let Some(login) = caller.login()? else {
                 return Err(failure.into());
             };
             let needs_credential = if failure.is_permanent() { Ok(true) } else { Err(failure) };

@@ -82,17 +82,10 @@ impl WikiMirror<'_> {
         let url = RemoteUrl::parse_stored(&wiki.url, &self.inner.config.git)?;
         let (home, temporary) = (self.path(FOLDERS.0), self.path(FOLDERS.1));
         let place = MirrorPaths { home: &home, temporary: &temporary };
-        let fetched =
-            self.inner.remotes.call_remote((self.tenant, &url), stop, |remote, context| {
-                git::fetch_except(
-                    &self.inner.remotes.access.own_files,
-                    remote,
-                    place,
-                    &[],
-                    false,
-                    context,
-                )
-            });
+        let remotes = &self.inner.remotes;
+        let fetched = remotes.caller(self.tenant, &url).call(stop, |remote, context| {
+            git::fetch_except(&remotes.access.own_files, remote, place, &[], false, context)
+        });
         git::remove_folder(&temporary)?;
         let fetched = allow_missing_wiki(fetched, !self.commit().is_empty())?;
         if fetched.is_none() {
@@ -123,13 +116,11 @@ impl WikiMirror<'_> {
         let url = RemoteUrl::parse_stored(&wiki.url, &self.inner.config.git)?;
         let (known, temporary) = (Mirror::open(&self.path(FOLDERS.0))?, self.path(FOLDERS.1));
         let stop = || self.inner.stopping();
-        let asked =
-            self.inner.remotes.call_remote((self.tenant, &url), &stop, |remote, context| {
-                match &known {
-                    Some(known) => git::has_changed(remote, known, &[], context),
-                    None => git::check(remote, &temporary, context).map(|()| true),
-                }
-            });
+        let caller = self.inner.remotes.caller(self.tenant, &url);
+        let asked = caller.call(&stop, |remote, context| match &known {
+            Some(known) => git::has_changed(remote, known, &[], context),
+            None => git::check(remote, &temporary, context).map(|()| true),
+        });
         let has_changed = allow_missing_wiki(asked, has_pages)?;
         if has_changed.is_none() {
             self.note_missing()?;

@@ -1,6 +1,7 @@
 //! Calls to git remotes with their credentials, and within their rate limits.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_access::credential::{ForgeLayout, Login};
@@ -63,116 +64,93 @@ impl GitRemotes {
         Ok(layouts_of(url, known.entry(tenant.to_owned()).or_insert(connections)))
     }
 
-    pub(crate) async fn login(
-        &self,
-        tenant: &str,
-        url: &RemoteUrl,
-    ) -> Result<Option<Login>, ManagerError> {
-        self.login_among(tenant, url, &KnownForges::default()).await
+    pub(crate) fn caller<'a>(&'a self, tenant: &'a str, url: &'a RemoteUrl) -> RemoteCaller<'a> {
+        RemoteCaller { remotes: self, tenant: tenant_of(tenant), url, forges: Arc::default() }
     }
 
-    async fn login_among(
-        &self,
-        tenant: &str,
-        url: &RemoteUrl,
-        forges: &KnownForges,
-    ) -> Result<Option<Login>, ManagerError> {
-        let Some(identities) = &self.access.identities else { return Ok(None) };
-        let Some(address) = url.address() else { return Ok(None) };
-        let tenant = tenant_of(tenant);
-        let layouts = self.layouts(tenant, url, forges).await?;
-        Ok(identities.login_on(tenant, address.remote(), &layouts).await?)
+    /// Returns the context of work that reports no progress.
+    pub(crate) fn context<'a>(
+        &'a self,
+        location: String,
+        stop: &'a (dyn Fn() -> bool + Sync),
+    ) -> FetchContext<'a> {
+        let started = Instant::now();
+        FetchContext { config: &self.config, stop, report: &|_| {}, location, started }
+    }
+}
+
+/// Calls one remote for a tenant. All methods block.
+pub(crate) struct RemoteCaller<'a> {
+    remotes: &'a GitRemotes,
+    tenant: &'a str,
+    url: &'a RemoteUrl,
+    pub(crate) forges: Arc<KnownForges>,
+}
+
+impl RemoteCaller<'_> {
+    fn layouts(&self) -> Result<Vec<ForgeLayout>, ManagerError> {
+        self.remotes.runtime.block_on(self.remotes.layouts(self.tenant, self.url, &self.forges))
     }
 
-    /// Calls a remote with the tenant's credential. Blocks.
-    pub(crate) fn call_remote<T>(
+    pub(crate) fn login(&self) -> Result<Option<Login>, ManagerError> {
+        let Some(identities) = &self.remotes.access.identities else { return Ok(None) };
+        let Some(address) = self.url.address() else { return Ok(None) };
+        let (runtime, layouts) = (&self.remotes.runtime, self.layouts()?);
+        Ok(runtime.block_on(identities.login_on(self.tenant, address.remote(), &layouts))?)
+    }
+
+    /// Calls the remote with the tenant's credential.
+    pub(crate) fn call<T>(
         &self,
-        place: (&str, &RemoteUrl),
         stop: &(dyn Fn() -> bool + Sync),
         ask: impl FnOnce(&Remote<'_>, &FetchContext<'_>) -> Result<T, GitError>,
     ) -> Result<T, ManagerError> {
-        self.call_remote_among(place, &KnownForges::default(), stop, ask)
-    }
-
-    pub(crate) fn call_remote_among<T>(
-        &self,
-        (tenant, url): (&str, &RemoteUrl),
-        forges: &KnownForges,
-        stop: &(dyn Fn() -> bool + Sync),
-        ask: impl FnOnce(&Remote<'_>, &FetchContext<'_>) -> Result<T, GitError>,
-    ) -> Result<T, ManagerError> {
-        if let RemoteUrl::Local(path) = url {
-            self.access.own_files.check_repository(path)?;
+        if let RemoteUrl::Local(path) = self.url {
+            self.remotes.access.own_files.check_repository(path)?;
         }
-        let login = self.runtime.block_on(self.login_among(tenant, url, forges))?;
-        Ok(self.call_with((tenant, url, login.as_ref()), forges, stop, ask)?)
+        Ok(self.call_with(self.login()?.as_ref(), stop, ask)?)
     }
 
-    /// Calls a remote with the given credential. Calls without one have a pause of their own. Blocks.
+    /// Calls the remote with the given credential. Calls without one have a pause of their own.
     pub(crate) fn call_with<T>(
         &self,
-        (tenant, url, login): (&str, &RemoteUrl, Option<&Login>),
-        forges: &KnownForges,
+        login: Option<&Login>,
         stop: &(dyn Fn() -> bool + Sync),
         ask: impl FnOnce(&Remote<'_>, &FetchContext<'_>) -> Result<T, GitError>,
     ) -> Result<T, GitError> {
-        let context = FetchContext {
-            config: &self.config,
-            stop,
-            report: &|_| {},
-            location: url.to_string(),
-            started: Instant::now(),
-        };
-        let remote = self.access.remote(url, login);
-        let call = || self.access.observer.of("look", || ask(&remote, &context));
-        self.within_limit_among(tenant, &remote, forges, call)
+        let context = self.remotes.context(self.url.to_string(), stop);
+        let (access, remote) = (&self.remotes.access, self.remotes.access.remote(self.url, login));
+        self.within_limit(login, || access.observer.of("look", || ask(&remote, &context)))
     }
 
-    /// Makes a call unless the host has asked any node for a pause, and records such a request. Blocks.
+    /// Makes a call unless the host has asked any node for a pause, and records such a request.
     pub(crate) fn within_limit<T>(
         &self,
-        tenant: &str,
-        remote: &Remote<'_>,
+        login: Option<&Login>,
         call: impl FnOnce() -> Result<T, GitError>,
     ) -> Result<T, GitError> {
-        self.within_limit_among(tenant, remote, &KnownForges::default(), call)
-    }
-
-    fn within_limit_among<T>(
-        &self,
-        tenant: &str,
-        remote: &Remote<'_>,
-        forges: &KnownForges,
-        call: impl FnOnce() -> Result<T, GitError>,
-    ) -> Result<T, GitError> {
-        let RemoteUrl::Http(url) = remote.url else { return call() };
-        let tenant = tenant_of(tenant);
-        let account = self.runtime.block_on(self.account(tenant, remote, forges));
-        let account = account
+        let RemoteUrl::Http(url) = self.url else { return call() };
+        let (GitRemotes { runtime, catalog, budgets, .. }, tenant) = (self.remotes, self.tenant);
+        let account = login
+            .and_then(|_| self.account())
             .unwrap_or_else(|| format!("git {tenant} {}", url.origin().ascii_serialization()));
-        let spent =
-            self.runtime.block_on(self.budgets.read(&self.catalog, &account, PAUSE_MAX_AGE));
+        let spent = runtime.block_on(budgets.read(catalog, &account, PAUSE_MAX_AGE));
         if let Some(wait) = time_until(spent.paused_until, now()) {
-            return Err(GitError::throttled(remote.url.to_string(), wait));
+            return Err(GitError::throttled(self.url.to_string(), wait));
         }
         call().inspect_err(|error| {
             if let Some(wait) = error.retry_after() {
                 tracing::info!(host = url.host_str(), ?wait, "a git host asks for a pause");
-                self.runtime.block_on(self.budgets.pause(&self.catalog, &account, wait));
+                runtime.block_on(budgets.pause(catalog, &account, wait));
             }
         })
     }
 
-    /// Returns `None` without a credential. Errors are not expected, as the same lookups have just found the login.
-    async fn account(
-        &self,
-        tenant: &str,
-        remote: &Remote<'_>,
-        forges: &KnownForges,
-    ) -> Option<String> {
-        let identities = remote.login.and(self.access.identities.as_ref())?;
-        let layouts = self.layouts(tenant, remote.url, forges).await.ok()?;
-        let address = remote.url.address()?;
-        identities.account_on(tenant, address.remote(), &layouts).await.ok()?
+    /// Errors are not expected, as the same lookups have just found the login.
+    fn account(&self) -> Option<String> {
+        let identities = self.remotes.access.identities.as_ref()?;
+        let (runtime, layouts) = (&self.remotes.runtime, self.layouts().ok()?);
+        let address = self.url.address()?;
+        runtime.block_on(identities.account_on(self.tenant, address.remote(), &layouts)).ok()?
     }
 }

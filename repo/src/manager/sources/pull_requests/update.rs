@@ -112,7 +112,7 @@ impl<'a> Update<'a> {
     fn request(&self, wanted: (&[String], bool), config: &GitConfig) -> Result<Refs, ManagerError> {
         let Fetch { inner, stop, .. } = *self.job;
         let url = RemoteUrl::parse_stored(&self.code.url, config)?;
-        inner.remotes.call_remote((&self.code.tenant, &url), stop, |remote, context| {
+        inner.remotes.caller(&self.code.tenant, &url).call(stop, |remote, context| {
             let context = FetchContext { config, location: context.location.clone(), ..*context };
             self.scratch.request(remote, wanted, &context)
         })
