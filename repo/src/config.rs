@@ -117,6 +117,11 @@ impl ManagerConfig {
         self.base_path.join(id.to_string())
     }
 
+    /// Returns a new path for a temporary folder, which the next start removes if it is left over.
+    pub(crate) fn temporary_path(&self) -> PathBuf {
+        self.base_path.join(format!("tmp-{}", Uuid::new_v4()))
+    }
+
     /// Returns a configuration that keeps all files in the folder `data` and uses SQLite as the catalog.
     pub fn new(data: impl Into<PathBuf>) -> Self {
         let data = data.into();

@@ -12,7 +12,6 @@ use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
 use tokio::task::JoinSet;
-use uuid::Uuid;
 
 use self::schedule::Schedule;
 use crate::catalog::{Catalog, Fence, JobKind, PollTarget, host_in, now};
@@ -328,7 +327,7 @@ async fn call_remote(
             return documents::has_changed(&inner, mirror.as_ref(), (&tenant, address));
         }
         let url = RemoteUrl::parse_stored(&url, &inner.config.git)?;
-        let temporary = inner.config.base_path.join(format!("tmp-{}", Uuid::new_v4()));
+        let temporary = inner.config.temporary_path();
         let (stop, stamp) = (|| inner.stopping(), inner.stamp_of(&url));
         let mut caller = inner.remotes.caller(&tenant, &url);
         caller.forges = forges;

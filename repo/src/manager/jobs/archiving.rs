@@ -128,10 +128,10 @@ impl MirrorBackup<'_> {
         let tips: Vec<_> = refs.iter().map(|(_, id)| *id).collect();
         let bundle = folder.join(format!("repository{BUNDLE}"));
         let contents = BundleContents { refs, without: Vec::new() };
-        if !self.with_git(|git| git.create_bundle(mirror, &contents, &bundle))? {
+        if !self.git().create_bundle(mirror, &contents, &bundle)? {
             return Ok(Default::default());
         }
-        let index = self.with_git(|git| git.verify_by_clone((mirror, &tips), &bundle, clone))?;
+        let index = self.git().verify_by_clone((mirror, &tips), &bundle, clone)?;
         let beside = folder.join("repository.idx");
         fs::copy(&index, &beside).map_err(GitError::io("cannot copy", &index))?;
         if cancel.load(Ordering::Acquire) {

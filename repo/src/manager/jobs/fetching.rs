@@ -44,9 +44,7 @@ pub(super) async fn shrink_mirror(
         fetched.prune()?;
         if is_of_git && inner.has_git() {
             aeterna_index::yield_to_searches(inner.config.background_nice);
-            let (config, stop) = (&inner.config.git, || cancel.load(Ordering::Acquire));
-            let (program, timeout) = (&config.git_program, config.bundle_timeout);
-            git::Git { program, timeout, stop: &stop }.pack_pushes(&fetched)?;
+            inner.git(&|| cancel.load(Ordering::Acquire)).pack_pushes(&fetched)?;
         }
         Ok(())
     };

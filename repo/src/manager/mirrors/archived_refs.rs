@@ -6,7 +6,6 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use aeterna_index::RepositoryId;
-use uuid::Uuid;
 
 use super::MirrorBackup;
 use crate::ManagerError;
@@ -42,7 +41,7 @@ impl Inner {
         if !is_from(&home, &bundle) {
             let cold = self.archives()?;
             let backup = MirrorBackup { inner: self, cold: &cold, id, stop };
-            let folder = self.config.base_path.join(format!("tmp-{}", Uuid::new_v4()));
+            let folder = self.config.temporary_path();
             let downloaded = download(&backup, &bundle, &folder, &home);
             remove_folder(&folder)?;
             // A concurrent call may have been first.

@@ -31,12 +31,8 @@ pub(crate) struct MirrorBackup<'a> {
 }
 
 impl MirrorBackup<'_> {
-    pub(crate) fn with_git<T>(
-        &self,
-        work: impl FnOnce(&Git<'_>) -> Result<T, GitError>,
-    ) -> Result<T, GitError> {
-        let config = &self.inner.config.git;
-        work(&Git { program: &config.git_program, timeout: config.bundle_timeout, stop: self.stop })
+    pub(crate) fn git(&self) -> Git<'_> {
+        self.inner.git(self.stop)
     }
 
     /// Blocks on a call to cold storage. Fails with [`GitError::Cancelled`] if the work is cancelled first.

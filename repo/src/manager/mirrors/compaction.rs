@@ -52,8 +52,8 @@ fn compact(
     let Some(mirror) = Mirror::open(&inner.config.mirror_path(id))? else {
         return Ok(Outcome::Done);
     };
-    let (config, stop) = (&inner.config.git, || pass.is_interrupted());
-    let git = Git { program: &config.git_program, timeout: config.bundle_timeout, stop: &stop };
+    let stop = || pass.is_interrupted();
+    let git = inner.git(&stop);
     let folder = inner.config.base_path.join(format!("tmp-{id}.compacted"));
     let compaction = Compaction { pass, repository, mirror: &mirror, git, folder: &folder };
     let outcome = compaction.run(is_forced);

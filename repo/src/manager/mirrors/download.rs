@@ -170,7 +170,7 @@ impl MirrorBackup<'_> {
                     mirror.sync()?;
                     adopt_refs(mirror, &metadata, &refs)?;
                     marks::set_downloaded(&home, stored)?;
-                    if let Err(error) = self.with_git(|git| git.join_small_packs(mirror)) {
+                    if let Err(error) = self.git().join_small_packs(mirror) {
                         tracing::warn!(repository = %self.id, %error, "cannot repack a mirror");
                     }
                     return Ok(());
@@ -221,7 +221,7 @@ impl MirrorBackup<'_> {
                 let bundle = folder.join(name);
                 match index_of(name) {
                     Some((index, _)) => git::install_pack(&bundle, &folder.join(index), mirror),
-                    None => self.with_git(|git| git.unbundle(mirror, &bundle, &mut tips)),
+                    None => self.git().unbundle(mirror, &bundle, &mut tips),
                 }
             });
             remove_folder(&folder)?;

@@ -45,8 +45,8 @@ pub(super) fn run(pass: &Pass<'_>, repository: &Repository) -> Result<Outcome, M
     if !is_local || bytes <= MAX_LOCAL_BYTES {
         let (count, sum) = mirror.count_objects()?;
         drop(lock);
-        let (config, stop) = (&inner.config.git, || pass.is_interrupted());
-        let git = Git { program: &config.git_program, timeout: config.bundle_timeout, stop: &stop };
+        let stop = || pass.is_interrupted();
+        let git = inner.git(&stop);
         let added = before.and_then(|before| before.sum).map(|before| sum.wrapping_sub(before));
         let is_clean = || -> Result<bool, GitError> {
             Ok(added.is_some() && added == sum_of_pushes(pass, &git, &mirror, (&tips, &former))?

@@ -105,7 +105,7 @@ impl MirrorBackup<'_> {
         let create = |number: usize, contents: BundleContents| {
             marks::add_bundled(mirror.path(), contents.refs.iter().map(|(_, id)| *id))?;
             let into = folder.join(bundle_name(number));
-            self.with_git(|git| git.create_bundle(mirror, &contents, &into))
+            self.git().create_bundle(mirror, &contents, &into)
         };
         match create(bundles(&kept).count(), BundleContents { refs: new, without }) {
             // The mirror may lack objects of former commits. A full bundle of its refs needs none of them.

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use aeterna_access::credential::Prefix;
 use aeterna_repo_boxed::boxed;
-use uuid::Uuid;
 
 use super::operations::Operations;
 use crate::catalog::{JobKind, ListFilter};
@@ -22,7 +21,7 @@ impl Operations<'_> {
         let (url, tenant) = (url.to_owned(), self.tenant.to_owned());
         blocking::run("check-remote", move || {
             let url = RemoteUrl::parse(&url, &inner.config.git)?;
-            let temporary = inner.config.base_path.join(format!("tmp-{}", Uuid::new_v4()));
+            let temporary = inner.config.temporary_path();
             let caller = inner.remotes.caller(&tenant, &url);
             caller.call(&|| inner.stopping(), |remote, context| {
                 git::check(remote, &temporary, context)

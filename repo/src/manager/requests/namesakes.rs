@@ -220,8 +220,7 @@ impl Inner {
             max_repository_bytes: usual.max_repository_bytes.min(MAX_BYTES),
             ..usual.clone()
         };
-        let folder = || self.config.base_path.join(format!("tmp-{}", Uuid::new_v4()));
-        let (home, temporary) = (folder(), folder());
+        let (home, temporary) = (self.config.temporary_path(), self.config.temporary_path());
         let place = MirrorPaths { home: &home, temporary: &temporary };
         self.remotes.caller(tenant, &url).call(&stop, |remote, context| {
             let context =

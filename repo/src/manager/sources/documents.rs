@@ -11,7 +11,7 @@ use super::importer::Importer;
 use super::wiki::WikiMirror;
 use crate::ManagerError;
 use crate::catalog::Record;
-use crate::git::{self, Fetched, Git, Mirror};
+use crate::git::{self, Fetched, Mirror};
 use crate::manager::mirrors::cursor_path;
 use crate::manager::model::document_source::Documents;
 use crate::manager::state::inner::Inner;
@@ -46,11 +46,9 @@ pub(crate) fn fetch(
     mirror.replace_joined_packs()?;
     mirror.remove_leftovers()?;
     let stop = || cancel.load(Ordering::Acquire);
-    let config = &inner.config.git;
-    let git = Git { program: &config.git_program, timeout: config.bundle_timeout, stop: &stop };
     let cursor = fs::read_to_string(cursor_path(&mirror)).ok();
     let documents = open(inner, address)?;
-    let mut importing = Importer::new(git, &mirror, documents.branches());
+    let mut importing = Importer::new(inner.git(&stop), &mirror, documents.branches());
     let is_all = documents.read(cursor.as_deref(), &mut importing)?;
     let at = WikiMirror { inner, tenant: &repository.tenant, mirror: &mirror };
     let read = match is_all {
@@ -81,9 +79,7 @@ pub(crate) fn join_packs(
     let mirror =
         mirror.filter(|mirror| cursor_path(mirror).exists() && inner.pauses.current().is_none());
     let Some(mirror) = mirror else { return Ok(()) };
-    let config = &inner.config.git;
-    let git = Git { program: &config.git_program, timeout: config.bundle_timeout, stop };
-    Ok(git.join_packs(&mirror)?)
+    Ok(inner.git(stop).join_packs(&mirror)?)
 }
 
 /// Whether the source of the documents or their wiki has changes. Blocks.

@@ -17,7 +17,6 @@ use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::git::{authority, place};
 use futures_util::future::join_all;
 use tokio::task::{AbortHandle, JoinSet};
-use uuid::Uuid;
 
 use crate::catalog::open_repositories::{Check, PublicFacts, Source, is_conclusive};
 use crate::catalog::{Catalog, Connection, now};
@@ -140,7 +139,7 @@ impl Inner {
         let started = Instant::now();
         let stop = || self.stopping() || started.elapsed() > CHECK_TIMEOUT;
         let context = self.remotes.context(url.to_string(), &stop);
-        let temporary = self.config.base_path.join(format!("tmp-{}", Uuid::new_v4()));
+        let temporary = self.config.temporary_path();
         let remote = self.remotes.access.remote(url, None);
         let ask = || git::ask_for_head(&remote, &temporary, &context);
         let failure = self.remotes.caller(DEFAULT_TENANT, url).within_limit(None, ask).err();

@@ -16,7 +16,7 @@ pub(crate) use self::stored::Stored;
 use self::update::Update;
 use crate::catalog::{Job, JobKind, host_in, now};
 use crate::collection::code_of_pull_requests;
-use crate::git::{self, Fetched, Git, GitError, Mirror, MirrorPaths, ScratchMirror, Trees};
+use crate::git::{self, Fetched, GitError, Mirror, MirrorPaths, ScratchMirror, Trees};
 use crate::manager::folders::code_owners;
 use crate::manager::model::document_source::OpenPullRequests;
 use crate::manager::state::attempts::POSTPONED;
@@ -157,9 +157,7 @@ impl Fetch<'_> {
         Ok(match existing {
             Some(mirror) if before.as_ref() == Some(&stored) => Fetched::of_mirror(mirror)?,
             existing => {
-                let (program, timeout) =
-                    (&inner.config.git.git_program, inner.config.git.bundle_timeout);
-                let git = Git { program, timeout, stop: self.stop };
+                let git = inner.git(self.stop);
                 scratch.finish(&git, (place, existing), stored.branches(), &stored.encoded()?)?
             }
         })

@@ -13,7 +13,6 @@ use aeterna_access::credential::Login;
 use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::git::{Location, place};
 use aeterna_repo_model::kind::Kind;
-use uuid::Uuid;
 
 use crate::catalog::resolver::{ForgeHosts, Resolution, ServingForge, UrlCheck, storable_place};
 use crate::catalog::{Catalog, InsertOutcome, NewRepository, Record, now};
@@ -102,7 +101,7 @@ impl<'a> ForgeUrl<'a> {
         let started = Instant::now();
         let asking = blocking::run("check-url", move || {
             let url = RemoteUrl::parse(&url, &inner.config.git)?;
-            let temporary = inner.config.base_path.join(format!("tmp-{}", Uuid::new_v4()));
+            let temporary = inner.config.temporary_path();
             let stop =
                 || inner.stopping() || cancel.load(Ordering::Acquire) || started.elapsed() > limit;
             let caller = inner.remotes.caller(&tenant, &url);

@@ -36,6 +36,7 @@ use crate::catalog::{Catalog, Job};
 use crate::cold_storage::ColdStorage;
 use crate::config::ManagerConfig;
 use crate::excluded::Excluded;
+use crate::git::Git;
 use crate::manager::folders::groups::Folders;
 use crate::manager::model::remote_access::RemoteAccess;
 use crate::manager::model::types::PartPlacer;
@@ -154,6 +155,10 @@ impl Inner {
     /// For threads outside of the runtime.
     pub(crate) fn block_on<T>(&self, work: impl Future<Output = T>) -> T {
         self.runtime.block_on(work)
+    }
+
+    pub(crate) fn git<'a>(&'a self, stop: &'a (dyn Fn() -> bool + Sync)) -> Git<'a> {
+        Git { program: &self.config.git.git_program, timeout: self.config.git.bundle_timeout, stop }
     }
 
     pub(crate) fn stopping(&self) -> bool {
