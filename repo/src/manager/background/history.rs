@@ -44,7 +44,7 @@ pub(crate) fn run(inner: &Arc<Inner>) {
             continue;
         }
         // Repositories wait in the queue until their shard is served.
-        let Some((first, ())) = queue.take_first(|id| inner.ownership.owns_repository(id)) else {
+        let Some(first) = queue.take_first(|id| inner.ownership.owns_repository(id)) else {
             deferral.done();
             if !queue.wait(RETRY_DELAY) {
                 std::mem::take(&mut failed).into_iter().for_each(|id| inner.schedule_history(id));
@@ -104,7 +104,7 @@ fn read_batch(
         }
         if fits(id) && ids.len() < BATCH_REPOSITORIES && started.elapsed() < BATCH_TIME {
             let joins = |id| fits(id) && !ids.contains(&id) && attempt.admits(id);
-            next = inner.backlog.history.take_first(joins).map(|(id, ())| id);
+            next = inner.backlog.history.take_first(joins);
         }
         if let Some(id) = next {
             inner.block_on(attempt.add(id));

@@ -26,7 +26,7 @@ pub(super) async fn begin(
 ) -> Result<(), ManagerError> {
     let (backlog, shard, began) = (&inner.backlog, inner.index.shard_of(id)?, Instant::now());
     if shard.symbols_pending(id) {
-        backlog.maintenance.insert(id, ());
+        backlog.maintenance.insert(id);
     }
     backlog.maintenance.wake();
     let waits =
@@ -44,7 +44,7 @@ pub(super) async fn begin(
 
 async fn wait_for(
     inner: &Inner,
-    queue: &WorkQueue<()>,
+    queue: &WorkQueue,
     began: Instant,
     (shard, id): (&Shard, RepositoryId),
     is_pending: fn(&Shard, RepositoryId) -> bool,

@@ -251,7 +251,7 @@ async fn plan_work(
     }
     inner.schedule_history_gaps(id);
     if shard.symbols_pending(id) {
-        inner.backlog.maintenance.insert(id, ());
+        inner.backlog.maintenance.insert(id);
     }
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! Work that waits for the manager's background threads.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
@@ -15,23 +15,23 @@ use super::rates::Rate;
 #[derive(Default)]
 pub(crate) struct Backlog {
     /// Repositories whose symbols are not searchable yet.
-    pub(crate) maintenance: WorkQueue<()>,
+    pub(crate) maintenance: WorkQueue,
     /// Repositories whose files' last changes (author and date) have not been read yet.
-    pub(crate) history: WorkQueue<()>,
+    pub(crate) history: WorkQueue,
     /// Repositories whose commit index may be behind the indexed revisions.
-    pub(crate) commits: WorkQueue<()>,
+    pub(crate) commits: WorkQueue,
     /// Repositories without indexed commits, which are read in batches.
-    pub(crate) first_commits: WorkQueue<()>,
+    pub(crate) first_commits: WorkQueue,
     /// Repositories with commits that a step has left unread.
-    pub(crate) older_commits: WorkQueue<()>,
+    pub(crate) older_commits: WorkQueue,
     /// Repositories whose commits a thread is reading or storing.
     pub(crate) reading_commits: Mutex<BTreeSet<RepositoryId>>,
     /// Notifies all waiters after each step that reads commits, definitions or last changes.
     pub(crate) step_ended: Notify,
     /// Holds no items; only wakes the thread that merges segments of commits.
-    pub(crate) commit_merges: WorkQueue<()>,
+    pub(crate) commit_merges: WorkQueue,
     /// Holds no items; only wakes the thread of the upkeep.
-    pub(crate) upkeep: WorkQueue<()>,
+    pub(crate) upkeep: WorkQueue,
     pub(crate) bulk: Bulk,
     /// The rates of text, definitions and history.
     pub(crate) rates: Mutex<[Rate; 3]>,
@@ -60,34 +60,28 @@ impl Backlog {
     }
 
     pub(crate) fn forget_shard(&self, in_shard: impl Fn(&RepositoryId) -> bool) {
-        self.maintenance.pending.lock().retain(|id, _| !in_shard(id));
-        self.history.pending.lock().retain(|id, _| !in_shard(id));
-        self.commits.pending.lock().retain(|id, _| !in_shard(id));
-        self.first_commits.pending.lock().retain(|id, _| !in_shard(id));
-        self.older_commits.pending.lock().retain(|id, _| !in_shard(id));
+        self.maintenance.pending.lock().retain(|id| !in_shard(id));
+        self.history.pending.lock().retain(|id| !in_shard(id));
+        self.commits.pending.lock().retain(|id| !in_shard(id));
+        self.first_commits.pending.lock().retain(|id| !in_shard(id));
+        self.older_commits.pending.lock().retain(|id| !in_shard(id));
     }
 }
 
-/// At most one item of work per repository, and the signal that wakes the queue's thread.
-pub(crate) struct WorkQueue<W> {
-    pending: Mutex<BTreeMap<RepositoryId, W>>,
+/// Repositories with pending work, and the signal that wakes the queue's thread.
+#[derive(Default)]
+pub(crate) struct WorkQueue {
+    pending: Mutex<BTreeSet<RepositoryId>>,
     is_woken: Mutex<bool>,
     woken: Condvar,
     /// End of the thread's last wait; `None` while it waits.
     busy_since: Mutex<Option<Instant>>,
 }
 
-impl<W> Default for WorkQueue<W> {
-    fn default() -> Self {
-        let (pending, is_woken, woken, busy_since) = Default::default();
-        Self { pending, is_woken, woken, busy_since }
-    }
-}
-
-impl<W> WorkQueue<W> {
+impl WorkQueue {
     /// Does not wake the thread.
-    pub(crate) fn insert(&self, id: RepositoryId, work: W) {
-        self.pending.lock().insert(id, work);
+    pub(crate) fn insert(&self, id: RepositoryId) {
+        self.pending.lock().insert(id);
     }
 
     pub(crate) fn remove(&self, id: RepositoryId) {
@@ -95,24 +89,24 @@ impl<W> WorkQueue<W> {
     }
 
     pub(crate) fn ids(&self) -> Vec<RepositoryId> {
-        self.pending.lock().keys().copied().collect()
+        self.pending.lock().iter().copied().collect()
     }
 
     pub(crate) fn contains(&self, id: RepositoryId) -> bool {
-        self.pending.lock().contains_key(&id)
+        self.pending.lock().contains(&id)
     }
 
     pub(crate) fn has(&self, is_ready: impl Fn(RepositoryId) -> bool) -> bool {
-        self.pending.lock().keys().any(|id| is_ready(*id))
+        self.pending.lock().iter().any(|id| is_ready(*id))
     }
 
     pub(crate) fn take_first(
         &self,
         is_ready: impl Fn(RepositoryId) -> bool,
-    ) -> Option<(RepositoryId, W)> {
+    ) -> Option<RepositoryId> {
         let mut pending = self.pending.lock();
-        let id = *pending.keys().find(|id| is_ready(**id))?;
-        pending.remove_entry(&id)
+        let id = *pending.iter().find(|id| is_ready(**id))?;
+        pending.take(&id)
     }
 
     pub(crate) fn wake(&self) {

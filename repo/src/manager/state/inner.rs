@@ -220,8 +220,8 @@ impl Inner {
             return;
         }
         match self.index.shard_of(id).is_ok_and(|shard| shard.coverage(id).is_none()) {
-            true => self.backlog.first_commits.insert(id, ()),
-            false => self.backlog.commits.insert(id, ()),
+            true => self.backlog.first_commits.insert(id),
+            false => self.backlog.commits.insert(id),
         }
         self.backlog.wake_commits();
     }
@@ -230,7 +230,7 @@ impl Inner {
         if self.index.shard_of(id).is_ok_and(|shard| shard.history_pending(id))
             && !self.is_text_only(id)
         {
-            self.backlog.history.insert(id, ());
+            self.backlog.history.insert(id);
             self.backlog.history.wake();
         }
     }
@@ -242,7 +242,7 @@ impl Inner {
             shard.history_pending(id) || shard.history(id).is_some_and(|known| !known.is_complete())
         };
         if self.index.shard_of(id).is_ok_and(is_short) && !self.is_text_only(id) {
-            self.backlog.history.insert(id, ());
+            self.backlog.history.insert(id);
             self.backlog.history.wake();
         }
     }

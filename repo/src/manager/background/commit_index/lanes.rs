@@ -61,7 +61,7 @@ pub(crate) fn read_older(inner: &Arc<Inner>) {
         listing = None;
         queue.wait(RETRY_DELAY.saturating_sub(swept.elapsed()));
         if swept.elapsed() >= RETRY_DELAY {
-            pending(inner).into_iter().filter(|id| is_due(*id)).for_each(|id| queue.insert(id, ()));
+            pending(inner).into_iter().filter(|id| is_due(*id)).for_each(|id| queue.insert(id));
             swept = Instant::now();
         }
     }
@@ -82,11 +82,11 @@ impl<'a> Turn<'a> {
 
     pub(super) fn take(
         &mut self,
-        queue: &WorkQueue<()>,
+        queue: &WorkQueue,
         is_due: &dyn Fn(RepositoryId) -> bool,
     ) -> Option<RepositoryId> {
         let mut reading = self.inner.backlog.reading_commits.lock();
-        let (id, ()) = queue.take_first(|id| {
+        let id = queue.take_first(|id| {
             !reading.contains(&id) && is_due(id) && self.inner.ownership.owns_repository(id)
         })?;
         reading.insert(id);
@@ -97,7 +97,7 @@ impl<'a> Turn<'a> {
     /// Returns whether there was work.
     fn run(
         mut self,
-        queue: &WorkQueue<()>,
+        queue: &WorkQueue,
         is_due: &dyn Fn(RepositoryId) -> bool,
         longest: Duration,
         listing: &mut Option<Listing>,
@@ -112,7 +112,7 @@ impl<'a> Turn<'a> {
         {
             let step = Step { inner, id, limit: limit_of(inner, id), longest, room: STEP_BYTES };
             for id in attempt_steps(&shard, step, &mut self, listing) {
-                inner.backlog.older_commits.insert(id, ());
+                inner.backlog.older_commits.insert(id);
             }
         }
         inner.backlog.reading_commits.lock().retain(|id| !self.taken.contains(id));
