@@ -41,6 +41,7 @@ use self::state::supervisor::Supervisor;
 use crate::catalog::{Catalog, CatalogError};
 use crate::config::ManagerConfig;
 use crate::repository::State;
+use crate::shards::{follow, upload};
 use crate::{ManagerError, blocking};
 pub use background::commit_index::HistoryTotals;
 #[doc(hidden)]
@@ -154,10 +155,8 @@ impl RepoManager {
         for _ in 0..inner.cluster.as_ref().map_or(0, |_| mirrors::ASSISTANTS) {
             threads.push(start_thread("mirrors", mirrors::assist)?);
         }
-        let tasks = vec![
+        let mut tasks = vec![
             supervisor.start_task("scheduler", scheduler::run(inner.clone())),
-            supervisor.start_task("uploads", uploads(inner.clone())),
-            supervisor.start_task("replicas", follow_copies(inner.clone())),
             supervisor.start_task("comparison", comparison::run(inner.clone())),
             supervisor.start_task("rewinds", rewind::run(inner.clone())),
             supervisor.start_task("changes", changes::run(inner.clone())),
@@ -168,6 +167,10 @@ impl RepoManager {
             supervisor.start_task("progress", progress::run(inner.clone())),
             supervisor.start_task("usage", usage::run(inner.clone())),
         ];
+        if let Some(cluster) = &inner.cluster {
+            tasks.push(supervisor.start_task("uploads", upload(inner.clone(), cluster.clone())));
+            tasks.push(supervisor.start_task("replicas", follow(inner.clone(), cluster.clone())));
+        }
         Ok(Arc::new(Self {
             inner,
             state_counts: QueryCache::default(),
@@ -269,18 +272,6 @@ impl RepoManager {
             tracing::warn!("some work did not stop in time; it continues at the next start");
         }
         self.inner.catalog.close().await;
-    }
-}
-
-async fn uploads(inner: Arc<Inner>) {
-    if let Some(shards) = inner.cluster.clone() {
-        crate::shards::upload(inner, shards).await;
-    }
-}
-
-async fn follow_copies(inner: Arc<Inner>) {
-    if let Some(shards) = inner.cluster.clone() {
-        crate::shards::follow(inner, shards).await;
     }
 }
 

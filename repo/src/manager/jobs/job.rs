@@ -28,7 +28,7 @@ const MIN_LIMITED_DELAY: Duration = Duration::from_secs(15);
 /// Delay after a failure that could not be recorded. The job is then still due.
 const UNRECORDED_RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Runs a job that was registered with [`Inner::begin_job`].
+/// Runs a job that was registered in [`Inner::running`].
 pub(crate) async fn run(inner: Arc<Inner>, job: Job, cancel: Arc<AtomicBool>) {
     let id = job.repository;
     let request = inner.folders.begin_job(id);

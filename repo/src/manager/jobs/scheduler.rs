@@ -139,7 +139,8 @@ async fn start_due(
             left.push((source, job));
             continue;
         }
-        let Some(cancel) = inner.begin_job(job.repository, job.kind != JobKind::Remove) else {
+        let fills_disk = job.kind != JobKind::Remove;
+        let Some(cancel) = inner.running.begin(job.repository, fills_disk, &inner.shutdown) else {
             left.push((source, job));
             continue;
         };

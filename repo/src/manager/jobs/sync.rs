@@ -105,7 +105,7 @@ impl SyncJob<'_> {
             Err(error) => return self.go_on_without_fetch(error, unrestored).await,
         };
         if is_lost && inner.cluster.is_some() {
-            inner.mirrors_restored.cloned_again();
+            inner.mirrors_restored.lock().cloned_again += 1;
         }
         history_archive::finish_restore(inner, &record.repository, &mut archive, true).await?;
         let upload = begin_upload(inner, id)?;

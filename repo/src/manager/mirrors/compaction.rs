@@ -20,15 +20,6 @@ const MIN_UNREACHABLE_BYTES: u64 = 1 << 20;
 /// A mirror is compacted when one of this many bytes is unreachable.
 const UNREACHABLE_SHARE: u64 = 4;
 
-pub(super) fn run(pass: &Pass<'_>, repository: &Repository) -> Result<Outcome, ManagerError> {
-    compact(pass, repository, false)
-}
-
-/// Like [`run`], however few objects are unreachable.
-pub(super) fn force(pass: &Pass<'_>, repository: &Repository) -> Result<Outcome, ManagerError> {
-    compact(pass, repository, true)
-}
-
 /// Returns the objects from which everything that the mirror must keep is reachable, sorted.
 pub(super) fn tips(
     inner: &Inner,
@@ -43,7 +34,8 @@ pub(super) fn tips(
     Ok(tips)
 }
 
-fn compact(
+/// With `is_forced`, the mirror is packed anew however few objects are unreachable.
+pub(super) fn compact(
     pass: &Pass<'_>,
     repository: &Repository,
     is_forced: bool,

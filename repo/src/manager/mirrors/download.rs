@@ -191,7 +191,10 @@ impl MirrorBackup<'_> {
             git::sync_folder(&self.inner.config.base_path)?;
         }
         let seconds = started.elapsed().as_secs_f64();
-        self.inner.mirrors_restored.restored(bytes);
+        let mut restored = self.inner.mirrors_restored.lock();
+        restored.from_bundles += 1;
+        restored.bundle_bytes += bytes;
+        drop(restored);
         let message =
             format!("its mirror was restored from cold storage: {bytes} bytes in {seconds:.1} s");
         self.event(EventKind::Restored, &message);

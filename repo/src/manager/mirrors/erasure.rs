@@ -54,7 +54,7 @@ pub(super) fn run(pass: &Pass<'_>, repository: &Repository) -> Result<Outcome, M
         };
         match is_clean() {
             Ok(true) => now.sum = Some(sum),
-            Ok(false) => match compaction::force(pass, repository)? {
+            Ok(false) => match compaction::compact(pass, repository, true)? {
                 Outcome::Done => now.bytes = mirror.object_bytes(),
                 unfinished => return Ok(unfinished),
             },

@@ -83,7 +83,7 @@ impl Pass<'_> {
             return Ok(Outcome::Done);
         }
         match self.turn.needs.compact && inner.has_git() {
-            true => compaction::run(self, &repository),
+            true => compaction::compact(self, &repository, false),
             false => Ok(Outcome::Done),
         }
     }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use aeterna_index::{LogPosition, RepositoryId, Shard, ShardSet};
+use aeterna_index::{LogPosition, RepositoryId, Shard};
 use aeterna_repo_boxed::boxed;
 use tokio::time::{Instant, timeout};
 
@@ -145,7 +145,7 @@ impl LastComparison {
         }
         let Some(copy) = self.copies.get_mut(&shard) else { return Ok(true) };
         let follows = || cluster.held(shard).is_some_and(|held| is_unreconciled(&held));
-        if !is_searched_copy(&inner.index, cluster, shard) {
+        if cluster.searched_copy(shard).is_none() || inner.index.shard(shard).is_none() {
             return Ok(false);
         }
         let now = self.counters.get(&shard).copied().unwrap_or_default();
@@ -216,12 +216,6 @@ pub(crate) fn has_pending_work(shard: &Shard) -> bool {
 /// Whether a shard is a replica or is searched during its download, so that no takeover is reconciling it.
 fn is_unreconciled(held: &ShardHandle) -> bool {
     held.is_replica() || held.restore().is_some()
-}
-
-/// Whether a shard is searched as a copy. This includes the time in which this node takes it over.
-fn is_searched_copy(index: &ShardSet, cluster: &Shards, shard: u32) -> bool {
-    let is_copy = |held: Arc<ShardHandle>| held.behind().is_some();
-    cluster.held(shard).is_some_and(is_copy) && index.shard(shard).is_some()
 }
 
 /// Applies records, and lets their mirrors follow. Returns whether the copy agrees with all of them.

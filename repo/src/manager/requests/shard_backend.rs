@@ -10,31 +10,8 @@ use crate::manager::background::commit_index;
 use crate::manager::mirrors;
 use crate::manager::reconcile::{comparison, content_check, takeover};
 use crate::manager::state::inner::Inner;
-use crate::shards::{Exchange, ShardBackend, ShardHandle, ShardPaths, ShardStatus};
+use crate::shards::{Exchange, ShardBackend, ShardHandle, ShardPaths};
 use crate::{ManagerError, blocking};
-
-impl Inner {
-    pub(crate) fn shard_states(&self) -> Vec<ShardStatus> {
-        let held = self.cluster.iter().flat_map(|cluster| cluster.all_held());
-        held.map(|held| {
-            let open = self.index.shard(held.shard);
-            ShardStatus {
-                shard: held.shard,
-                epoch: held.epoch,
-                state: held.state(),
-                bytes: open.as_ref().map_or(0, |shard| shard.bytes()),
-                generation: open.as_ref().map_or(0, |shard| shard.generation()),
-                uploaded_generation: held.uploaded(),
-                upload_waits_ms: held
-                    .upload_lag()
-                    .map(|waits| u64::try_from(waits.as_millis()).unwrap_or(u64::MAX)),
-                upload_error: held.upload_error(),
-                following: held.with_copy_state(|copy| copy.following()),
-            }
-        })
-        .collect()
-    }
-}
 
 impl ShardBackend for Inner {
     fn places(&self, shard: u32) -> ShardPaths {

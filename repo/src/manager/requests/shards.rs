@@ -238,12 +238,29 @@ impl RepoManager {
 
     /// Like [`RepoManager::outdated`], for visible repositories only.
     pub fn outdated_of(&self, shards: &[u32], visible: &Visible) -> Vec<String> {
-        self.inner.visibility.outdated_names(shards, visible)
+        self.inner.visibility.outdated(shards, visible).into_iter().map(|(name, _)| name).collect()
     }
 
     /// Lists the shards that are held or being taken over, by number. Empty outside of a cluster.
     pub fn shard_states(&self) -> Vec<ShardStatus> {
-        self.inner.shard_states()
+        let held = self.inner.cluster.iter().flat_map(|cluster| cluster.all_held());
+        held.map(|held| {
+            let open = self.inner.index.shard(held.shard);
+            ShardStatus {
+                shard: held.shard,
+                epoch: held.epoch,
+                state: held.state(),
+                bytes: open.as_ref().map_or(0, |shard| shard.bytes()),
+                generation: open.as_ref().map_or(0, |shard| shard.generation()),
+                uploaded_generation: held.uploaded(),
+                upload_waits_ms: held
+                    .upload_lag()
+                    .map(|waits| u64::try_from(waits.as_millis()).unwrap_or(u64::MAX)),
+                upload_error: held.upload_error(),
+                following: held.with_copy_state(|copy| copy.following()),
+            }
+        })
+        .collect()
     }
 
     /// See [`Shards::changes`]. Zero outside of a cluster.
@@ -260,7 +277,7 @@ impl RepoManager {
 
     /// Counts the mirrors that were restored on this node since its start. Zero outside of a cluster.
     pub fn restored_mirrors(&self) -> RestoredMirrors {
-        self.inner.mirrors_restored.now()
+        *self.inner.mirrors_restored.lock()
     }
 
     /// Returns the epoch under which this node serves a shard; `None` if it does not.

@@ -73,17 +73,17 @@ impl Inner {
             return Ok(());
         };
         if source == Source::Refusal {
-            self.answers.0.lock().remove(&url.key());
+            self.polls.public.lock().remove(&url.key());
             if !self.block_on(self.can_close(tenant, url))? {
                 return Ok(());
             }
-        } else if self.answers.0.lock().contains(&url.key()) {
+        } else if self.polls.public.lock().contains(&url.key()) {
             return Ok(());
         }
         let at = now() - i64::try_from(started.elapsed().as_millis()).unwrap_or(0);
         let urls = std::slice::from_ref(url);
         self.block_on(self.catalog.record_evidence(tenant, urls, source, at, lifetime))?;
-        self.answers.0.lock().extend((source == Source::Git).then(|| url.key()));
+        self.polls.public.lock().extend((source == Source::Git).then(|| url.key()));
         Ok(())
     }
 
@@ -111,7 +111,7 @@ impl Inner {
         let (url, has_login, started) = (remote.url, remote.login.is_some(), context.started);
         let (tenant, catalog) = (repository.tenant.as_str(), &self.catalog);
         let Some(source) = finding(failure) else { return Ok(()) };
-        self.answers.0.lock().remove(&url.key());
+        self.polls.public.lock().remove(&url.key());
         match url {
             _ if self.evidence_lifetime(tenant).is_none() => {}
             RemoteUrl::Local(path) => {
@@ -226,7 +226,7 @@ async fn run_round(
     lifetime: Duration,
     hosts: &mut HostChecks,
 ) -> Result<(), ManagerError> {
-    inner.answers.0.lock().clear();
+    inner.polls.public.lock().clear();
     while hosts.tasks.try_join_next().is_some() {}
     hosts.by_host.retain(|_, task| !task.is_finished());
     let facts = inner.catalog.public_facts(DEFAULT_TENANT, lifetime).await?;

@@ -94,22 +94,3 @@ pub struct RestoredMirrors {
     /// Mirrors fetched from the remote although the repository was already indexed.
     pub cloned_again: u64,
 }
-
-#[derive(Debug, Default)]
-pub(crate) struct MirrorCounters(Mutex<RestoredMirrors>);
-
-impl MirrorCounters {
-    pub(crate) fn restored(&self, bytes: u64) {
-        let mut counts = self.0.lock();
-        counts.from_bundles += 1;
-        counts.bundle_bytes += bytes;
-    }
-
-    pub(crate) fn cloned_again(&self) {
-        self.0.lock().cloned_again += 1;
-    }
-
-    pub(crate) fn now(&self) -> RestoredMirrors {
-        *self.0.lock()
-    }
-}

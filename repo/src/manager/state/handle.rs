@@ -23,12 +23,6 @@ pub struct RepoManager {
     pub(crate) threads: Mutex<Vec<thread::JoinHandle<()>>>,
 }
 
-impl RepoManager {
-    pub(crate) fn check_running(&self) -> Result<(), ManagerError> {
-        if self.inner.stopping() { Err(ManagerError::ShuttingDown) } else { Ok(()) }
-    }
-}
-
 impl Drop for RepoManager {
     fn drop(&mut self) {
         self.inner.stop();
@@ -42,6 +36,10 @@ impl std::fmt::Debug for RepoManager {
 }
 
 impl RepoManager {
+    pub(crate) fn check_running(&self) -> Result<(), ManagerError> {
+        if self.inner.stopping() { Err(ManagerError::ShuttingDown) } else { Ok(()) }
+    }
+
     /// Like [`Self::visible`], with the log of the changes that have led to exactly this set. The log also has the changes
     /// of [`Self::unindexed`].
     pub fn visible_with_changes(&self, tenant: &str) -> (Arc<HashSet<RepositoryId>>, ChangeLog) {
@@ -55,9 +53,7 @@ impl RepoManager {
     pub fn recorded_attributes(&self) -> Recorded {
         self.inner.visibility.recorded()
     }
-}
 
-impl RepoManager {
     /// Runs [`Catalog::monitor`](crate::catalog::Catalog::monitor), without which reads wait for a database that is down.
     pub async fn monitor_catalog(self: Arc<Self>) {
         let index = Arc::clone(&self.inner.index);

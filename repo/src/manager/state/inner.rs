@@ -2,7 +2,6 @@
 //!
 //! Each component owns its locks and does not depend on [`Inner`]. The methods here coordinate several components.
 
-use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
@@ -17,14 +16,14 @@ use super::backlog::Backlog;
 use super::batch_queues::Batches;
 use super::blames::UnfinishedBlames;
 use super::comparisons::Comparisons;
-use super::counters::{MirrorCounters, UsageCounters};
+use super::counters::{RestoredMirrors, UsageCounters};
 use super::failures::Failures;
 use super::git_remotes::GitRemotes;
 use super::lineages::Lineages;
 use super::mirror_queue::MirrorQueue;
 use super::ownership::Ownership;
 use super::pauses::Pauses;
-use super::polls::{Polls, RecordedAnswers};
+use super::polls::Polls;
 use super::query_cache::QueryCache;
 use super::rewinds::{ForgottenData, ReconciledShards};
 use super::running::RunningJobs;
@@ -69,7 +68,6 @@ pub(crate) struct Inner {
     pub(crate) pauses: Arc<Pauses>,
     pub(crate) polls: Polls,
     pub(crate) failures: Failures,
-    pub(crate) answers: RecordedAnswers,
     pub(crate) shutdown: Shutdown,
 
     pub(crate) scheduler: Notify,
@@ -79,7 +77,7 @@ pub(crate) struct Inner {
     pub(crate) comparisons: Comparisons,
     pub(crate) reconciled: ReconciledShards,
     pub(crate) forgotten: Mutex<ForgottenData>,
-    pub(crate) mirrors_restored: MirrorCounters,
+    pub(crate) mirrors_restored: Mutex<RestoredMirrors>,
     pub(crate) ancestries: Ancestries,
     pub(crate) blames: UnfinishedBlames,
     pub(crate) lineages: Lineages,
@@ -116,7 +114,6 @@ impl Inner {
             pauses: Arc::new(Pauses::new(config.disk_full_pause)),
             polls: Polls::default(),
             failures: Failures::default(),
-            answers: RecordedAnswers::default(),
             shutdown: Shutdown::default(),
             scheduler: Notify::new(),
             pushed: Notify::new(),
@@ -124,7 +121,7 @@ impl Inner {
             comparisons: Comparisons::default(),
             reconciled: ReconciledShards::default(),
             forgotten: Mutex::default(),
-            mirrors_restored: MirrorCounters::default(),
+            mirrors_restored: Mutex::default(),
             ancestries: Ancestries::default(),
             blames: UnfinishedBlames::default(),
             lineages: Lineages::default(),
@@ -167,7 +164,7 @@ impl Inner {
 
     pub(crate) fn stop(&self) {
         self.shutdown.request();
-        self.running.cancel_all();
+        self.running.cancel_shard(|_| true);
         self.scheduler.notify_one();
         self.backlog.wake_all();
         self.mirrors.close();
@@ -175,10 +172,6 @@ impl Inner {
             cluster.upload.notify_one();
             cluster.follow.notify_one();
         }
-    }
-
-    pub(crate) fn begin_job(&self, id: RepositoryId, fills_disk: bool) -> Option<Arc<AtomicBool>> {
-        self.running.begin(id, fills_disk, &self.shutdown)
     }
 
     pub(crate) fn busy_workers(&self) -> usize {

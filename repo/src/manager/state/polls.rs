@@ -17,6 +17,8 @@ pub(crate) struct Polls {
     /// The state in which a local repository last had the refs of its mirror.
     pub(crate) unchanged: Mutex<HashMap<RepositoryId, RefsStamp>>,
     pub(crate) checks: Checks,
+    /// The keys of the URLs that git has shown to be public since the last round began. Polls do not record them again.
+    pub(crate) public: Mutex<HashSet<String>>,
 }
 
 /// The plan for repositories whose forge lists their changes. Their polls are skipped until a check is due.
@@ -73,7 +75,3 @@ impl Checks {
         }
     }
 }
-
-/// The keys of the URLs that git has shown to be public since the last round began. Polls do not record them again.
-#[derive(Default)]
-pub(crate) struct RecordedAnswers(pub(crate) Mutex<HashSet<String>>);

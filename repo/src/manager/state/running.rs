@@ -8,7 +8,6 @@ use std::time::{Duration, Instant};
 use aeterna_index::RepositoryId;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
-use tokio::sync::futures::Notified;
 
 use super::attempts::Attempts;
 use super::shutdown::Shutdown;
@@ -50,7 +49,7 @@ impl RunningJobs {
         if jobs.contains_key(&id) {
             return None;
         }
-        // Read under the lock, so that a concurrent `cancel_all` cannot miss this job.
+        // Read under the lock, so that a concurrent `cancel_shard` cannot miss this job.
         let cancel = Arc::new(AtomicBool::new(shutdown.is_requested()));
         let job = RunningJob {
             cancel: cancel.clone(),
@@ -68,27 +67,12 @@ impl RunningJobs {
         self.ended.notify_waiters();
     }
 
-    /// Completes when any job ends after this call.
-    pub(crate) fn next_end(&self) -> Notified<'_> {
-        self.ended.notified()
-    }
-
     pub(crate) fn count(&self) -> usize {
         self.jobs.lock().len()
     }
 
     pub(crate) fn ids(&self) -> HashSet<RepositoryId> {
         self.jobs.lock().keys().copied().collect()
-    }
-
-    /// Returns the repositories that have no running job and pass `keep`, preserving their order.
-    pub(crate) fn not_running(
-        &self,
-        ids: impl Iterator<Item = RepositoryId>,
-        keep: impl Fn(&RepositoryId) -> bool,
-    ) -> Vec<RepositoryId> {
-        let jobs = self.jobs.lock();
-        ids.filter(|id| !jobs.contains_key(id) && keep(id)).collect()
     }
 
     /// Returns whether the repository's job runs, and its progress.
@@ -113,10 +97,6 @@ impl RunningJobs {
         if let Some(job) = self.jobs.lock().get(&id) {
             job.cancel();
         }
-    }
-
-    pub(crate) fn cancel_all(&self) {
-        self.jobs.lock().values().for_each(RunningJob::cancel);
     }
 
     pub(crate) fn cancel_for_space(&self) {
@@ -144,9 +124,7 @@ impl RunningJobs {
     /// Cancels the jobs of a shard and waits for their end. The caller must prevent new ones.
     pub(crate) async fn stop_shard(&self, in_shard: impl Fn(&RepositoryId) -> bool) {
         loop {
-            let ended = self.next_end();
-            tokio::pin!(ended);
-            ended.as_mut().enable();
+            let ended = self.ended.notified();
             if self.cancel_shard(&in_shard) == 0 {
                 return;
             }

@@ -22,15 +22,10 @@ impl Shutdown {
     }
 
     pub(crate) async fn sleep(&self, time: Duration) {
-        let stopped = self.requested.notified();
-        tokio::pin!(stopped);
         // Register before checking the flag, so that a stop in between is not missed.
-        stopped.as_mut().enable();
+        let stopped = self.requested.notified();
         if !self.is_requested() {
-            tokio::select! {
-                () = tokio::time::sleep(time) => {}
-                () = stopped => {}
-            }
+            _ = tokio::time::timeout(time, stopped).await;
         }
     }
 }

@@ -118,9 +118,11 @@ impl Inner {
         let listed = listed(&jobs);
         let is_last = |id: &RepositoryId| jobs.len() > MAX_EXACT_POSITIONS && !listed.contains(id);
         let last = due.iter().copied().filter(is_last);
-        let waiting =
-            self.running.not_running(planned.chain(last), |id| due.contains(id) || counts(id));
-        Ok(waiting.into_iter().zip(0..).filter(|(id, _)| due.contains(id)).collect())
+        let running = self.running.ids();
+        let is_waiting =
+            |id: &RepositoryId| !running.contains(id) && (due.contains(id) || counts(id));
+        let waiting = planned.chain(last).filter(is_waiting);
+        Ok(waiting.zip(0..).filter(|(id, _)| due.contains(id)).collect())
     }
 
     /// Returns the maximum delay of a job after a failure, in milliseconds.

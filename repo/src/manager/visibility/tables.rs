@@ -159,8 +159,4 @@ impl Visibility {
         requested.sort_unstable();
         requested
     }
-
-    pub(crate) fn outdated_names(&self, shards: &[u32], visible: &Visible) -> Vec<String> {
-        self.outdated(shards, visible).into_iter().map(|(name, _)| name).collect()
-    }
 }
