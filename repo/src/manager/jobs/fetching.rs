@@ -12,6 +12,7 @@ use crate::catalog::{Archive, JobKind, Record};
 use crate::collection::code_of_pull_requests;
 use crate::git::{self, FetchContext, Fetched, Mirror, MirrorPaths, RemoteUrl};
 use crate::manager::mirrors::{self, MirrorBackup};
+use crate::manager::model::types::object_ids;
 use crate::manager::sources::url_checks::Checked;
 use crate::manager::sources::{documents, pull_requests};
 use crate::manager::state::inner::Inner;
@@ -159,9 +160,7 @@ async fn fetch_git(
 ) -> Result<Fetched, ManagerError> {
     let repository = record.repository.clone();
     let (id, globs) = (repository.id, repository.branches.clone());
-    let pinned = inner.catalog.pinned_commits(record.info().whole()).await?;
-    let pinned =
-        Vec::from_iter(pinned.iter().filter_map(|hex| ObjectId::from_hex(hex.as_bytes()).ok()));
+    let pinned = object_ids(&inner.catalog.pinned_commits(record.info().whole()).await?);
     let fetch = move || {
         aeterna_index::yield_to_searches(inner.config.background_nice);
         // Parsing may block, because it checks local paths on disk.

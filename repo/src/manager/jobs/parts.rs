@@ -18,10 +18,9 @@ use crate::ManagerError;
 use crate::catalog::{Catalog, JobKind, PartLayout, Record};
 use crate::config::ManagerConfig;
 use crate::git::{GitError, Mirror, ObjectDb, SelectedRevision, Trees};
-use crate::manager::model::types::PartPlacer;
+use crate::manager::model::types::{PartPlacer, revisions_of};
 use crate::manager::state::handle::RepoManager;
 use crate::manager::state::inner::Inner;
-use crate::manager::state::status::revisions_of;
 use crate::repository::{Repository, Revision, State};
 
 const MAX_PARTS: u32 = 64;

@@ -86,7 +86,9 @@ fn common_ancestor(
     (one, other): (&str, &str),
     until: Instant,
 ) -> Result<Option<String>, GitError> {
-    let (Some(one), Some(other)) = (object_id(one), object_id(other)) else { return Ok(None) };
+    let (Ok(one), Ok(other)) = (one.parse::<ObjectId>(), other.parse::<ObjectId>()) else {
+        return Ok(None);
+    };
     let log = commit_log(trees, (one, Some(other)), (0, 0), until)?;
     Ok(log.and_then(|log| log.divergence?.merge_base))
 }
@@ -110,17 +112,13 @@ pub(crate) fn adopt(inner: &Inner, repository: &Repository) -> Result<(), Manage
 pub(crate) fn list_known(home: &Path, commits: &[ObjectId]) -> Vec<ObjectId> {
     let all = read(home);
     let known = commits.iter().filter_map(|commit| all.get(&commit.to_string()));
-    known.flat_map(|known| known.iter().rev()).filter_map(|hex| object_id(hex)).collect()
+    known.flat_map(|known| known.iter().rev()).filter_map(|hex| hex.parse().ok()).collect()
 }
 
 /// A missing or damaged file only means that fewer commits are read.
 fn read(home: &Path) -> Ancestors {
     let text = fs::read(home.join(FILE)).ok();
     text.and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default()
-}
-
-fn object_id(hex: &str) -> Option<ObjectId> {
-    ObjectId::from_hex(hex.as_bytes()).ok()
 }
 
 #[cfg(test)]

@@ -12,6 +12,7 @@ use super::pass::Pass;
 use super::refs_with_objects;
 use crate::ManagerError;
 use crate::git::{Git, Mirror, remove_folder};
+use crate::manager::model::types::object_ids;
 use crate::manager::state::inner::Inner;
 use crate::manager::state::mirror_queue::{Needs, Outcome};
 use crate::repository::Repository;
@@ -108,8 +109,7 @@ impl Compaction<'_> {
     fn unreachable_bytes(&self, tips: &[ObjectId]) -> Result<u64, ManagerError> {
         let Some(before) = marks::unreachable(self.mirror.path()) else { return Ok(0) };
         let objects = self.mirror.objects(1)?;
-        let former = before.tips.iter().filter_map(|hex| ObjectId::from_hex(hex.as_bytes()).ok());
-        let mut former: Vec<_> = former.collect();
+        let mut former = object_ids(&before.tips);
         former.sort_unstable();
         let new: Vec<_> =
             tips.iter().copied().filter(|id| former.binary_search(id).is_err()).collect();

@@ -12,6 +12,7 @@ use super::pass::Pass;
 use super::{Role, compaction};
 use crate::catalog::host_in;
 use crate::git::{Git, GitError, Mirror, remove_folder};
+use crate::manager::model::types::object_ids;
 use crate::manager::state::mirror_queue::Outcome;
 use crate::repository::Repository;
 use crate::{ManagerError, StoredUrl};
@@ -100,8 +101,4 @@ fn sum_of_pushes(
     });
     remove_folder(&folder)?;
     Ok(Some(counted?.1))
-}
-
-fn object_ids<'a>(texts: impl IntoIterator<Item = &'a String>) -> Vec<ObjectId> {
-    texts.into_iter().filter_map(|hex| ObjectId::from_hex(hex.as_bytes()).ok()).collect()
 }

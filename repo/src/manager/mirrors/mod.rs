@@ -42,6 +42,7 @@ pub(super) use self::retirement::discard_archive;
 pub(super) use self::space::reserve_space;
 pub(super) use self::waiting::{flush, wait_until_stored};
 use crate::git::{self, GitError, Mirror, ObjectDb};
+use crate::manager::model::types::object_ids;
 use crate::manager::state::inner::Inner;
 use crate::manager::state::mirror_queue::{Needs, Outcome};
 use crate::repository::Repository;
@@ -137,7 +138,7 @@ impl Inner {
         let shard = self.index.shard_of(repository.id).ok();
         let held = shard.and_then(|shard| shard.revisions(repository.id)).unwrap_or_default();
         let mut commits = recorded_commits(repository);
-        commits.extend(held.values().filter_map(|hex| ObjectId::from_hex(hex.as_bytes()).ok()));
+        commits.extend(object_ids(held.values()));
         commits.sort_unstable();
         commits.dedup();
         commits
@@ -175,6 +176,5 @@ pub(super) fn request_full_upload(inner: &Inner, id: RepositoryId) -> Result<(),
 }
 
 fn recorded_commits(repository: &Repository) -> Vec<ObjectId> {
-    let commits = repository.revisions.iter().map(|revision| revision.commit.as_bytes());
-    commits.filter_map(|hex| ObjectId::from_hex(hex).ok()).collect()
+    object_ids(repository.revisions.iter().map(|revision| &revision.commit))
 }

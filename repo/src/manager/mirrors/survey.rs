@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 
 use aeterna_index::search::Visible;
 use aeterna_index::{RepositoryId, Shard};
-use gix::hash::ObjectId;
 
 use super::inventory::Inventory;
 use super::leftovers::Strays;
+use crate::manager::model::types::object_ids;
 use crate::manager::state::inner::Inner;
 use crate::manager::state::mirror_queue::Needs;
 use crate::shards::{MAX_BEHIND, Rounds, Shards};
@@ -118,9 +118,8 @@ fn find_lack(
     }
     let is_owner = cluster.searches(shard.number()).is_some();
     let has_mirror = |id: RepositoryId| {
-        let revisions = shard.revisions(id).unwrap_or_default();
-        let commits = revisions.values().filter_map(|hex| ObjectId::from_hex(hex.as_bytes()).ok());
-        matches!(inner.open_complete(id, &commits.collect::<Vec<_>>()), Ok(Some(_)))
+        let commits = object_ids(shard.revisions(id).unwrap_or_default().values());
+        matches!(inner.open_complete(id, &commits), Ok(Some(_)))
     };
     for &id in &found.indexed {
         if found.ids.contains(&id) || inner.mirrors.is_settled(id, is_owner) {

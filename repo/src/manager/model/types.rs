@@ -5,10 +5,11 @@ use std::hash::Hash;
 use std::time::Duration;
 
 use aeterna_index::document::OmitReason;
+use gix::hash::ObjectId;
 use serde::Serialize;
 use time::OffsetDateTime;
 
-use crate::Repository;
+use crate::{Repository, Revision};
 
 #[derive(Clone, Debug)]
 pub struct AddRepository {
@@ -121,6 +122,16 @@ impl IdleDays {
 /// Function that chooses shards for further parts. It takes the shard of the first part and the
 /// number of shards, and returns shards on different nodes if possible.
 pub type PartPlacer = dyn Fn(u32, usize) -> Vec<u32> + Send + Sync;
+
+pub(crate) fn revisions_of(revisions: &[Revision]) -> BTreeMap<String, String> {
+    let pair = |revision: &Revision| (revision.name.clone(), revision.commit.clone());
+    revisions.iter().map(pair).collect()
+}
+
+/// Leaves out texts that are no ids.
+pub(crate) fn object_ids<'a>(texts: impl IntoIterator<Item = &'a String>) -> Vec<ObjectId> {
+    texts.into_iter().filter_map(|hex| ObjectId::from_hex(hex.as_bytes()).ok()).collect()
+}
 
 pub(crate) fn duration_millis(duration: Duration) -> i64 {
     i64::try_from(duration.as_millis()).unwrap_or(i64::MAX / 2)

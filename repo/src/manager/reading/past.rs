@@ -21,6 +21,7 @@ use crate::git::{
     node,
 };
 use crate::manager::folders::working_folder::WorkingFolder;
+use crate::manager::model::types::object_ids;
 use crate::manager::state::inner::Inner;
 use crate::repository::Revision;
 
@@ -46,7 +47,7 @@ impl RevisionSource for Mirrors {
         indexed: BTreeMap<RevisionName, String>,
     ) -> Result<Box<dyn CommitSource>, String> {
         let inner = self.0.upgrade().ok_or_else(|| ManagerError::ShuttingDown.to_string())?;
-        let tips = indexed.values().filter_map(|hex| ObjectId::from_hex(hex.as_bytes()).ok());
+        let tips = object_ids(indexed.values());
         let is_archived = inner.history_archive(repository.id).is_some()
             && !inner.config.mirror_path(repository.id).exists();
         let (mirror, objects) = if is_archived {
@@ -58,9 +59,7 @@ impl RevisionSource for Mirrors {
             let objects = mirror.objects(1).map_err(explain)?;
             (mirror, objects)
         } else {
-            inner
-                .open_partial_mirror((repository.id, &repository.name), &Vec::from_iter(tips))
-                .map_err(explain)?
+            inner.open_partial_mirror((repository.id, &repository.name), &tips).map_err(explain)?
         };
         let revisions = indexed.into_iter().map(|(name, commit)| Revision { name, commit });
         let (repository, revisions) = (repository.clone(), revisions.collect());

@@ -10,7 +10,7 @@ use std::path::Path;
 
 use aeterna_index::{PullRequests, RepositoryId, ShardSet};
 use aeterna_repo_model::kind::Kind;
-use gix::hash::{Kind as HashKind, ObjectId};
+use gix::hash::Kind as HashKind;
 
 pub(crate) use self::stored::Stored;
 use self::update::Update;
@@ -19,6 +19,7 @@ use crate::collection::code_of_pull_requests;
 use crate::git::{self, Fetched, GitError, Mirror, MirrorPaths, ScratchMirror, Trees};
 use crate::manager::folders::code_owners;
 use crate::manager::model::document_source::OpenPullRequests;
+use crate::manager::model::types::object_ids;
 use crate::manager::state::attempts::POSTPONED;
 use crate::manager::state::inner::Inner;
 use crate::repository::{Repository, State};
@@ -172,8 +173,7 @@ impl Fetch<'_> {
         if self.inner.history_archive(code.id).is_some() {
             return Err(ManagerError::MirrorPending { name });
         }
-        let commits: Vec<ObjectId> =
-            revisions.values().filter_map(|hex| hex.parse().ok()).collect();
+        let commits = object_ids(revisions.values());
         Ok(self.inner.open_mirror((code.id, &name), &commits)?.0)
     }
 

@@ -1,14 +1,15 @@
 //! Runtime status of a repository, beyond its catalog entry: progress, queue position, the state of its parts, events,
 //! and updates to watchers.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 
 use aeterna_index::{RepositoryId, Shard};
 
 use super::inner::Inner;
 use crate::ManagerError;
 use crate::catalog::{Catalog, Job, JobKind, Record};
-use crate::repository::{PartOfRepository, Progress, Readiness, Repository, Revision, State};
+use crate::manager::model::types::revisions_of;
+use crate::repository::{PartOfRepository, Progress, Readiness, Repository, State};
 
 /// With more planned jobs than this, a job missing from the cached list is assumed to be last in the queue. Reloading
 /// hundreds of jobs for each added repository would take longer than adding it.
@@ -189,9 +190,4 @@ impl Inner {
         self.scheduler.notify_one();
         Ok(())
     }
-}
-
-pub(crate) fn revisions_of(revisions: &[Revision]) -> BTreeMap<String, String> {
-    let pair = |revision: &Revision| (revision.name.clone(), revision.commit.clone());
-    revisions.iter().map(pair).collect()
 }

@@ -2,7 +2,7 @@
 //!
 //! A record is read and applied during one turn at its shard, so an older record never overwrites a newer one.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use aeterna_index::search::{NotInIndex, UnindexedRepository};
@@ -12,6 +12,7 @@ use tokio::sync::{MutexGuard, Notify};
 
 use super::tables::{Attributes, Entry, Visibility};
 use crate::catalog::{Record, millis};
+use crate::manager::model::types::revisions_of;
 use crate::repository::{Repository, State};
 use crate::shards::Shards;
 use crate::{ManagerError, blocking};
@@ -264,9 +265,7 @@ pub(crate) enum Difference {
 }
 
 pub(crate) fn difference(shard: &Shard, repository: &Repository) -> Option<Difference> {
-    let recorded = repository.revisions.iter();
-    let recorded: BTreeMap<String, String> =
-        recorded.map(|revision| (revision.name.clone(), revision.commit.clone())).collect();
+    let recorded = revisions_of(&repository.revisions);
     match shard.revisions(repository.id) {
         None => repository.indexed_at.is_some().then_some(Difference::Missing),
         Some(indexed) => (indexed != recorded || shard.part(repository.id) != repository.part)

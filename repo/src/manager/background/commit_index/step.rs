@@ -12,6 +12,7 @@ use gix::hash::ObjectId;
 use super::SHORT_STEP;
 use crate::ManagerError;
 use crate::git::{CommitGraph, GitError, Mirror, ObjectDb, Trees, committed};
+use crate::manager::model::types::object_ids;
 use crate::manager::state::inner::Inner;
 
 /// With more new commits than this, all commits are listed again.
@@ -28,12 +29,6 @@ pub(super) struct Listing {
     id: RepositoryId,
     tips: Tips,
     graph: CommitGraph,
-}
-
-/// The mirror of a step's repository.
-struct Source<'a> {
-    objects: &'a ObjectDb,
-    commits: &'a Commits,
 }
 
 pub(super) struct Step<'a> {
@@ -82,39 +77,32 @@ impl Step<'_> {
         // A shard's new owner restores its mirrors later, and perhaps in an older state.
         let Some(mirror) = Mirror::open(&inner.config.mirror_path(id))? else { return Ok(None) };
         let objects = mirror.objects(inner.config.git.delta_cache_bytes)?.for_history();
-        let ids: Vec<ObjectId> = tips.values().filter_map(object_id).collect();
-        if !ids.iter().all(|commit| objects.has(commit)) {
+        if !object_ids(tips.values()).iter().all(|commit| objects.has(commit)) {
             return Ok(None);
         }
         let stop = || self.is_cancelled();
         let mut reader = objects.reader();
         let mut trees = Trees::new(&mut reader, usize::MAX, &stop);
         let known_tips = known.iter().flat_map(|(read, _)| read.values());
-        let mut commits = Commits::new();
-        for (hex, id) in
-            tips.values().chain(known_tips).filter_map(|hex| Some((hex, object_id(hex)?)))
-        {
-            commits.insert(hex.clone(), Some(id));
-        }
+        let commit = |hex: &String| Some((hex.clone(), Some(hex.parse::<ObjectId>().ok()?)));
+        let mut commits: Commits = tips.values().chain(known_tips).filter_map(commit).collect();
         if mirror.is_of_folders() {
             for commit in commits.values_mut() {
                 *commit = commit.map(|id| committed(&mut trees, id)).transpose()?.flatten();
             }
         }
-        let source = Source { objects: &objects, commits: &commits };
-        self.update(shard, source, repository, tips, known, listing)
+        self.update(shard, (&objects, &commits), repository, tips, known, listing)
     }
 
     fn update(
         &self,
         shard: &Shard,
-        source: Source<'_>,
+        (objects, commits): (&ObjectDb, &Commits),
         repository: RepositoryInfo,
         tips: Tips,
         known: Option<(Tips, Coverage)>,
         listing: &mut Option<Listing>,
     ) -> Result<Option<(CommitUpdate, Bases, usize)>, ManagerError> {
-        let Source { objects, commits } = source;
         let (mut reader, stop) = (objects.reader(), || self.is_cancelled());
         let trees = &mut Trees::new(&mut reader, usize::MAX, &stop);
         let object_id = |tip: &String| commits.get(tip).copied().flatten();
@@ -225,8 +213,4 @@ pub(super) fn is_read(coverage: &Coverage) -> bool {
 
 fn is_shallow(coverage: &Coverage) -> bool {
     matches!(coverage.cut, Some(HistoryCut::Missing(_)))
-}
-
-fn object_id(hex: impl AsRef<str>) -> Option<ObjectId> {
-    ObjectId::from_hex(hex.as_ref().as_bytes()).ok()
 }

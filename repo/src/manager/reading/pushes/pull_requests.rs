@@ -14,8 +14,8 @@ use super::MAX_FILE_BYTES;
 use crate::catalog::alerts::{AlertEvent, AlertMatch};
 use crate::catalog::pushes::NO_COMMIT;
 use crate::git::{GitError, Trees, node, pull_request_of};
+use crate::manager::model::types::revisions_of;
 use crate::manager::state::inner::Inner;
-use crate::manager::state::status::revisions_of;
 use crate::repository::Repository;
 use crate::{ManagerError, blocking};
 

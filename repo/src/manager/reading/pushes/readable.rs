@@ -9,6 +9,7 @@ use gix::hash::ObjectId;
 
 use super::pull_requests;
 use crate::catalog::Record;
+use crate::manager::model::types::revisions_of;
 use crate::manager::reading::browse::ReadRequest;
 use crate::manager::state::handle::RepoManager;
 use crate::repository::{Repository, State};
@@ -140,9 +141,7 @@ impl RepoManager {
         } else if checked.tips != tips || !events.is_empty() {
             checked.tips = tips;
             events.iter().for_each(|event| checked.add(event));
-            let revisions = repository.revisions.iter();
-            let revisions: BTreeMap<String, String> =
-                revisions.map(|one| (one.name.clone(), one.commit.clone())).collect();
+            let revisions = revisions_of(&repository.revisions);
             let commits: BTreeSet<String> = checked.readable.keys().cloned().collect();
             let readable = self.in_history(repository, commits.clone()).await?;
             let gone = &commits - &readable;
