@@ -19,31 +19,23 @@ impl Operations<'_> {
     /// # Errors
     /// Fails with [`ManagerError::NotCloned`] if the repository was never indexed.
     pub async fn archive(&self, id: RepositoryId) -> Result<(), ManagerError> {
-        self.manager.check_running()?;
-        self.manager.inner.ownership.check_owned(id)?;
-        let repository = self.existing(id).await?.repository;
-        let why = "requested";
-        match self.manager.inner.archive(id, self.by, why).await? {
+        let Repository { name, state, .. } = self.owned(id).await?;
+        match self.manager.inner.archive(id, self.by, "requested").await? {
             Some(Stage::Archiving) => {
                 let message = self.event_text("archiving was requested");
                 self.manager.inner.ownership.event(id, EventKind::Queued, &message).await;
                 Ok(())
             }
             Some(Stage::Archived) => Ok(()),
-            _ => {
-                let Repository { name, state, .. } = repository;
-                Err(ManagerError::NotCloned { name, state })
-            }
+            _ => Err(ManagerError::NotCloned { name, state }),
         }
     }
 
     /// Requests that an archived repository be indexed again, first from cold storage and then from
     /// its remote. Also restores an archived history. Does nothing otherwise.
     pub async fn restore(&self, id: RepositoryId) -> Result<(), ManagerError> {
-        self.manager.check_running()?;
+        self.owned(id).await?;
         let inner = &self.manager.inner;
-        inner.ownership.check_owned(id)?;
-        self.existing(id).await?;
         let why = "requested";
         if inner.ownership.catalog_of(id)?.request_restore(id, self.by, why).await?
             == Some(Stage::Restoring)

@@ -35,10 +35,8 @@ impl Operations<'_> {
         patterns: &[String],
     ) -> Result<bool, ExclusionError> {
         check_exclusions(patterns)?;
-        self.manager.check_running()?;
         let inner = &self.manager.inner;
-        inner.ownership.check_owned(id)?;
-        if self.existing(id).await?.repository.is_further_part() {
+        if self.owned(id).await?.is_further_part() {
             return Err(ManagerError::NotFound { what: id.to_string() }.into());
         }
         let is_changed = inner.ownership.catalog_of(id)?.set_exclusions(id.0, patterns).await?;

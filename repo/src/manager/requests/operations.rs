@@ -297,6 +297,13 @@ impl<'a> Operations<'a> {
         record.filter(exists).ok_or_else(|| ManagerError::NotFound { what: id.to_string() })
     }
 
+    /// Like [`Self::existing`], for a change. Fails unless this node runs and owns the repository.
+    pub(super) async fn owned(&self, id: RepositoryId) -> Result<Repository, ManagerError> {
+        self.manager.check_running()?;
+        self.manager.inner.ownership.check_owned(id)?;
+        Ok(self.existing(id).await?.repository)
+    }
+
     pub(super) fn event_text(&self, what: &str) -> String {
         match self.by {
             Some(by) => format!("{what} by {by}"),
@@ -334,9 +341,7 @@ impl<'a> Operations<'a> {
         kind: JobKind,
         message: &str,
     ) -> Result<(), ManagerError> {
-        self.manager.check_running()?;
-        self.manager.inner.ownership.check_owned(id)?;
-        let Repository { name, state, .. } = self.existing(id).await?.repository;
+        let Repository { name, state, .. } = self.owned(id).await?;
         if state == State::Archived {
             return Err(ManagerError::Archived { name });
         }
@@ -348,9 +353,7 @@ impl<'a> Operations<'a> {
     /// Hides a repository with its parts, issues and pull requests, and cancels their jobs. Their files are deleted in the
     /// background.
     pub async fn remove(&self, id: RepositoryId) -> Result<(), ManagerError> {
-        self.manager.check_running()?;
-        self.manager.inner.ownership.check_owned(id)?;
-        self.existing(id).await?;
+        self.owned(id).await?;
         self.manager.inner.remove_family(id).await
     }
 

@@ -23,10 +23,8 @@ impl Operations<'_> {
         mut to: RepositoryChanges,
         may_find: impl Fn(&Repository) -> bool,
     ) -> Result<(), ManagerError> {
-        self.manager.check_running()?;
         let inner = &self.manager.inner;
-        inner.ownership.check_owned(id)?;
-        let before = self.existing(id).await?.repository;
+        let before = self.owned(id).await?;
         if before.is_further_part() {
             return Err(ManagerError::NotFound { what: id.to_string() });
         }
