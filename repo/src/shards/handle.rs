@@ -3,7 +3,6 @@
 //! Each change of its state is published in the table of shards, which searches read.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use aeterna_backoff::Backoff;
@@ -18,8 +17,6 @@ use super::table::ShardTable;
 use crate::cold_storage::{ColdManifest, Position, ShardFence, SparseRestore};
 use crate::config::ClusterShards;
 
-const NEVER_UPLOADED: u64 = u64::MAX;
-
 /// A shard that this node holds or is taking over.
 pub struct ShardHandle {
     pub shard: u32,
@@ -28,7 +25,8 @@ pub struct ShardHandle {
     /// Whether this is a [copy of a shard that no node serves](super::stand_in). `epoch` may then be out of date.
     pub(crate) is_stand_in: bool,
     state: Mutex<ShardState>,
-    uploaded: AtomicU64,
+    /// Generation of the last upload.
+    uploaded: Mutex<Option<u64>>,
     stored: Mutex<Option<StoredUpload>>,
     /// Time at which the index was first seen to be ahead of the last upload.
     ahead_since: Mutex<Option<Instant>>,
@@ -78,7 +76,7 @@ impl ShardHandle {
             epoch,
             is_stand_in: false,
             state: Mutex::new(ShardState::Restoring { done: 0, total: 0 }),
-            uploaded: AtomicU64::new(NEVER_UPLOADED),
+            uploaded: Mutex::default(),
             stored: Mutex::default(),
             ahead_since: Mutex::default(),
             unsynced: Mutex::default(),
@@ -221,8 +219,7 @@ impl ShardHandle {
     }
 
     pub(crate) fn uploaded(&self) -> Option<u64> {
-        Some(self.uploaded.load(Ordering::Acquire))
-            .filter(|generation| *generation != NEVER_UPLOADED)
+        *self.uploaded.lock()
     }
 
     /// Records the position of the newest upload, and the generation of its index of commits.
@@ -256,7 +253,7 @@ impl ShardHandle {
     }
 
     pub(crate) fn set_uploaded(&self, generation: Option<u64>) {
-        self.uploaded.store(generation.unwrap_or(NEVER_UPLOADED), Ordering::Release);
+        *self.uploaded.lock() = generation;
         *self.failing.lock() = None;
         self.count_change();
     }
