@@ -1,6 +1,8 @@
 //! Tests for files whose definitions were not extracted. They are listed, reported in responses, and retried.
 
-use aeterna_index::search::GapReason;
+use std::time::Duration;
+
+use aeterna_index::search::{GapReason, Gatherer, Place, SourceEnd};
 use aeterna_index::{OmitReason, ShardOptions, ShardSet};
 
 use crate::support::{Memory, all, index, info, items, open, options, paths, settle};
@@ -25,6 +27,10 @@ fn files_without_definitions_are_reported_and_tried_again() {
         assert_eq!(skipped[0].reason, GapReason::FileNotIndexed, "{query}");
         assert!(items(&skipped[0])[0].starts_with("1: "), "{query}: {skipped:?}");
     }
+    let (alone, mut gather) = (all(&set, "sym:wanted"), Gatherer::new(&[Place::default()], 0));
+    gather.end(0, SourceEnd::from(alone.clone()));
+    let merged = gather.finish(Duration::ZERO).response;
+    assert_eq!((merged.complete, merged.skipped), (false, alone.skipped));
     // The file cannot match these queries, so it is not reported as skipped.
     for query in ["sym:absent", "sym:wanted lang:go", "sym:wanted path:b.rs", "wanted"] {
         assert_eq!(all(&set, query).skipped, [], "{query}");

@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::convert_all;
 use super::results::SearchResponse;
-use crate::document::{OmitReason, Part, RepositoryId};
+use crate::document::{Part, RepositoryId};
 use crate::search::dependencies::UNREAD_MANIFESTS;
 use crate::search::gaps::cause::{GapCause, HISTORY_ARCHIVED};
 use crate::search::gaps::files_left_out::{ALERT_START, SELECTED_ELSEWHERE, UNKNOWN_CHANGE};
@@ -185,19 +185,6 @@ fn decode_item(reason: GapReason, text: &str) -> Option<GapItem> {
         }),
         _ => rest.parse().ok().filter(|_| first == "shard").map(GapItem::Shard),
     }
-}
-
-/// Removes the binary files, which nodes of an earlier version also report. Returns `None` if nothing else is missing.
-pub(crate) fn without_binary_files(mut gap: Gap) -> Option<Gap> {
-    if gap.reason != GapReason::FileNotIndexed {
-        return Some(gap);
-    }
-    let is_binary = |cause: &str| {
-        let mut reasons = OmitReason::ALL.into_iter();
-        reasons.any(|reason| !reason.may_hide_text() && cause == reason.explain())
-    };
-    gap.items.retain(|item| !matches!(item, GapItem::Files { cause, .. } if is_binary(cause)));
-    (!gap.items.is_empty()).then_some(gap)
 }
 
 /// Returns whether a node of an earlier version has taken a commit for the name of a revision.

@@ -9,7 +9,7 @@ use super::response::{
     Alert, Count, Counts, Explain, FACET_VALUES, FacetValue, Facets, Relation, SKIPPED_ITEMS,
     STEPS, SearchOutcome, StepTime,
 };
-use crate::search::compat::wire::{caveats_of, is_unsupported_commit, without_binary_files};
+use crate::search::compat::wire::{caveats_of, is_unsupported_commit};
 use crate::search::counting::folders::by_subfolder;
 use crate::search::gaps::cause::GapCause;
 use crate::search::gaps::files_left_out::{self, CONTENT_ELSEWHERE};
@@ -229,7 +229,6 @@ impl Together {
     }
 
     pub(crate) fn skip(&mut self, skipped: Gap) {
-        let Some(skipped) = without_binary_files(skipped) else { return };
         if skipped.reason.broad() == GapReason::RevisionNotIndexed {
             let Gap { reason, message, items, .. } = skipped;
             for item in items {
