@@ -11,12 +11,11 @@ use crate::document::{Part, RepositoryId};
 use crate::search::dependencies::UNREAD_MANIFESTS;
 use crate::search::gaps::cause::{GapCause, HISTORY_ARCHIVED};
 use crate::search::gaps::files_left_out::{ALERT_START, SELECTED_ELSEWHERE, UNKNOWN_CHANGE};
-use crate::search::snapshots::past::{self, NOT_INDEXED};
+use crate::search::snapshots::past;
 use crate::search::{
     Alert, Counts, CoveredPart, Explain, FacetValue, Facets, Gap, GapItem, GapReason,
     PartSelection, SearchOutcome, SourceSummary, SubmoduleReport,
 };
-use aeterna_query::past::is_past;
 
 /// The message for a date before the first commit of every selected repository.
 #[deprecated(note = "use `GapReason::NoCommitThatOld`")]
@@ -185,11 +184,6 @@ fn decode_item(reason: GapReason, text: &str) -> Option<GapItem> {
         }),
         _ => rest.parse().ok().filter(|_| first == "shard").map(GapItem::Shard),
     }
-}
-
-/// Returns whether a node of an earlier version has taken a commit for the name of a revision.
-pub(crate) fn is_unsupported_commit(message: &str, item: &GapItem) -> bool {
-    message == NOT_INDEXED && matches!(item, GapItem::Name(name) if is_past(name))
 }
 
 /// Reads [`SearchOutcome::content_elsewhere`] from the message of its alert.

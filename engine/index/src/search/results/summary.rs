@@ -9,7 +9,7 @@ use super::response::{
     Alert, Count, Counts, Explain, FACET_VALUES, FacetValue, Facets, Relation, SKIPPED_ITEMS,
     STEPS, SearchOutcome, StepTime,
 };
-use crate::search::compat::wire::{caveats_of, is_unsupported_commit};
+use crate::search::compat::wire::caveats_of;
 use crate::search::counting::folders::by_subfolder;
 use crate::search::gaps::cause::GapCause;
 use crate::search::gaps::files_left_out::{self, CONTENT_ELSEWHERE};
@@ -232,11 +232,6 @@ impl Together {
         if skipped.reason.broad() == GapReason::RevisionNotIndexed {
             let Gap { reason, message, items, .. } = skipped;
             for item in items {
-                if is_unsupported_commit(&message, &item) {
-                    let message = "a node of an earlier version cannot search this commit";
-                    Gap::new(reason, message).with_items([item]).merge_into(&mut self.skipped);
-                    continue;
-                }
                 let one = Gap::new(reason, &message).with_items([item]);
                 match self.unknown.iter_mut().find(|(known, _)| *known == one) {
                     Some((_, times)) => *times += 1,

@@ -32,7 +32,7 @@ const PENDING: &str = "the files of this commit are still being read in these re
 const LONG_HISTORY: &str = "the time ran out while the ancestors of this commit were listed in \
     these repositories; raise `timeout:`";
 
-/// The message for a revision name that no repository has. Nodes of earlier versions use it for commits too.
+/// The message for a revision name that no repository has.
 pub(crate) const NOT_INDEXED: &str =
     "no repository that you may see has this revision in the index";
 pub(crate) const NOT_IN_HISTORY: &str =
