@@ -113,81 +113,47 @@ impl SourceSummary {
 }
 
 /// Merged summaries of several sources.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Together {
-    counts: Counts,
-    complete: bool,
+    /// The sums and lists so far. [`Self::response`] adds what depends on all sources.
+    sum: SearchOutcome,
     summaries: usize,
-    skipped: Vec<Gap>,
     /// Revisions that sources lack, each with the number of these sources.
     unknown: Vec<(Gap, usize)>,
     /// Alerts, each with the number of sources that raised it.
     alerts: Vec<(Alert, usize)>,
-    /// Number of submodules and files in Git LFS.
-    elsewhere: u64,
-    submodules: SubmoduleReport,
-    caveats: Vec<Gap>,
-    has_exact_repositories: bool,
+    has_inexact_repositories: bool,
     facets: Option<AllFacets>,
-    folders: Vec<FacetValue>,
-    unlisted_languages: Vec<FacetValue>,
-    is_estimate: bool,
-    explain: Option<Explain>,
     steps: [Option<Duration>; STEPS.len()],
-    parts: Vec<CoveredPart>,
-}
-
-impl Default for Together {
-    fn default() -> Self {
-        let none = Count { value: 0, relation: Relation::Equal };
-        Self {
-            counts: Counts { matches: none, lines: none, documents: none },
-            complete: true,
-            summaries: 0,
-            skipped: Vec::new(),
-            unknown: Vec::new(),
-            alerts: Vec::new(),
-            elsewhere: 0,
-            submodules: SubmoduleReport::default(),
-            caveats: Vec::new(),
-            has_exact_repositories: true,
-            facets: None,
-            folders: Vec::new(),
-            unlisted_languages: Vec::new(),
-            is_estimate: false,
-            explain: None,
-            steps: [None; STEPS.len()],
-            parts: Vec::new(),
-        }
-    }
 }
 
 impl Together {
     pub(crate) fn add(&mut self, summary: SourceSummary) {
         let SourceSummary { counts, complete, skipped, alerts, content_elsewhere, .. } = summary;
         let SourceSummary { caveats, facets, explain, steps, parts, .. } = summary;
-        self.folders.extend(summary.folders);
-        self.submodules.listed.extend(summary.submodules.listed);
-        let unsearched = &mut self.submodules.unsearched;
+        self.sum.folders.extend(summary.folders);
+        self.sum.submodules.listed.extend(summary.submodules.listed);
+        let unsearched = &mut self.sum.submodules.unsearched;
         unsearched.extend(summary.submodules.unsearched);
         unsearched.sort_unstable();
         unsearched.dedup();
         unsearched.truncate(SKIPPED_ITEMS);
-        self.unlisted_languages.extend(summary.unlisted_languages);
-        self.is_estimate |= summary.is_estimate;
-        self.parts.extend(parts);
-        caveats.into_iter().for_each(|one| one.merge_into(&mut self.caveats));
-        self.has_exact_repositories &= summary.has_exact_repositories;
-        self.counts.matches.add(counts.matches);
-        self.counts.lines.add(counts.lines);
-        self.counts.documents.add(counts.documents);
+        self.sum.unlisted_languages.extend(summary.unlisted_languages);
+        self.sum.is_estimate |= summary.is_estimate;
+        self.sum.parts.extend(parts);
+        caveats.into_iter().for_each(|one| one.merge_into(&mut self.sum.caveats));
+        self.has_inexact_repositories |= !summary.has_exact_repositories;
+        self.sum.counts.matches.add(counts.matches);
+        self.sum.counts.lines.add(counts.lines);
+        self.sum.counts.documents.add(counts.documents);
         // If a source gives reasons for being incomplete, `response` evaluates them after all sources have ended.
-        self.complete &= complete || !skipped.is_empty();
+        self.sum.complete &= complete || !skipped.is_empty();
         self.summaries += 1;
         skipped.into_iter().for_each(|skipped| self.skip(skipped));
         for alert in alerts {
             if alert.code == CONTENT_ELSEWHERE {
-                self.elsewhere = self.elsewhere.saturating_add(content_elsewhere);
+                let sum = &mut self.sum.content_elsewhere;
+                *sum = sum.saturating_add(content_elsewhere);
                 continue;
             }
             match self.alerts.iter_mut().find(|(known, _)| *known == alert) {
@@ -199,7 +165,7 @@ impl Together {
             self.facets.get_or_insert_default().add(facets);
         }
         if let Some(explain) = explain {
-            match &mut self.explain {
+            match &mut self.sum.explain {
                 Some(all) => all.add(&explain),
                 none => *none = Some(explain),
             }
@@ -219,13 +185,13 @@ impl Together {
 
     /// The counts become lower bounds.
     pub(crate) fn mark_incomplete(&mut self) {
-        let Counts { matches, lines, documents } = &mut self.counts;
+        let Counts { matches, lines, documents } = &mut self.sum.counts;
         for count in [matches, lines, documents] {
             count.relation = Relation::GreaterOrEqual;
         }
         self.facets.get_or_insert_default().inexact = true;
-        self.complete = false;
-        self.has_exact_repositories = false;
+        self.sum.complete = false;
+        self.has_inexact_repositories = true;
     }
 
     pub(crate) fn skip(&mut self, skipped: Gap) {
@@ -239,31 +205,31 @@ impl Together {
                 }
             }
         } else {
-            skipped.merge_into(&mut self.skipped);
+            skipped.merge_into(&mut self.sum.skipped);
         }
     }
 
     pub(crate) fn response(mut self, elapsed: Duration) -> SearchOutcome {
         // A revision is missing only if every shard was searched, and every source lacks it.
-        let lacks_shard = self.skipped.iter().any(|one| {
+        let lacks_shard = self.sum.skipped.iter().any(|one| {
             matches!(one.reason, GapReason::ShardUnavailable | GapReason::ShardRestoring)
         });
         for (unknown, times) in std::mem::take(&mut self.unknown) {
             if times >= self.summaries && !lacks_shard {
-                unknown.merge_into(&mut self.skipped);
+                unknown.merge_into(&mut self.sum.skipped);
             }
         }
-        if let Some(uneven) = uneven(&self.parts) {
-            uneven.merge_into(&mut self.skipped);
+        if let Some(uneven) = uneven(&self.sum.parts) {
+            uneven.merge_into(&mut self.sum.skipped);
         }
-        drop_implied(&mut self.skipped);
-        let has_exact_repositories = self.has_exact_repositories
-            && self.skipped.iter().all(|gap| !gap.hides_documents() || gap.is_absence());
-        if self.skipped.iter().any(Gap::hides_documents) {
+        drop_implied(&mut self.sum.skipped);
+        let has_exact_repositories = !self.has_inexact_repositories
+            && self.sum.skipped.iter().all(|gap| !gap.hides_documents() || gap.is_absence());
+        if self.sum.skipped.iter().any(Gap::hides_documents) {
             self.mark_incomplete();
         }
         let mut unlisted = HashMap::<String, u64>::new();
-        for FacetValue { value, count } in self.unlisted_languages {
+        for FacetValue { value, count } in self.sum.unlisted_languages {
             let listed = self.facets.as_mut().and_then(|all| all.language.get_mut(&value));
             let sum = listed.unwrap_or_else(|| unlisted.entry(value).or_default());
             *sum = sum.saturating_add(count);
@@ -273,34 +239,23 @@ impl Together {
             *times >= self.summaries || alert.code != AlertCode::UnknownAttribute.as_str()
         };
         let alerts = self.alerts.into_iter().filter(is_for_all).map(|(alert, _)| alert);
-        let alerts = alerts.chain(files_left_out::alert_of(self.elsewhere)).collect();
+        let elsewhere = files_left_out::alert_of(self.sum.content_elsewhere);
         let steps = STEPS.iter().zip(self.steps);
-        let folders = Vec::from_iter(self.folders.iter().map(|one| (&*one.value, one.count)));
+        let folders = Vec::from_iter(self.sum.folders.iter().map(|one| (&*one.value, one.count)));
         SearchOutcome {
-            results: Vec::new(),
-            counts: self.counts,
-            complete: self.complete && self.skipped.is_empty(),
-            skipped: self.skipped,
-            alerts,
-            archived: Vec::new(),
-            caveats: Vec::new(),
+            complete: self.sum.complete && self.sum.skipped.is_empty(),
+            alerts: alerts.chain(elsewhere).collect(),
             has_exact_repositories,
-            content_elsewhere: self.elsewhere,
-            submodules: self.submodules,
             facets: self.facets.and_then(AllFacets::listed),
             folders: by_subfolder(&folders),
             unlisted_languages: most_frequent(unlisted, usize::MAX),
-            is_estimate: self.is_estimate,
-            next: None,
-            pinned: String::new(),
-            explain: self.explain,
             steps: steps
                 .filter_map(|(step, elapsed)| Some(StepTime { step, elapsed: elapsed? }))
                 .collect(),
-            parts: self.parts,
             elapsed,
+            ..self.sum
         }
-        .with_caveats(self.caveats)
+        .with_caveats([])
     }
 }
 
