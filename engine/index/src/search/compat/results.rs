@@ -107,14 +107,8 @@ impl From<Match> for Finding {
             description: if is_json { String::new() } else { found.description },
             change,
             values,
-            ticket: None,
-            stored_path: None,
-            submodule: None,
-            dependencies: Vec::new(),
             path: found.path,
             path_ranges: found.path_ranges,
-            kind: found.kind,
-            repository: found.repository,
             commit: found.commit,
             branches: found.branches,
             content: found.content,
@@ -125,7 +119,7 @@ impl From<Match> for Finding {
             match_count: found.match_count,
             symbol: found.symbol,
             score: found.score,
-            pull_request: None,
+            ..Self::new(found.kind, found.repository)
         }
     }
 }
@@ -190,12 +184,8 @@ impl From<SearchResponse> for SearchOutcome {
     fn from(from: SearchResponse) -> Self {
         Self {
             content_elsewhere: content_elsewhere(&from.alerts),
-            submodules: Default::default(),
             caveats: super::wire::caveats_of(&from.archived),
             has_exact_repositories: from.facets.as_ref().is_some_and(|facets| facets.exact),
-            folders: Vec::new(),
-            unlisted_languages: Vec::new(),
-            is_estimate: false,
             results: convert_all(from.results),
             counts: from.counts,
             complete: from.complete,
@@ -209,6 +199,7 @@ impl From<SearchResponse> for SearchOutcome {
             steps: from.steps,
             parts: convert_all(from.parts),
             elapsed: from.elapsed,
+            ..Self::default()
         }
     }
 }

@@ -417,13 +417,10 @@ impl Compiled {
             rewrite: None,
         })?;
         if shape.is_incomplete() {
-            self.alerts.push(Alert {
-                code: "incomplete-pattern".to_owned(),
-                message: "the pattern is not complete code, so it matches code that starts like it"
-                    .to_owned(),
-                rewrite: None,
-                position: Some((start, pattern.position.end)),
-            });
+            let message =
+                "the pattern is not complete code, so it matches code that starts like it";
+            let position = Some((start, pattern.position.end));
+            self.alerts.push(Alert { position, ..Alert::new("incomplete-pattern", message) });
         }
         // Only files with the pattern's literals are parsed.
         let mut all = Vec::new();

@@ -34,5 +34,5 @@ fn alert(caveat: &Gap) -> Option<Alert> {
         }
         _ => format!("{}: {names}", caveat.message),
     };
-    Some(Alert { code: cause.alert_code()?.to_owned(), message, rewrite: None, position: None })
+    Some(Alert::new(cause.alert_code()?, message))
 }

@@ -36,15 +36,11 @@ pub(crate) fn alert(query: &Compiled, segments: &[SegmentCandidates<'_>]) -> Opt
         more => format!(" and {more} more"),
     };
     let names = names[..names.len().min(SKIPPED_ITEMS)].join(", ");
-    Some(Alert {
-        code: NO_DEFINITIONS.to_owned(),
-        message: format!(
-            "definitions are not indexed for {names}{more}: search for the name as text, without \
-             `sym:` or `type:symbol`"
-        ),
-        rewrite: None,
-        position: None,
-    })
+    let message = format!(
+        "definitions are not indexed for {names}{more}: search for the name as text, without \
+         `sym:` or `type:symbol`"
+    );
+    Some(Alert::new(NO_DEFINITIONS, message))
 }
 
 /// Returns whether a segment alone rules out the alert for a query that names no language.

@@ -210,10 +210,6 @@ pub(crate) fn content_elsewhere(segments: &[SegmentCandidates]) -> u64 {
 pub(crate) const ALERT_START: &str = "submodules and files in Git LFS are not searched; there are ";
 
 pub(crate) fn alert_of(count: u64) -> Option<Alert> {
-    (count > 0).then(|| Alert {
-        code: CONTENT_ELSEWHERE.to_owned(),
-        message: format!("{ALERT_START}{count}, and `repo not-indexed` lists them"),
-        rewrite: None,
-        position: None,
-    })
+    let message = || format!("{ALERT_START}{count}, and `repo not-indexed` lists them");
+    (count > 0).then(|| Alert::new(CONTENT_ELSEWHERE, message()))
 }

@@ -117,13 +117,8 @@ pub(crate) fn outdated_symbols(running: Running) -> Option<Alert> {
         segment.loaded.has_outdated_symbols()
             && named.iter().any(|atom| segment.has_candidates() || segment.unit_count(*atom) > 0)
     });
-    is_outdated.then(|| Alert {
-        code: "definitions-outdated".to_owned(),
-        message: "the definitions of some files are being read again, as this version finds more"
-            .to_owned(),
-        rewrite: None,
-        position: None,
-    })
+    let message = "the definitions of some files are being read again, as this version finds more";
+    is_outdated.then(|| Alert::new("definitions-outdated", message))
 }
 
 /// Counts files by reason, and names the first ones. `withheld` further ones count as missing.

@@ -137,16 +137,13 @@ impl<'a> Scorer<'a> {
             word_end: true,
         });
         Some(Verified {
-            segment: reading.candidate.segment,
-            document,
             hits: hits.collect(),
             count: shown.len() as u64,
             lines: shown.chunk_by(|a, b| a.line == b.line).count() as u64,
             path_ranges: in_path.iter().map(|one| (one.start, one.end)).collect(),
             passage: Some(passage),
             score: signals.score(),
-            written: None,
-            pull_requests: Box::default(),
+            ..Verified::without_matches(reading.candidate.segment, document, &[])
         })
     }
 

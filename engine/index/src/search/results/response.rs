@@ -332,6 +332,12 @@ pub struct Alert {
     pub position: Option<(usize, usize)>,
 }
 
+impl Alert {
+    pub(crate) fn new(code: &str, message: impl Into<String>) -> Self {
+        Self { code: code.to_owned(), message: message.into(), rewrite: None, position: None }
+    }
+}
+
 /// Maximum number of names listed for one reason.
 pub(crate) const SKIPPED_ITEMS: usize = 10;
 

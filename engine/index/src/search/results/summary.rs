@@ -87,13 +87,10 @@ impl SourceSummary {
     /// Returns the answer without its results, steps and cursors.
     pub(crate) fn into_response(self, elapsed: Duration) -> SearchOutcome {
         SearchOutcome {
-            results: Vec::new(),
             counts: self.counts,
             complete: self.complete,
             skipped: self.skipped,
             alerts: self.alerts,
-            archived: Vec::new(),
-            caveats: Vec::new(),
             has_exact_repositories: self.has_exact_repositories,
             content_elsewhere: self.content_elsewhere,
             submodules: self.submodules,
@@ -101,12 +98,10 @@ impl SourceSummary {
             folders: self.folders,
             unlisted_languages: self.unlisted_languages,
             is_estimate: self.is_estimate,
-            next: None,
-            pinned: String::new(),
             explain: self.explain,
-            steps: Vec::new(),
             parts: self.parts,
             elapsed,
+            ..SearchOutcome::default()
         }
         .with_caveats(self.caveats)
     }

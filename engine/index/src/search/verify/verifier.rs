@@ -68,7 +68,7 @@ pub(crate) struct Verified {
 }
 
 impl Verified {
-    fn without_matches(segment: u32, document: u32, pull_requests: &[u64]) -> Self {
+    pub(crate) fn without_matches(segment: u32, document: u32, pull_requests: &[u64]) -> Self {
         Self {
             segment,
             document,
