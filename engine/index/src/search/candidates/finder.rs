@@ -1,7 +1,6 @@
 //! Evaluates the parts of a query to sets of documents of one segment.
 //!
-//! Each part of the query gives two sets: documents that *may* match, and documents that *surely* match. NOT swaps and
-//! complements them, since a trigram expression only ever says "may".
+//! A trigram expression only ever says "may", so under a NOT an atom excludes only the documents whose path it matches.
 
 use std::ops::Range;
 
@@ -29,18 +28,6 @@ use crate::shard::snapshot::Loaded;
 
 /// Number of the rarest grams that are looked up among the names of definitions. Further ones exclude few documents.
 const NAME_LISTS: usize = 8;
-
-#[derive(Clone)]
-pub(super) struct Sets {
-    pub(super) may: Bits,
-    sure: Bits,
-}
-
-impl Sets {
-    fn exactly(set: Bits) -> Self {
-        Self { sure: set.clone(), may: set }
-    }
-}
 
 pub(crate) struct Finder<'a, 'q> {
     pub(crate) query: &'q Compiled,
@@ -113,7 +100,7 @@ impl Finder<'_, '_> {
         if omitted.is_empty() {
             return Vec::new();
         }
-        let mut open = self.matches_with_any_content(&self.query.expr, false, filters, paths);
+        let mut open = self.matches_with_any_content(filters, paths);
         open.and(left);
         let sets = omitted.iter().map(|(reason, documents)| {
             let mut documents = documents.clone();
@@ -123,38 +110,13 @@ impl Finder<'_, '_> {
         sets.filter(|(_, documents)| !documents.is_empty()).collect()
     }
 
-    /// Returns the documents that would satisfy the expression, or its negation, with suitable content.
-    pub(crate) fn matches_with_any_content(
-        &self,
-        expr: &Expr,
-        negated: bool,
-        filters: &[Bits],
-        paths: &[Bits],
-    ) -> Bits {
-        let count = self.documents();
-        let signed = |set: &Bits| if negated { set.clone().complement() } else { set.clone() };
-        match expr {
-            Expr::All => signed(&Bits::all(count)),
-            Expr::Nothing => signed(&Bits::none(count)),
-            Expr::Filter(number) => signed(&filters[*number]),
-            Expr::Atom(number) => {
-                let atom = &self.query.atoms[*number];
-                match !negated && (atom.in_content || atom.symbol.is_some()) {
-                    true => Bits::all(count),
-                    false => signed(&paths[*number]),
-                }
-            }
-            Expr::Not(child) => self.matches_with_any_content(child, !negated, filters, paths),
-            Expr::And(children) | Expr::Or(children) => {
-                let all = matches!(expr, Expr::And(_)) != negated;
-                let mut sets = if all { Bits::all(count) } else { Bits::none(count) };
-                for child in children {
-                    let child = self.matches_with_any_content(child, negated, filters, paths);
-                    if all { sets.and(&child) } else { sets.or(&child) }
-                }
-                sets
-            }
-        }
+    /// Returns the documents that would satisfy the query with suitable content.
+    pub(crate) fn matches_with_any_content(&self, filters: &[Bits], paths: &[Bits]) -> Bits {
+        let texts = |number: usize| match &self.query.atoms[number] {
+            atom if atom.in_content || atom.symbol.is_some() => Bits::all(self.documents()),
+            _ => Bits::none(self.documents()),
+        };
+        self.evaluate(&self.query.expr, false, filters, paths, &texts)
     }
 
     /// Returns the documents in `may` that lack definitions, if the query asks for definitions.
@@ -314,44 +276,37 @@ impl Finder<'_, '_> {
         Ok(Some(self.view.documents_of_blobs(&blobs).await))
     }
 
-    /// `texts` has the documents whose text may match, by atom.
+    /// Returns the documents that may satisfy an expression, or its negation. `texts` returns those whose text an atom
+    /// may match.
     pub(super) fn evaluate(
         &self,
         expr: &Expr,
+        negated: bool,
         filters: &[Bits],
-        texts: &[Bits],
         paths: &[Bits],
-    ) -> Sets {
+        texts: &dyn Fn(usize) -> Bits,
+    ) -> Bits {
         let count = self.documents();
-        let recurse = |child: &Expr| self.evaluate(child, filters, texts, paths);
+        let signed = |set: Bits| if negated { set.complement() } else { set };
         match expr {
-            Expr::All => Sets::exactly(Bits::all(count)),
-            Expr::Nothing => Sets::exactly(Bits::none(count)),
-            Expr::Filter(number) => Sets::exactly(filters[*number].clone()),
+            Expr::All => signed(Bits::all(count)),
+            Expr::Nothing => signed(Bits::none(count)),
+            Expr::Filter(number) => signed(filters[*number].clone()),
+            Expr::Atom(number) if negated => paths[*number].clone().complement(),
             Expr::Atom(number) => {
-                let mut may = texts[*number].clone();
+                let mut may = texts(*number);
                 may.or(&paths[*number]);
-                Sets { may, sure: paths[*number].clone() }
+                may
             }
-            Expr::And(children) => {
-                let mut sets = Sets::exactly(Bits::all(count));
-                for child in children.iter().map(recurse) {
-                    sets.may.and(&child.may);
-                    sets.sure.and(&child.sure);
+            Expr::Not(child) => self.evaluate(child, !negated, filters, paths, texts),
+            Expr::And(children) | Expr::Or(children) => {
+                let all = matches!(expr, Expr::And(_)) != negated;
+                let mut may = if all { Bits::all(count) } else { Bits::none(count) };
+                for child in children {
+                    let child = self.evaluate(child, negated, filters, paths, texts);
+                    if all { may.and(&child) } else { may.or(&child) }
                 }
-                sets
-            }
-            Expr::Or(children) => {
-                let mut sets = Sets::exactly(Bits::none(count));
-                for child in children.iter().map(recurse) {
-                    sets.may.or(&child.may);
-                    sets.sure.or(&child.sure);
-                }
-                sets
-            }
-            Expr::Not(child) => {
-                let child = recurse(child);
-                Sets { may: child.sure.complement(), sure: child.may.complement() }
+                may
             }
         }
     }

@@ -144,7 +144,7 @@ impl SegmentCandidates<'_> {
             texts.push(documents);
         }
         read.deferred = Deferred::new(deferred);
-        read.may.and(&finder.evaluate(&query.expr, filters, &texts, paths).may);
+        read.may.and(&finder.evaluate(&query.expr, false, filters, paths, &|at| texts[at].clone()));
         if query.dependencies {
             read.may = finder.manifests_among(&read.may).await;
         }

@@ -102,7 +102,7 @@ impl Finder<'_, '_> {
                     unnamed.insert(document);
                 }
             }
-            let open = self.matches_with_any_content(&self.query.expr, false, filters, &paths);
+            let open = self.matches_with_any_content(filters, &paths);
             named.and(&open);
             unnamed.and(&open);
             let selected = if is_submodule { &mut files.submodules } else { &mut files.pointers };
@@ -157,7 +157,7 @@ impl Finder<'_, '_> {
                 }
             }
         }
-        unknown.and(&self.matches_with_any_content(&self.query.expr, false, &filters, &paths));
+        unknown.and(&self.matches_with_any_content(&filters, &paths));
         Ok(unknown.iter().collect())
     }
 }
