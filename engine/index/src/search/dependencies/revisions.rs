@@ -3,6 +3,7 @@
 use crate::document::RepositoryId;
 use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::compile::query::{Compiled, CompiledFilter, Expr};
+use crate::search::gaps::unindexed::decide;
 use crate::search::running::pace::Pace;
 use crate::search::verify::verifier::Interrupted;
 use crate::shard::Snapshot;
@@ -79,11 +80,13 @@ impl<'a> SegmentCandidates<'a> {
             && snapshot.folders.contains(&repository)
             && !query.filters.iter().any(is_revision);
         let is_selected = |revision: &Revision| {
-            let passes = |number: usize| {
-                self.revision_passes(&query.filters[number], revision)
-                    .unwrap_or_else(|| self.filters[number].contains(document))
+            let leaf = |expr: &Expr| {
+                let Expr::Filter(number) = expr else { return None };
+                self.revision_passes(&query.filters[*number], revision)
+                    .or_else(|| Some(self.filters[*number].contains(document)))
             };
-            (!is_of_one_folder || revision.is_default()) && may_hold(&query.expr, true, &passes)
+            (!is_of_one_folder || revision.is_default())
+                && decide(&query.expr, &leaf) != Some(false)
         };
         // `rev:a rev:b` selects the files that both have, but neither revision alone.
         if all.iter().any(is_selected) {
@@ -110,23 +113,5 @@ impl<'a> SegmentCandidates<'a> {
             }
             _ => return None,
         })
-    }
-}
-
-/// Returns whether an expression can have the value `wanted`, given the results of its filters.
-fn may_hold(expr: &Expr, wanted: bool, passes: &dyn Fn(usize) -> bool) -> bool {
-    match expr {
-        Expr::All => wanted,
-        Expr::Nothing => !wanted,
-        Expr::Atom(_) => true,
-        Expr::Filter(number) => passes(*number) == wanted,
-        Expr::Not(child) => may_hold(child, !wanted, passes),
-        Expr::And(children) | Expr::Or(children) => {
-            let holds = |child: &Expr| may_hold(child, wanted, passes);
-            match matches!(expr, Expr::And(_)) == wanted {
-                true => children.iter().all(holds),
-                false => children.iter().any(holds),
-            }
-        }
     }
 }

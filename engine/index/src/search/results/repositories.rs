@@ -10,9 +10,10 @@ use super::finding::Finding;
 use super::response::{Alert, Count, MatchKind, Relation};
 use crate::document::{ForgeTexts, RepositoryId, RepositoryInfo};
 use crate::search::compile::query::{Compiled, CompiledFilter, Expr};
+use crate::search::gaps::unindexed::decide;
 use crate::search::rank::collect::Collector;
 use crate::search::rank::key::{RankKey, RepositoryKey};
-use crate::search::running::pace::{Pace, Stopped};
+use crate::search::running::pace::Pace;
 use crate::search::running::shared::Running;
 use crate::shard::manifest::RepositoryState;
 use crate::sort::SharedSort;
@@ -53,10 +54,10 @@ impl Collector {
             let states =
                 running.snapshots.iter().flat_map(|snapshot| &snapshot.manifest.repositories);
             let (query, pace) = (running.query, running.pace());
-            let holds = |state, texts: &[&str]| holds(query, &pace, &query.expr, state, texts);
+            let holds = |state, texts: &[&str]| holds(query, &pace, state, texts);
             for (id, state) in states.filter(|(id, _)| running.request.visible.contains(id)) {
                 let name = &state.info.name;
-                let Ok(is_found) = holds(state, &[name, &state.texts.description]) else { break };
+                let Some(is_found) = holds(state, &[name, &state.texts.description]) else { break };
                 if is_found {
                     let evidence = found.entry(state.info.whole()).or_default();
                     evidence.add(*id, 0);
@@ -138,48 +139,17 @@ pub(crate) fn unknown_attributes(running: Running) -> impl Iterator<Item = Alert
 }
 
 /// Returns whether a repository itself satisfies the query: words must occur in one of `texts`, and conditions on files
-/// fail.
-fn holds(
-    query: &Compiled,
-    pace: &Pace,
-    expr: &Expr,
-    state: &RepositoryState,
-    texts: &[&str],
-) -> Result<bool, Stopped> {
-    let holds = |child| holds(query, pace, child, state, texts);
-    Ok(match expr {
-        Expr::All => true,
-        Expr::Nothing => false,
-        Expr::And(children) => {
-            for child in children {
-                if !holds(child)? {
-                    return Ok(false);
-                }
-            }
-            true
+/// fail. Returns `None` if time has run out.
+fn holds(query: &Compiled, pace: &Pace, state: &RepositoryState, texts: &[&str]) -> Option<bool> {
+    let leaf = |expr: &Expr| match expr {
+        Expr::Atom(number) if query.atoms[*number].pattern.scope == Scope::Either => {
+            let finds = &query.atoms[*number].finds;
+            Some(texts.iter().any(|text| finds.is_match(text.as_bytes(), pace) == Ok(true)))
         }
-        Expr::Or(children) => {
-            for child in children {
-                if holds(child)? {
-                    return Ok(true);
-                }
-            }
-            false
-        }
-        Expr::Not(child) => !holds(child)?,
-        Expr::Atom(number) => {
-            let atom = &query.atoms[*number];
-            for text in texts {
-                if atom.pattern.scope == Scope::Either
-                    && atom.finds.is_match(text.as_bytes(), pace)?
-                {
-                    return Ok(true);
-                }
-            }
-            false
-        }
-        Expr::Filter(number) => passes(&query.filters[*number], state),
-    })
+        Expr::Filter(number) => Some(passes(&query.filters[*number], state)),
+        _ => Some(false),
+    };
+    decide(&query.expr, &leaf).filter(|_| !pace.has_run_out())
 }
 
 fn passes(filter: &CompiledFilter, state: &RepositoryState) -> bool {
