@@ -77,7 +77,7 @@ impl PreparedQuery {
 
     /// Returns false if the query's filters exclude the whole repository.
     pub fn covers(&self, repository: &RepositoryInfo, texts: &ForgeTexts) -> bool {
-        may_match(&self.compiled, &self.compiled.expr, (repository, texts)) != Some(false)
+        may_match(&self.compiled, (repository, texts))
     }
 
     /// Returns false if filters and trigrams rule out every document. It reads no content.

@@ -112,8 +112,7 @@ impl<'a> Ledger<'a> {
     }
 
     fn selects(&self, visible: &Visible, one: Described) -> bool {
-        let query = self.running.query;
-        visible.contains(&one.0.id) && may_match(query, &query.expr, one) != Some(false)
+        visible.contains(&one.0.id) && may_match(self.running.query, one)
     }
 
     fn has_room(&self, cause: GapCause) -> bool {

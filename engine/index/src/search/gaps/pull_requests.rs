@@ -4,6 +4,7 @@ use super::cause::GapCause;
 use super::gap::{Gap, GapReason};
 use super::unindexed::may_match_in;
 use crate::PullRequest;
+use crate::search::candidates::pull_requests::PullRequestFilter;
 use crate::search::compile::query::{Compiled, CompiledFilter};
 use crate::search::running::shared::Running;
 use crate::search::snapshots::selection::selected;
@@ -23,11 +24,8 @@ pub(super) fn causes_of_list(query: &Compiled, state: &RepositoryState) -> Vec<G
     };
     let mut causes = Vec::from_iter(list.is_outdated.then_some(GapCause::PullRequestsOutdated));
     // An unlisted pull request has none of the listed numbers.
-    if list.has_unlisted
-        && may_match_in(query, &query.expr, (&state.info, &state.texts), &|filter| {
-            list.get(filter.number?).map(|_| false)
-        }) != Some(false)
-    {
+    let passes = |filter: &PullRequestFilter| list.get(filter.number?).map(|_| false);
+    if list.has_unlisted && may_match_in(query, (&state.info, &state.texts), &passes) {
         causes.push(match list.open.is_empty() {
             true => GapCause::PullRequestsWithheld,
             false => GapCause::TooManyPullRequests,
@@ -41,10 +39,7 @@ pub(super) fn unindexed<'a>(query: &Compiled, state: &'a RepositoryState) -> Vec
     let repository = (&state.info, &state.texts);
     let open = state.pull_requests().into_iter().flat_map(|list| &list.open);
     open.filter(|one| one.left_out.is_some() || state.pull_request_in(&one.branch()).is_none())
-        .filter(|one| {
-            may_match_in(query, &query.expr, repository, &|filter| Some(filter.passes(one)))
-                != Some(false)
-        })
+        .filter(|one| may_match_in(query, repository, &|filter| Some(filter.passes(one))))
         .collect()
 }
 

@@ -5,38 +5,28 @@ use aeterna_query::tree::Filter;
 use crate::document::{ForgeTexts, RepositoryInfo};
 use crate::search::candidates::pull_requests::PullRequestFilter;
 use crate::search::compile::query::{Compiled, CompiledFilter, Expr};
-use crate::search::results::repositories::info_passes;
 
-/// Returns whether all files of a repository match, or none do; `None` if that depends on the files.
-pub(crate) fn may_match(
-    query: &Compiled,
-    expr: &Expr,
-    one: (&RepositoryInfo, &ForgeTexts),
-) -> Option<bool> {
-    may_match_in(query, expr, one, &|_| None)
+/// Returns false if no file of a repository can match.
+pub(crate) fn may_match(query: &Compiled, one: (&RepositoryInfo, &ForgeTexts)) -> bool {
+    may_match_in(query, one, &|_| None)
 }
 
 /// Like [`may_match`], for the files of a pull request. `passes` returns whether it passes a filter, if that is known.
 pub(super) fn may_match_in(
     query: &Compiled,
-    expr: &Expr,
-    one: (&RepositoryInfo, &ForgeTexts),
+    (info, texts): (&RepositoryInfo, &ForgeTexts),
     passes: &dyn Fn(&PullRequestFilter) -> Option<bool>,
-) -> Option<bool> {
-    let (info, texts) = one;
-    decide(expr, &|leaf| match leaf {
+) -> bool {
+    let leaf = |expr: &Expr| match expr {
         Expr::Filter(number) => match &query.filters[*number] {
-            CompiledFilter::Repository(name) => Some(name.is_match(&info.name)),
             CompiledFilter::PullRequest(filter) => passes(filter),
             // Known only after the repository was fetched.
-            CompiledFilter::Revision(..)
-            | CompiledFilter::Ticket(_)
-            | CompiledFilter::ExcludedLanguage(_)
-            | CompiledFilter::Other(Filter::License(_)) => None,
-            CompiledFilter::Other(filter) => info_passes(filter, info, texts),
+            CompiledFilter::Other(Filter::License(_)) => None,
+            filter => filter.passes(info, texts, None),
         },
         _ => None,
-    })
+    };
+    decide(&query.expr, &leaf) != Some(false)
 }
 
 /// Evaluates an expression whose atoms and filters may have unknown values.

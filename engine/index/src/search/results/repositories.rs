@@ -153,21 +153,16 @@ fn holds(query: &Compiled, pace: &Pace, state: &RepositoryState, texts: &[&str])
 }
 
 fn passes(filter: &CompiledFilter, state: &RepositoryState) -> bool {
+    let passes_in =
+        |name: Option<&str>| filter.passes(&state.info, &state.texts, name) == Some(true);
     match filter {
-        CompiledFilter::Repository(name) => name.is_match(&state.info.name),
-        CompiledFilter::Revision(name, _) => {
-            let default = state.info.default_branch.as_ref();
-            state.revisions.keys().any(|revision| {
-                name.is_match(revision) || default == Some(revision) && name.is_match("HEAD")
-            })
+        CompiledFilter::Revision(..) => {
+            state.revisions.keys().any(|name| passes_in(Some(name.as_str())))
         }
         CompiledFilter::PullRequest(filter) => state.pull_requests().is_some_and(|list| {
             list.open.iter().any(|one| filter.passes(one) == filter.positive) == filter.positive
         }),
-        CompiledFilter::Ticket(_) | CompiledFilter::ExcludedLanguage(_) => false,
-        CompiledFilter::Other(filter) => {
-            info_passes(filter, &state.info, &state.texts).unwrap_or(false)
-        }
+        _ => passes_in(None),
     }
 }
 
@@ -180,6 +175,26 @@ fn is_reported(filter: &Filter, info: &RepositoryInfo, texts: &ForgeTexts) -> bo
         Filter::Visibility(_) => info.public,
         Filter::Topic(_) => !texts.topics.is_empty(),
         _ => true,
+    }
+}
+
+impl CompiledFilter {
+    /// Returns whether a repository passes. Returns `None` for a filter on files, and for `rev:` without a revision.
+    pub(crate) fn passes(
+        &self,
+        info: &RepositoryInfo,
+        texts: &ForgeTexts,
+        revision: Option<&str>,
+    ) -> Option<bool> {
+        match self {
+            Self::Repository(name) => Some(name.is_match(&info.name)),
+            Self::Revision(name, _) => {
+                let is_default = info.default_branch.as_deref() == revision;
+                Some(name.is_match(revision?) || is_default && name.is_match("HEAD"))
+            }
+            Self::Other(filter) => info_passes(filter, info, texts),
+            _ => None,
+        }
     }
 }
 

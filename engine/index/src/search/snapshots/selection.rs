@@ -19,7 +19,7 @@ pub(crate) struct Selected<'a> {
 
 /// Returns whether a repository may have results, by its name and its attributes.
 pub(crate) fn selects(query: &Compiled, state: &RepositoryState) -> bool {
-    may_match(query, &query.expr, (&state.info, &state.texts)) != Some(false)
+    may_match(query, (&state.info, &state.texts))
 }
 
 /// Returns the selected repositories that pass `keep`, which is tested first.

@@ -14,7 +14,6 @@ use std::time::{Duration, SystemTime};
 use serde::{Deserialize, Serialize};
 
 use super::compile::query::CompiledFilter;
-use super::results::repositories::info_passes;
 use super::{Finding, MatchKind};
 use crate::document::{ForgeTexts, RepositoryId, RepositoryInfo, RevisionName};
 
@@ -129,16 +128,7 @@ impl Parent {
         }
     }
 
-    /// Returns `None` for a filter on files, and for `rev:` without a revision.
     fn passes(&self, filter: &CompiledFilter, revision: Option<&str>) -> Option<bool> {
-        match filter {
-            CompiledFilter::Repository(name) => Some(name.is_match(&self.info.name)),
-            CompiledFilter::Revision(name, _) => {
-                let is_default = self.info.default_branch.as_deref() == revision;
-                Some(name.is_match(revision?) || is_default && name.is_match("HEAD"))
-            }
-            CompiledFilter::Other(filter) => info_passes(filter, &self.info, &self.texts),
-            _ => None,
-        }
+        filter.passes(&self.info, &self.texts, revision)
     }
 }
