@@ -217,7 +217,7 @@ pub(crate) struct Compiled {
     /// Whether the answer reports the submodules as not searched.
     pub(crate) reports_submodules: bool,
     /// The languages to which the query is limited; empty if there is no limit.
-    languages: Vec<Language>,
+    pub(crate) languages: Vec<Language>,
 }
 
 impl From<QueryError> for SearchFailure {

@@ -2,11 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use aeterna_query::tree::Filter;
-
 use crate::languages::{Language, LanguageType};
 use crate::search::candidates::segment::SegmentCandidates;
-use crate::search::compile::query::{Compiled, CompiledFilter, Expr};
+use crate::search::compile::query::Compiled;
 use crate::search::results::response::{Alert, SKIPPED_ITEMS};
 use crate::symbols::Extractor;
 
@@ -18,10 +16,9 @@ pub(crate) fn alert(query: &Compiled, segments: &[SegmentCandidates<'_>]) -> Opt
     if !query.asks_for_definitions() {
         return None;
     }
-    let asked = asked_for(query, &query.expr);
-    let languages: BTreeSet<Language> = match asked.is_empty() {
+    let languages: BTreeSet<Language> = match query.languages.is_empty() {
         true => segments.iter().flat_map(|segment| &segment.languages).copied().collect(),
-        false => asked.into_iter().collect(),
+        false => query.languages.iter().copied().collect(),
     };
     let has_definitions = |language: &Language| {
         language.name() == "Jupyter Notebook"
@@ -46,30 +43,6 @@ pub(crate) fn alert(query: &Compiled, segments: &[SegmentCandidates<'_>]) -> Opt
 /// Returns whether a segment alone rules out the alert for a query that names no language.
 pub(crate) fn has_supported_language(segment: &SegmentCandidates<'_>) -> bool {
     segment.languages.iter().copied().any(Extractor::supports)
-}
-
-/// Returns the languages to which the expression restricts its matches; empty if any language can match.
-fn asked_for(query: &Compiled, expr: &Expr) -> Vec<Language> {
-    match expr {
-        Expr::Filter(number) => match &query.filters[*number] {
-            CompiledFilter::Other(Filter::Language(name)) => {
-                Language::from_name(name).into_iter().collect()
-            }
-            _ => Vec::new(),
-        },
-        Expr::And(children) => {
-            let mut asked = children.iter().map(|child| asked_for(query, child));
-            asked.find(|languages| !languages.is_empty()).unwrap_or_default()
-        }
-        Expr::Or(children) => {
-            let asked: Vec<_> = children.iter().map(|child| asked_for(query, child)).collect();
-            match asked.iter().any(Vec::is_empty) {
-                true => Vec::new(),
-                false => asked.concat(),
-            }
-        }
-        _ => Vec::new(),
-    }
 }
 
 /// Returns the programming languages of the files, for [`alert`]. If definitions are indexed for one of the languages,
