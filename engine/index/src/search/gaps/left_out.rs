@@ -43,29 +43,7 @@ pub(crate) fn refuse_incomplete(running: Running, skipped: &[Gap]) -> Result<(),
 
 pub(crate) fn reasons(running: Running) -> Vec<Gap> {
     let Running { query, request, snapshots, segments, budget, .. } = running;
-    let mut skipped = Vec::new();
-    let mut skip = |reason, message: String, items: Vec<GapItem>| {
-        skipped.push(Gap::new(reason, message).with_items(items));
-    };
-    match budget.stopped() {
-        Some(Stop::Time) => skip(
-            GapReason::ShardTimeout,
-            "the time ran out before every candidate was looked at; narrow the query, or raise `timeout:`".to_owned(),
-            Vec::new(),
-        ),
-        Some(Stop::Bytes) => skip(
-            GapReason::MatchLimit,
-            "the limit on bytes read was reached; narrow the query".to_owned(),
-            Vec::new(),
-        ),
-        Some(Stop::Matches) => skip(
-            GapReason::MatchLimit,
-            "the limit on matches was reached; narrow the query".to_owned(),
-            Vec::new(),
-        ),
-        // A cancelled search returns an error instead.
-        Some(Stop::Cancelled) | None => {}
-    }
+    let mut skipped = Vec::from_iter(budget.stopped().and_then(of_limit));
     // Tickets are stored under an internal branch. If no repository has that branch, there are no tickets, so no
     // results are missing.
     let unknown = match query.about {
@@ -82,7 +60,7 @@ pub(crate) fn reasons(running: Running) -> Vec<Gap> {
         (GapReason::NoCommitThatOld, NO_COMMIT_THAT_OLD, dates),
     ] {
         if !unknown.is_empty() {
-            skip(reason, message.to_owned(), unknown.into_iter().map(GapItem::Name).collect());
+            skipped.push(Gap::new(reason, message).with_names(unknown));
         }
     }
     let withheld = segments.iter().map(|segment| u64::from(segment.withheld)).sum();
@@ -93,7 +71,7 @@ pub(crate) fn reasons(running: Running) -> Vec<Gap> {
     skipped.extend(of_files(running, message, 0, |segment| {
         segment.read().map_or(&[][..], |read| read.undefined.as_slice())
     }));
-    if query.atoms.iter().any(|atom| atom.symbol.is_some()) {
+    if query.asks_for_definitions() {
         skipped.extend(unread_symbols(segments));
     }
     skipped.extend(files_left_out::reasons(segments));
@@ -105,6 +83,20 @@ pub(crate) fn reasons(running: Running) -> Vec<Gap> {
         skipped.extend(history::reasons(running));
     }
     skipped
+}
+
+fn of_limit(stop: Stop) -> Option<Gap> {
+    let reason = if stop == Stop::Time { GapReason::ShardTimeout } else { GapReason::MatchLimit };
+    let message = match stop {
+        Stop::Time => {
+            "the time ran out before every candidate was looked at; narrow the query, or raise `timeout:`"
+        }
+        Stop::Bytes => "the limit on bytes read was reached; narrow the query",
+        Stop::Matches => "the limit on matches was reached; narrow the query",
+        // A cancelled search returns an error instead.
+        Stop::Cancelled => return None,
+    };
+    Some(Gap::new(reason, message))
 }
 
 /// Returns a hint if an earlier version extracted some of the definitions. The answer still counts as complete.

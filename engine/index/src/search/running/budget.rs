@@ -1,7 +1,7 @@
 //! Limits the time, the bytes and the matches of one search. They are checked even while a document is read.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use crate::search::results::response::Limits;
@@ -48,8 +48,8 @@ pub(crate) struct Budget {
     time: AtomicU64,
     bytes: Meter,
     matches: Meter,
-    /// The first reason to stop, as a number; 0 if there is none.
-    reason: AtomicU8,
+    /// The first reason to stop. Later ones are not reported.
+    reason: OnceLock<Stop>,
     halted: AtomicBool,
     cancel: Cancel,
 }
@@ -63,7 +63,7 @@ impl Budget {
             time: AtomicU64::new(nanoseconds(time)),
             bytes: Meter::new(limits.bytes),
             matches: Meter::new(limits.matches),
-            reason: AtomicU8::new(0),
+            reason: OnceLock::new(),
             halted: AtomicBool::new(false),
             cancel,
         }
@@ -140,25 +140,12 @@ impl Budget {
     }
 
     fn stop(&self, reason: Stop) {
-        let number = match reason {
-            Stop::Time => 1,
-            Stop::Bytes => 2,
-            Stop::Matches => 3,
-            Stop::Cancelled => 4,
-        };
-        // Only the first reason is reported.
-        let _ = self.reason.compare_exchange(0, number, Ordering::Relaxed, Ordering::Relaxed);
+        self.reason.get_or_init(|| reason);
         self.halted.store(true, Ordering::Relaxed);
     }
 
     pub(crate) fn stopped(&self) -> Option<Stop> {
-        match self.reason.load(Ordering::Relaxed) {
-            0 => None,
-            1 => Some(Stop::Time),
-            2 => Some(Stop::Bytes),
-            3 => Some(Stop::Matches),
-            _ => Some(Stop::Cancelled),
-        }
+        self.reason.get().copied()
     }
 
     pub(crate) fn bytes(&self) -> u64 {
