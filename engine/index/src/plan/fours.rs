@@ -48,7 +48,7 @@ pub(super) fn literals(syntax: &Hir) -> Literals {
 
 /// Returns a condition that also has the sequences around a repeated text, such as `me (` for `name *\(`. Returns `None`
 /// if the pattern has no such repetition.
-pub(crate) fn rows_across_repetitions(syntax: &Hir) -> Option<RowExpr> {
+pub(super) fn rows_across_repetitions(syntax: &Hir) -> Option<RowExpr> {
     let HirKind::Concat(parts) = syntax.kind() else { return None };
     parts.iter().find_map(few_copies)?;
     let parts = parts.iter().map(|part| few_copies(part).unwrap_or_else(|| part.clone()));

@@ -24,9 +24,8 @@ use regex_syntax::hir::Hir;
 
 pub(crate) use borders::{Borders, States};
 pub use compat::*;
-pub(crate) use edges::Edge;
+pub(crate) use edges::{Cost, Edge};
 pub use expr::{GramExpr, MAX_GRAMS};
-pub(crate) use fours::rows_across_repetitions;
 pub(crate) use fragments::Fragments;
 pub(crate) use lines::Barriers;
 pub(crate) use names::{is_anchored, name_prefixes};

@@ -67,16 +67,14 @@ fn has_runs(runs: &Runs, needed: &RunExpr, text: &[u8]) -> bool {
 fn assert_sifted_soundly(pattern: &Pattern, text: &[u8], found: std::ops::Range<usize>) {
     let syntax = syntax(pattern).unwrap();
     let shown = format!("{pattern} in {:?}", String::from_utf8_lossy(text));
-    assert!(passes(&plan_with_rows(pattern, &syntax).1, text), "rows of {shown}");
-    if let Some(rows) = rows_across_repetitions(&syntax) {
-        assert!(passes(&rows, text), "rows across repetitions of {shown}");
-    }
+    let rows = plan_with_rows(pattern, &syntax).1;
+    assert!(passes(&rows, text), "rows of {shown}");
     let grams = grams_of(text);
-    for edge in Edge::all(&syntax) {
+    for edge in Edge::all(&syntax, &rows) {
         let holds = |(expr, rows): (GramExpr, RowExpr)| {
             expr.matches(&|gram| grams.contains(&gram)) && passes(&rows, text)
         };
-        assert!(edge.conditions().any(holds), "an edge of {shown}");
+        assert!(edge.alternatives().into_iter().any(holds), "an edge of {shown}");
     }
     if let Some(runs) = Runs::new(&syntax) {
         assert!(has_runs(&runs, &runs.needed, text), "runs of {shown}");
@@ -148,7 +146,7 @@ fn any_number_of_copies_passes_the_rows_across_repetitions() {
 #[test]
 fn every_neighbour_of_a_literal_passes_its_edges() {
     let pattern = pattern(Matcher::Regex(r"Hi\w*(?:-|é+)?IC.?end".into()), Case::Sensitive);
-    assert_eq!(Edge::all(&syntax(&pattern).unwrap()).len(), 3);
+    assert_eq!(Edge::all(&syntax(&pattern).unwrap(), &RowExpr::default()).len(), 3);
     for between in ["", "a", "Z9", "_-", "-", "é", "ſ", "\u{212a}", "字x", "x字"] {
         for last in ["", " ", "ü"] {
             let text = format!("Hi{between}IC{last}end");

@@ -14,7 +14,7 @@ use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::{OmitReason, RepositoryId};
 use crate::languages::Language;
-use crate::plan::{Plan, RowExpr, RunSet};
+use crate::plan::{Cost, Plan, RowExpr, RunSet};
 use crate::rounds;
 use crate::search::compile::query::Compiled;
 use crate::search::dependencies::Manifests;
@@ -161,12 +161,12 @@ impl SegmentCandidates<'_> {
         Ok(self.read.get_or_init(|| read))
     }
 
-    /// Lets [`Self::may_hold`] rule out more units. That takes a list and some rows for each neighbour of an edge, which
-    /// would be fetched one after another if they were cold.
-    pub(crate) async fn read_edges(&self, query: &Compiled) -> Result<(), IndexError> {
+    /// Lets [`Self::may_hold`] rule out more units. Cold segments are left out, since their lists and rows would be
+    /// fetched one after another.
+    pub(crate) async fn read_costly_edges(&self, query: &Compiled) -> Result<(), IndexError> {
         let Some(read) = self.read().filter(|_| !self.view.may_be_cold()) else { return Ok(()) };
         for ((atom, found), shortcuts) in query.atoms.iter().zip(&read.units).zip(&read.shortcuts) {
-            shortcuts.read_edges(&self.view, atom, &found.units).await?;
+            shortcuts.read_edges(&self.view, atom, &found.units, Cost::High).await?;
         }
         Ok(())
     }

@@ -6,9 +6,10 @@
 use std::sync::OnceLock;
 
 use super::finder::Finder;
-use super::units::{sifted_again, with_edges};
+use super::units::with_edges;
 use crate::IndexError;
 use crate::bits::Bits;
+use crate::plan::Cost;
 use crate::search::compile::query::{Atom, Finds};
 use crate::segment::View;
 use crate::segment::block::UNIT_BYTES;
@@ -20,31 +21,37 @@ const MANY_CANDIDATES: u32 = 16;
 const MIN_COMPARED_BYTES: usize = 256 << 10;
 const MAX_COMPARED_BYTES: usize = 4 << 20;
 
-/// Where the matches of one atom can be. `None` rules nothing out.
+/// Where the matches of one atom can be. The default rules nothing out.
+#[derive(Default)]
 pub(super) struct Shortcuts {
-    units: Option<Bits>,
-    /// Replaces `units` once it is set.
-    with_edges: OnceLock<Option<Bits>>,
+    /// By [`Cost`], the units that have the edges up to that cost, once these are read.
+    units: [OnceLock<Bits>; 2],
     /// Ascending blobs that may define a name which the atom matches.
     blobs: Option<Vec<u32>>,
 }
 
 impl Shortcuts {
-    pub(super) fn may_hold(&self, unit: u32) -> bool {
-        let units = self.with_edges.get().and_then(Option::as_ref).or(self.units.as_ref());
-        units.is_none_or(|units| units.contains(unit))
+    fn units(&self) -> Option<&Bits> {
+        self.units.iter().rev().find_map(OnceLock::get)
     }
 
-    /// Rules out further ones of the atom's `units`, on the first call.
+    pub(super) fn may_hold(&self, unit: u32) -> bool {
+        self.units().is_none_or(|units| units.contains(unit))
+    }
+
+    /// Rules out further ones of the atom's `units` by its edges of one cost, unless these were read before.
     pub(super) async fn read_edges(
         &self,
         view: &View<'_>,
         atom: &Atom,
         units: &Bits,
+        cost: Cost,
     ) -> Result<(), IndexError> {
-        if self.with_edges.get().is_none() {
-            let sifted = with_edges(view, atom, self.units.as_ref().unwrap_or(units)).await?;
-            self.with_edges.get_or_init(|| sifted);
+        let (known, units) = (&self.units[cost as usize], self.units().unwrap_or(units));
+        if known.get().is_none()
+            && let Some(sifted) = with_edges(view, atom, units, cost).await?
+        {
+            known.get_or_init(|| sifted);
         }
         Ok(())
     }
@@ -62,9 +69,10 @@ impl Finder<'_, '_> {
         units: &Bits,
         documents: &Bits,
     ) -> Result<Shortcuts, IndexError> {
-        let sifted = sifted_again(self.view, atom, units).await?;
-        let blobs = self.blobs_by_names(atom, units, documents).await?;
-        Ok(Shortcuts { units: sifted, with_edges: OnceLock::new(), blobs })
+        let mut shortcuts = Shortcuts::default();
+        shortcuts.read_edges(self.view, atom, units, Cost::Low).await?;
+        shortcuts.blobs = self.blobs_by_names(atom, units, documents).await?;
+        Ok(shortcuts)
     }
 
     async fn blobs_by_names(

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::RepositoryId;
-use crate::plan::{Fragments, GramExpr, InLine, Plan, RowExpr, RunExpr, RunSet, Runs};
+use crate::plan::{Cost, Fragments, GramExpr, InLine, Plan, RowExpr, RunExpr, RunSet, Runs};
 use crate::rounds;
 use crate::search::compile::query::{Atom, Compiled};
 use crate::search::results::response::Visible;
@@ -30,9 +30,8 @@ const FEW_LISTS: usize = 3;
 /// With more anchors than this, it pays to read the lists of the grams between the runs of a pattern.
 const MANY_ANCHORS: u32 = 64;
 
-/// With more units than this, it pays to read further rows of the sieve.
-const MANY_UNITS: u32 = 256;
-const MANY_UNITS_FOR_EDGES: u32 = 1024;
+/// With more units than this, it pays to test them for the edges of a pattern, by their [`Cost`].
+const MANY_UNITS: [u32; 2] = [256, 1024];
 
 /// Looking up the range of one unit takes as long as testing this many ranges.
 const LOOKUP_COST: usize = 8;
@@ -204,53 +203,40 @@ pub(crate) async fn units_of(
     Ok((found, reader.bytes))
 }
 
-/// Returns those of an atom's `units` that pass its stricter rows, or `None` if it is not worth reading them.
-pub(crate) async fn sifted_again(
-    view: &View<'_>,
-    atom: &Atom,
-    units: &Bits,
-) -> Result<Option<Bits>, IndexError> {
-    let is_worth = |_: &&RowExpr| !atom.plan.crosses_lines && units.count() > MANY_UNITS;
-    let Some(rows) = atom.stricter_rows.as_ref().filter(is_worth) else { return Ok(None) };
-    let mut sifted = units.clone();
-    view.request_first_rows(rows)?;
-    rounds::Pause(view.outline.is_small && view.may_be_cold()).await;
-    view.sift(rows, &mut sifted).await?;
-    Ok(Some(with_unsifted(view, sifted, units)))
-}
-
-/// Returns those of an atom's `units` that have its [edges](crate::plan::Edge), or `None` if it is not worth reading them.
+/// Returns those of an atom's `units` that have its edges of one cost, or `None` if it is not worth reading them.
 pub(crate) async fn with_edges(
     view: &View<'_>,
     atom: &Atom,
     units: &Bits,
+    cost: Cost,
 ) -> Result<Option<Bits>, IndexError> {
-    if atom.edges.is_empty() || units.count() <= MANY_UNITS_FOR_EDGES {
+    if !atom.has_edges(cost) || units.count() <= MANY_UNITS[cost as usize] {
         return Ok(None);
     }
     let lists = view.segment.content_lists()?;
     let (mut reader, mut sifted) = (UnitReader::of_contents(&lists, view, None), units.clone());
     for edge in &atom.edges {
+        if edge.cost() != cost {
+            continue;
+        }
         let mut failing = sifted.clone();
-        for (gram, rows) in edge.conditions() {
+        for (grams, rows) in edge.alternatives() {
             let mut passing = failing.clone();
-            reader.narrow(&gram, &mut passing)?;
+            reader.narrow(&grams, &mut passing)?;
+            view.request_first_rows(&rows)?;
+            rounds::Pause(view.outline.is_small && view.may_be_cold()).await;
             view.sift(&rows, &mut passing).await?;
             failing.and_not(&passing);
         }
         sifted.and_not(&failing);
     }
-    Ok(Some(with_unsifted(view, sifted, units)))
-}
-
-/// Adds the `units` to which the sieve does not apply: those without lists, and those of a line that spans several.
-fn with_unsifted(view: &View<'_>, mut sifted: Bits, units: &Bits) -> Bits {
-    (0..view.unlisted.len()).for_each(|at| sifted.insert(view.unlisted.get(at)));
+    // The sieve does not apply to units without lists, or to those of a line that spans several.
+    sifted.or(&reader.always);
     for (first, end) in touched(view.segment.wide(view, false), units) {
         sifted.insert_range(first, end);
     }
     sifted.and(units);
-    sifted
+    Ok(Some(sifted))
 }
 
 /// Returns the blocks of paths that may have a match, and the number of bytes read from lists.

@@ -13,10 +13,7 @@ use memchr::memmem::Finder;
 use regex_syntax::hir::Hir;
 
 use crate::languages::Language;
-use crate::plan::{
-    Barriers, Edge, Fragments, GramExpr, Plan, RowExpr, Runs, plan_with_rows,
-    rows_across_repetitions,
-};
+use crate::plan::{Barriers, Cost, Edge, Fragments, GramExpr, Plan, RowExpr, Runs, plan_with_rows};
 use crate::segment::symbols::SimilarNames;
 use crate::symbols::SymbolKind;
 use crate::symbols::package::components;
@@ -109,9 +106,7 @@ pub(crate) struct Atom {
     pub(crate) plan: Plan,
     /// Condition on the sieve of a text with a whole match.
     pub(crate) rows: RowExpr,
-    /// A stricter condition, which saves reading units but does not select candidates.
-    pub(crate) stricter_rows: Option<RowExpr>,
-    /// Like `stricter_rows`, but only worth reading once many candidates have failed.
+    /// Stricter conditions, which save reading units but do not select candidates.
     pub(crate) edges: Vec<Edge>,
     /// The parts within lines of a pattern that crosses lines, if they narrow the search.
     pub(crate) runs: Option<Runs>,
@@ -135,6 +130,10 @@ pub(crate) struct Atom {
 impl Atom {
     pub(crate) fn similar_names(&self) -> Option<&SimilarNames> {
         self.symbol.as_ref()?.similar.as_deref()
+    }
+
+    pub(crate) fn has_edges(&self, cost: Cost) -> bool {
+        self.edges.iter().any(|edge| edge.cost() == cost)
     }
 
     pub(crate) fn is_narrowed(&self) -> bool {
@@ -449,8 +448,7 @@ impl Compiled {
         let runs = if plan.crosses_lines { Runs::new(&syntax) } else { None };
         let fragments = if plan.crosses_lines { None } else { Fragments::new(&syntax) };
         let barriers = Barriers::new(&syntax);
-        let stricter_rows = rows_across_repetitions(&syntax).filter(|stricter| *stricter != rows);
-        let edges = if plan.crosses_lines { Vec::new() } else { Edge::all(&syntax) };
+        let edges = if plan.crosses_lines { Vec::new() } else { Edge::all(&syntax, &rows) };
         let finds = match &plan.literal {
             Some(text) => Finds::Needle(Box::new(Finder::new(text).into_owned())),
             None => Finds::Regex(Box::new(Expression::new(&pattern, syntax)?)),
@@ -490,7 +488,6 @@ impl Compiled {
         Ok(Atom {
             plan,
             rows,
-            stricter_rows,
             edges,
             runs,
             fragments,

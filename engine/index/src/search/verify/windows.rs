@@ -6,6 +6,7 @@ use super::read_ahead::{fetch_blobs, may_be_cold, request_ahead, verify_in_parts
 use super::verifier::{Interrupted, Verified, Verifier};
 use super::window_size::WindowSize;
 use crate::IndexError;
+use crate::plan::Cost;
 use crate::search::candidates::first_window::with_costs;
 use crate::search::candidates::order::{Candidate, Order};
 use crate::search::counting::{self, Depth};
@@ -24,7 +25,7 @@ pub(crate) const RANKED_HITS: usize = 1_000;
 const KEPT_HITS: usize = 64;
 /// Pages are requested for at most this many times as many candidates as were verified.
 const MAX_AHEAD: usize = 3;
-/// Verifying this many candidates in vain takes about as long as reading the [edges](crate::plan::Edge) of a pattern.
+/// Verifying this many candidates in vain takes about as long as reading the costly [edges](crate::plan::Edge) of a pattern.
 const MANY_FAILURES: usize = 512;
 
 #[derive(Default)]
@@ -195,9 +196,10 @@ impl Windows {
         let window = self.window(running, missing)?;
         let is_long = running.mode.exhaustive && running.mode.count.is_none()
             || self.verified >= self.first + self.found + MANY_FAILURES;
-        if is_long && running.query.atoms.iter().any(|atom| !atom.edges.is_empty()) {
-            let reads =
-                running.workers.in_rounds(running.segments, |one| one.read_edges(running.query));
+        if is_long && running.query.atoms.iter().any(|atom| atom.has_edges(Cost::High)) {
+            let reads = running
+                .workers
+                .in_rounds(running.segments, |one| one.read_costly_edges(running.query));
             reads.into_iter().collect::<Result<(), _>>()?;
         }
         let found = match running.query.question.as_ref().zip(running.shortlist) {
