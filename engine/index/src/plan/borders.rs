@@ -45,15 +45,29 @@ impl Borders {
         if !syntax.properties().is_utf8() || looks_outside(syntax) {
             return None;
         }
-        let mut borders = Self {
-            of_symbol: vec![0; NON_ASCII + 1],
-            following: Vec::new(),
-            preceding: Vec::new(),
-            whole: EMPTY,
-            max_len: syntax.properties().maximum_len().unwrap_or(usize::MAX),
-        };
+        let mut borders = Self::empty(syntax.properties().maximum_len().unwrap_or(usize::MAX));
         borders.whole = borders.add(syntax)?;
         Some(borders)
+    }
+
+    fn empty(max_len: usize) -> Self {
+        let (following, preceding) = Default::default();
+        Self { of_symbol: vec![0; NON_ASCII + 1], following, preceding, whole: EMPTY, max_len }
+    }
+
+    /// Returns the ascending bytes with which the matches of a sequence can begin or, unless `is_first`, end. Returns
+    /// `None` if it can match the empty text, or is too large.
+    pub(super) fn outer_bytes(parts: &[Hir], is_first: bool) -> Option<Vec<u8>> {
+        let (mut borders, mut states): (_, States) = (Self::empty(usize::MAX), 0);
+        for at in 0..parts.len() {
+            let ends = borders.add(&parts[if is_first { at } else { parts.len() - 1 - at }])?;
+            states |= if is_first { ends.first } else { ends.last };
+            if !ends.may_be_empty {
+                let is_outer = |byte: &u8| borders.of_symbol[symbol(*byte)] & states != 0;
+                return Some((0..=u8::MAX).filter(is_outer).collect());
+            }
+        }
+        None
     }
 
     /// Returns some of the states that match a line feed, which are numbered from left to right.

@@ -1,10 +1,10 @@
 //! Finds further tests for the units of a pattern, at the edges of its literals. They save reading units, but do not
 //! select candidates.
 
-use regex_syntax::hir::{Class, Hir, HirKind};
+use regex_syntax::hir::{Hir, HirKind};
 
 use super::fours::rows_across_repetitions;
-use super::{GramExpr, RowExpr};
+use super::{Borders, GramExpr, RowExpr};
 use crate::fourgram::{folded_row, folded_slots, written_row};
 use crate::trigram::{fold_byte, gram};
 
@@ -44,15 +44,15 @@ impl Edge {
 
     fn beside(parts: &[Hir], at: usize, is_end: bool) -> Option<Self> {
         let HirKind::Literal(literal) = parts[at].kind() else { return None };
-        let (text, mut set) = (&literal.0[..], [false; 256]);
+        let text = &literal.0[..];
         let (literal, others) = match is_end {
             true => (&text[text.len().saturating_sub(3)..], &parts[at + 1..]),
             false => (&text[..text.len().min(3)], &parts[..at]),
         };
-        if literal.len() < 2 || !mark_sequence(others, is_end, &mut set) {
+        if literal.len() < 2 {
             return None;
         }
-        let mut neighbours = Vec::from_iter((0..=u8::MAX).filter(|byte| set[usize::from(*byte)]));
+        let mut neighbours = Borders::outer_bytes(others, is_end)?;
         let ascii = neighbours.partition_point(u8::is_ascii);
         // The index tells bytes beyond ASCII apart only by their slots.
         let mut slots = [false; 128];
@@ -95,42 +95,4 @@ fn with_neighbour(literal: &[u8], byte: u8, is_end: bool) -> (GramExpr, RowExpr)
     }
     let rows = RowExpr::all_of(rows.into_iter().map(|row| row as u32).collect());
     (GramExpr::Gram(gram(a, b, c)), rows)
-}
-
-/// Marks the bytes with which the matches of a sequence can begin or, unless `is_first`, end. Returns false if it can
-/// match the empty text.
-fn mark_sequence(parts: &[Hir], is_first: bool, set: &mut [bool; 256]) -> bool {
-    let is_required = |part: &Hir| {
-        mark(part, is_first, set);
-        part.properties().minimum_len().is_some_and(|length| length > 0)
-    };
-    if is_first { parts.iter().any(is_required) } else { parts.iter().rev().any(is_required) }
-}
-
-/// The parser's limit on nesting also limits the recursion.
-fn mark(part: &Hir, is_first: bool, set: &mut [bool; 256]) {
-    match part.kind() {
-        HirKind::Empty | HirKind::Look(_) => {}
-        HirKind::Literal(literal) => {
-            let byte = if is_first { literal.0.first() } else { literal.0.last() };
-            byte.into_iter().for_each(|byte| set[usize::from(*byte)] = true);
-        }
-        HirKind::Class(Class::Bytes(class)) => {
-            class.iter().for_each(|range| {
-                set[usize::from(range.start())..=usize::from(range.end())].fill(true)
-            });
-        }
-        HirKind::Class(Class::Unicode(class)) => {
-            for range in class.iter().take_while(|range| range.start().is_ascii()) {
-                set[range.start() as usize..=(range.end() as usize).min(0x7f)].fill(true);
-            }
-            if !class.is_ascii() {
-                set[0x80..].fill(true);
-            }
-        }
-        HirKind::Repetition(repetition) => mark(&repetition.sub, is_first, set),
-        HirKind::Capture(capture) => mark(&capture.sub, is_first, set),
-        HirKind::Concat(parts) => _ = mark_sequence(parts, is_first, set),
-        HirKind::Alternation(branches) => branches.iter().for_each(|one| mark(one, is_first, set)),
-    }
 }
