@@ -9,7 +9,7 @@ use super::file_order::FileOrder;
 use super::first_window::{Widening, order_and_widen};
 use super::order::Order;
 use super::screen;
-use super::segment::{SegmentCandidates, candidates};
+use super::segment::{Lists, SegmentCandidates, candidates};
 use super::units::{is_visible, rarest_first, request_tables};
 use crate::IndexError;
 use crate::rounds;
@@ -236,14 +236,15 @@ impl Planned {
         query.alerts.extend(files_left_out::alert(found));
         sort_by_cost(&mut query.expr, found);
         let after = mode.file_order.as_ref().map(|order| order.after.clone());
+        let lists = Lists { query: &query, segments: found, workers };
         let (order, shortlist) = match (&query.question, after) {
             (Some(question), _) => {
-                let shortlist = Shortlist::new(&query, question, found, workers)?;
+                let shortlist = Shortlist::new(lists, question)?;
                 (Order::by_document(found, shortlist.candidates()), Some(shortlist))
             }
             (None, Some(after)) => {
                 let mut order = Order::by_file(found, after);
-                while order.read_more(&query, found, workers)? && mode.exhaustive {}
+                while order.read_more(lists)? && mode.exhaustive {}
                 (order, None)
             }
             (None, None) => {
@@ -252,7 +253,7 @@ impl Planned {
                     Some(_) => Widening::AsBefore { is_enlarged },
                 };
                 let cursor = &mut report.cursor;
-                (order_and_widen(&query, &mut mode, cursor, widening, found, workers)?, None)
+                (order_and_widen(lists, &mut mode, cursor, widening)?, None)
             }
         };
         report.steps.end("candidates");

@@ -8,13 +8,11 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::order::Candidate;
-use super::segment::{SegmentCandidates, read_all_lists};
+use super::segment::{Lists, SegmentCandidates};
 use crate::IndexError;
 use crate::document::{ContentId, RepositoryId};
-use crate::search::compile::query::Compiled;
 use crate::search::paging::position::{Commits, FilePosition};
 use crate::search::running::shared::Running;
-use crate::search::running::workers::Workers;
 use crate::search::verify::read_ahead::fetch_paths;
 use crate::search::verify::verifier::Verified;
 use crate::sort::SharedSort;
@@ -94,12 +92,8 @@ impl ByFile {
     }
 
     /// Lists the candidates of the next repositories. Returns whether any repository was left.
-    pub(crate) fn list_more(
-        &mut self,
-        query: &Compiled,
-        segments: &[SegmentCandidates],
-        workers: &Workers,
-    ) -> Result<bool, IndexError> {
+    pub(crate) fn list_more(&mut self, lists: Lists) -> Result<bool, IndexError> {
+        let segments = lists.segments;
         let at = self.waiting.len().saturating_sub(FIRST_RUNS.max(self.taken));
         let Some(last) = self.waiting.get(at).map(|run| run.whole) else { return Ok(false) };
         // The runs of one repository are sorted together.
@@ -109,7 +103,7 @@ impl ByFile {
         unread.retain(|number| segments[*number].read().is_none());
         unread.sort_unstable();
         unread.dedup();
-        read_all_lists(query, unread.iter().map(|number| &segments[*number]).collect(), workers)?;
+        lists.read(unread.iter().map(|number| &segments[*number]).collect())?;
         let candidates_of = |run: &Run| {
             let segment = &segments[run.segment as usize];
             let is_candidate =

@@ -10,12 +10,10 @@
 use std::collections::BTreeMap;
 
 use super::order::{Candidate, Order, unordered};
-use super::segment::{SegmentCandidates, read_all_lists};
+use super::segment::Lists;
 use crate::IndexError;
 use crate::search::compile::mode::Mode;
-use crate::search::compile::query::Compiled;
 use crate::search::paging::cursor::Cursor;
-use crate::search::running::workers::Workers;
 use crate::search::snapshots::pin::ENLARGED;
 use crate::search::verify::read_ahead::{fetch_blobs, is_mostly_cold};
 use crate::search::verify::window_size::MAX_PROMISING_BYTES;
@@ -44,41 +42,39 @@ pub(crate) enum Widening {
 /// The first window holds all candidates of a rare word, and otherwise all promising ones. If even these are too many,
 /// it has the size that it has on a single server, or this search's part of that.
 pub(crate) fn order_and_widen(
-    query: &Compiled,
+    lists: Lists,
     mode: &mut Mode,
     cursor: &mut Cursor,
     widening: Widening,
-    segments: &[SegmentCandidates],
-    workers: &Workers,
 ) -> Result<Order, IndexError> {
+    let Lists { query, segments, .. } = lists;
     let undivided = mode.window_size.undivided(query);
     let is_divided = widening == (Widening::ByCandidates { is_merged: true })
         && cursor.share > 1
         && !mode.exhaustive
         && query.history.is_none();
     let share = if is_divided { cursor.share } else { 1 };
-    let are_all_read = read_while_rare(query, mode, undivided.first_bytes, segments, workers)?;
+    let are_all_read = read_while_rare(lists, mode, undivided.first_bytes)?;
     if is_divided
         && are_all_read
-        && !exceed_together(query, segments, unordered(segments), share, undivided.first_bytes)
+        && !exceed_together(lists, unordered(segments), share, undivided.first_bytes)
     {
         (mode.window_size, cursor.share) = (undivided, 1);
     }
     // The order within a window does not matter.
     let is_one_window = mode.exhaustive
         || are_all_read
-            && (cursor.share <= 1
-                || fit(query, segments, unordered(segments), mode.window_size.first_bytes));
+            && (cursor.share <= 1 || fit(lists, unordered(segments), mode.window_size.first_bytes));
     if is_one_window {
         return Ok(Order::plain(segments));
     }
-    let mut order = Order::by_prior(query, segments, workers)?;
+    let mut order = Order::by_prior(lists)?;
     if widening == (Widening::AsBefore { is_enlarged: false }) {
         return Ok(order);
     }
-    let promising = promising_bytes(query, &mut order, segments, workers)?;
+    let promising = promising_bytes(lists, &mut order)?;
     if is_divided && promising.is_none_or(|bytes| bytes >= mode.window_size.first_bytes) {
-        if exceed_together(query, segments, order.promising(), share, MAX_PROMISING_BYTES) {
+        if exceed_together(lists, order.promising(), share, MAX_PROMISING_BYTES) {
             return Ok(order);
         }
         if promising.is_none() {
@@ -96,14 +92,9 @@ pub(crate) fn order_and_widen(
 
 /// Reads the lists of more and more segments, until their candidates exceed `bytes`. Returns whether all
 /// candidates fit, or are verified anyway.
-fn read_while_rare(
-    query: &Compiled,
-    mode: &Mode,
-    bytes: u64,
-    segments: &[SegmentCandidates],
-    workers: &Workers,
-) -> Result<bool, IndexError> {
-    while mode.exhaustive || fit(query, segments, unordered(segments), bytes) {
+fn read_while_rare(lists: Lists, mode: &Mode, bytes: u64) -> Result<bool, IndexError> {
+    let segments = lists.segments;
+    while mode.exhaustive || fit(lists, unordered(segments), bytes) {
         let mut unread: Vec<_> =
             segments.iter().filter(|segment| segment.read().is_none()).collect();
         if unread.is_empty() {
@@ -113,22 +104,21 @@ fn read_while_rare(
         if unread[0].may_defer && !is_mostly_cold(segments) {
             unread.truncate((segments.len() - unread.len()).max(1));
         }
-        read_all_lists(query, unread, workers)?;
+        lists.read(unread)?;
     }
     Ok(false)
 }
 
 /// Estimates whether `share` searches have more than `limit` bytes of such candidates, spread over all of them.
 fn exceed_together(
-    query: &Compiled,
-    segments: &[SegmentCandidates],
+    lists: Lists,
     candidates: impl Iterator<Item = Candidate>,
     share: u32,
     limit: u64,
 ) -> bool {
     let (mut by_shard, mut own) = (BTreeMap::new(), 0);
-    for (candidate, cost) in with_costs(segments, candidates, query.reads_content()) {
-        let shard = std::ptr::from_ref(segments[candidate.segment as usize].snapshot);
+    for (candidate, cost) in with_costs(lists, candidates) {
+        let shard = std::ptr::from_ref(lists.segments[candidate.segment as usize].snapshot);
         *by_shard.entry(shard).or_default() += cost;
         own += cost;
         if own > limit {
@@ -142,45 +132,30 @@ fn exceed_together(
 }
 
 /// Returns the size of a window with all promising candidates, or `None` if it exceeds [`MAX_PROMISING_BYTES`].
-fn promising_bytes(
-    query: &Compiled,
-    order: &mut Order,
-    segments: &[SegmentCandidates],
-    workers: &Workers,
-) -> Result<Option<u64>, IndexError> {
-    let reads = query.reads_content();
+fn promising_bytes(lists: Lists, order: &mut Order) -> Result<Option<u64>, IndexError> {
     loop {
-        let bytes = with_costs(segments, order.promising(), reads)
-            .try_fold(0, |bytes, (_, cost)| {
-                Some(bytes + cost).filter(|bytes| *bytes <= MAX_PROMISING_BYTES)
-            });
-        if bytes.is_none()
-            || !order.may_promise_more()
-            || !order.read_more(query, segments, workers)?
-        {
+        let bytes = with_costs(lists, order.promising()).try_fold(0, |bytes, (_, cost)| {
+            Some(bytes + cost).filter(|bytes| *bytes <= MAX_PROMISING_BYTES)
+        });
+        if bytes.is_none() || !order.may_promise_more() || !order.read_more(lists)? {
             return Ok(bytes);
         }
     }
 }
 
-fn fit(
-    query: &Compiled,
-    segments: &[SegmentCandidates],
-    candidates: impl Iterator<Item = Candidate>,
-    mut room: u64,
-) -> bool {
-    with_costs(segments, candidates, query.reads_content()).all(|(_, cost)| {
+fn fit(lists: Lists, candidates: impl Iterator<Item = Candidate>, mut room: u64) -> bool {
+    with_costs(lists, candidates).all(|(_, cost)| {
         room = room.saturating_sub(cost);
         room > 0
     })
 }
 
-/// Returns each candidate with the bytes that it counts for. Its content counts if the search `reads` it.
+/// Returns each candidate with the bytes that it counts for. Its content counts if the search reads it.
 pub(crate) fn with_costs(
-    segments: &[SegmentCandidates],
+    lists: Lists,
     mut candidates: impl Iterator<Item = Candidate>,
-    reads: bool,
 ) -> impl Iterator<Item = (Candidate, u64)> {
+    let (segments, reads) = (lists.segments, lists.query.reads_content());
     let mut count = FIRST_SIZES;
     let batches = std::iter::from_fn(move || {
         let batch: Vec<Candidate> = candidates.by_ref().take(count).collect();

@@ -15,14 +15,13 @@ use std::collections::VecDeque;
 use aeterna_query::About;
 
 use super::file_order::ByFile;
-use super::segment::SegmentCandidates;
+use super::segment::{Lists, SegmentCandidates};
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::rounds;
 use crate::search::compile::query::Compiled;
 use crate::search::history::ByTime;
 use crate::search::paging::position::FilePosition;
-use crate::search::running::workers::Workers;
 use crate::segment::symbols::folded_name;
 
 const MAX_PRIOR: usize = 127;
@@ -124,11 +123,8 @@ impl Order {
     }
 
     /// Orders candidates by prior. The order is empty until [`Order::read_more`] reads the first segments.
-    pub(crate) fn by_prior(
-        query: &Compiled,
-        segments: &[SegmentCandidates],
-        workers: &Workers,
-    ) -> Result<Self, IndexError> {
+    pub(crate) fn by_prior(lists: Lists) -> Result<Self, IndexError> {
+        let Lists { query, segments, workers } = lists;
         if query.history.is_some() {
             return Ok(Self { by_time: Some(ByTime::new(query, segments)), ..Self::default() });
         }
@@ -147,19 +143,15 @@ impl Order {
 
     /// Extends the order, and reads the lists of the segments with the highest priors if necessary. Returns whether
     /// anything was left, which need not have been a candidate.
-    pub(crate) fn read_more(
-        &mut self,
-        query: &Compiled,
-        segments: &[SegmentCandidates],
-        workers: &Workers,
-    ) -> Result<bool, IndexError> {
+    pub(crate) fn read_more(&mut self, lists: Lists) -> Result<bool, IndexError> {
+        let Lists { query, segments, workers } = lists;
         if let Some(by_time) = &mut self.by_time {
             let has_more = by_time.list_more(segments);
             self.len = by_time.listed.len();
             return Ok(has_more);
         }
         if let Some(by_file) = &mut self.by_file {
-            let has_more = by_file.list_more(query, segments, workers)?;
+            let has_more = by_file.list_more(lists)?;
             self.len = by_file.listed.len();
             return Ok(has_more);
         }

@@ -209,14 +209,20 @@ impl SegmentCandidates<'_> {
     }
 }
 
-/// Reads the lists of several segments in the same rounds. Call it during the search's turn.
-pub(crate) fn read_all_lists(
-    query: &Compiled,
-    segments: Vec<&SegmentCandidates>,
-    workers: &Workers,
-) -> Result<(), IndexError> {
-    let reads = workers.in_rounds(segments, |segment| segment.read_lists(query));
-    reads.into_iter().try_for_each(|read| read.map(drop))
+/// The segments of a search, whose lists are read as far as it needs them. Use it during the search's turn.
+#[derive(Clone, Copy)]
+pub(crate) struct Lists<'a> {
+    pub(crate) query: &'a Compiled,
+    pub(crate) segments: &'a [SegmentCandidates<'a>],
+    pub(crate) workers: &'a Workers<'a>,
+}
+
+impl Lists<'_> {
+    /// Reads the lists of several segments in the same rounds.
+    pub(super) fn read(self, segments: Vec<&SegmentCandidates>) -> Result<(), IndexError> {
+        let reads = self.workers.in_rounds(segments, |segment| segment.read_lists(self.query));
+        reads.into_iter().try_for_each(|read| read.map(drop))
+    }
 }
 
 /// Applies the filters and paths to a segment, and leaves the lists of its contents unread. When a limit is reached, no

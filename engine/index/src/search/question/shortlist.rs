@@ -11,10 +11,8 @@ use super::weights::PARAMETERS;
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::search::candidates::order::Candidate;
-use crate::search::candidates::segment::SegmentCandidates;
-use crate::search::compile::query::Compiled;
+use crate::search::candidates::segment::{Lists, SegmentCandidates};
 use crate::search::running::shared::Running;
-use crate::search::running::workers::Workers;
 use crate::search::verify::read_ahead::{Units, fetch_symbols, may_be_cold};
 use crate::search::verify::verifier::{Interrupted, Verified};
 use crate::segment::block::UNIT_BYTES;
@@ -77,13 +75,8 @@ impl SetWeights {
 }
 
 impl Shortlist {
-    /// Call it during the search's turn.
-    pub(crate) fn new(
-        query: &Compiled,
-        question: &Question,
-        segments: &[SegmentCandidates],
-        workers: &Workers,
-    ) -> Result<Self, IndexError> {
+    pub(crate) fn new(lists: Lists, question: &Question) -> Result<Self, IndexError> {
+        let Lists { query, segments, workers } = lists;
         let lookups =
             workers.in_rounds(segments.iter().enumerate(), |(number, segment)| async move {
                 let scope = &segment.read_lists(query).await?.may;

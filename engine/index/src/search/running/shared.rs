@@ -12,7 +12,7 @@ use super::pace::Pace;
 use super::workers::Workers;
 use crate::IndexError;
 use crate::document::{RepositoryId, RepositoryInfo};
-use crate::search::candidates::segment::SegmentCandidates;
+use crate::search::candidates::segment::{Lists, SegmentCandidates};
 use crate::search::compile::mode::Mode;
 use crate::search::compile::query::Compiled;
 use crate::search::gaps::parts::CoveredPart;
@@ -114,6 +114,10 @@ impl<'a> Running<'a> {
     /// Creates a verifier that counts all matches of a document and keeps the first `keep`.
     pub(crate) fn verifier(&self, keep: usize) -> Verifier<'a> {
         Verifier::new(self.query, self.segments, self.pace(), keep)
+    }
+
+    pub(crate) fn lists(&self) -> Lists<'a> {
+        Lists { query: self.query, segments: self.segments, workers: self.workers }
     }
 
     /// Returns the limits for one thread. Call it during the search's turn.

@@ -97,12 +97,12 @@ impl Windows {
         mut order: Order,
         cursor: &Cursor,
     ) -> Result<Self, IndexError> {
-        let Running { query, mode, segments, workers, .. } = running;
+        let mode = running.mode;
         // Every matching document is on the page, whatever its rank.
         let is_result_each = !mode.symbols && !mode.repositories && mode.page >= order.len();
         let writes_at_once = mode.exhaustive && is_result_each;
         let start = usize::try_from(cursor.window).unwrap_or(usize::MAX);
-        while order.len() < start && order.read_more(query, segments, workers)? {}
+        while order.len() < start && order.read_more(running.lists())? {}
         let start = start.min(order.len());
         let within = usize::try_from(cursor.within).unwrap_or(usize::MAX);
         Ok(Self {
@@ -248,22 +248,17 @@ impl Windows {
 
     fn is_last(&mut self, running: Running) -> Result<bool, IndexError> {
         while self.verified == self.order.len() {
-            if !self.read_more(running)? {
+            if !self.order.read_more(running.lists())? {
                 return Ok(true);
             }
         }
         Ok(false)
     }
 
-    fn read_more(&mut self, running: Running) -> Result<bool, IndexError> {
-        self.order.read_more(running.query, running.segments, running.workers)
-    }
-
     fn window(&mut self, running: Running, missing: usize) -> Result<Vec<Candidate>, IndexError> {
         if running.mode.exhaustive {
             return Ok(self.order.from(self.verified).collect());
         }
-        let reads = running.query.reads_content();
         let (limit, most) = match running.mode.file_order {
             Some(_) => WindowSize::for_files(self.verified, missing),
             None => running.mode.window_size.after(self.verified),
@@ -273,14 +268,14 @@ impl Windows {
         loop {
             let candidates =
                 self.order.from(self.verified + window.len()).take(most - window.len());
-            for (candidate, cost) in with_costs(running.segments, candidates, reads) {
+            for (candidate, cost) in with_costs(running.lists(), candidates) {
                 bytes += cost;
                 window.push(candidate);
                 if window.len() == most || bytes >= limit {
                     return Ok(window);
                 }
             }
-            if !self.read_more(running)? {
+            if !self.order.read_more(running.lists())? {
                 return Ok(window);
             }
         }
