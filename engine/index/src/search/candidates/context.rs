@@ -76,16 +76,21 @@ impl Task<'_> {
     }
 }
 
-/// A compiled query, and the snapshots that it will search.
-pub(crate) struct Planned {
+/// The results of planning that all later steps use.
+struct Setup {
     query: Compiled,
     mode: Mode,
     budget: Arc<Budget>,
+    places: ShardPlaces,
+    has_failed_lookups: bool,
+}
+
+/// A compiled query, and the snapshots that it will search.
+pub(crate) struct Planned {
+    setup: Setup,
     pub(crate) pinned: Pinned,
     mounts: Vec<Mounted>,
     report: Report,
-    places: ShardPlaces,
-    has_failed_lookups: bool,
 }
 
 /// The parts of the response that are known before any candidate is verified, and the times of the steps.
@@ -102,14 +107,10 @@ pub(crate) struct Report {
 
 /// The data that verification reads.
 pub(crate) struct Context {
-    query: Compiled,
-    mode: Mode,
-    budget: Arc<Budget>,
+    setup: Setup,
     segments: Segments,
     shortlist: Option<Shortlist>,
     unit_cache: UnitCache,
-    places: ShardPlaces,
-    has_failed_lookups: bool,
 }
 
 type Sources = (Vec<Arc<Snapshot>>, Vec<Mounted>);
@@ -192,7 +193,8 @@ impl Planned {
             plan: if request.explain { query.plan_text() } else { String::new() },
             steps,
         };
-        Ok(Self { query, mode, budget, pinned, mounts, report, places, has_failed_lookups })
+        let setup = Setup { query, mode, budget, places, has_failed_lookups };
+        Ok(Self { setup, pinned, mounts, report })
     }
 
     /// Finds the candidates and their order. Call it during the search's turn.
@@ -200,29 +202,21 @@ impl Planned {
         self,
         task: &Task,
     ) -> Result<(Context, Order, Report), SearchFailure> {
-        let Self {
-            mut query,
-            mut mode,
-            budget,
-            pinned,
-            mounts,
-            mut report,
-            places,
-            has_failed_lookups,
-        } = self;
+        let Self { mut setup, pinned, mounts, mut report } = self;
+        let Setup { query, mode, budget, .. } = &mut setup;
         let Pinned { shards, snapshots, closed, is_enlarged, .. } = pinned;
         let Task { request, workers, .. } = task;
         if !closed.is_empty() && !task.closed_elsewhere {
             report.skipped.insert(0, not_open(&closed));
         }
         request_tables(&snapshots, &request.visible);
-        rarest_first(&mut query, &snapshots, &request.visible)?;
+        rarest_first(query, &snapshots, &request.visible)?;
         let segments = Segments::try_new((snapshots, mounts), |sources| {
-            all_candidates(&query, &mode, &shards, sources, task, &budget, &mut report.skipped)
+            all_candidates(query, mode, &shards, sources, task, budget, &mut report.skipped)
         })?;
         let found = segments.borrow_dependent();
         if task.is_at(SubmoduleStep::Detect)
-            && selects_submodules(&query, found, &request.visible, &budget)?
+            && selects_submodules(query, found, &request.visible, budget)?
         {
             return Err(SearchFailure::Query {
                 code: SELECTS_SUBMODULES.to_owned(),
@@ -232,11 +226,11 @@ impl Planned {
                 rewrite: None,
             });
         }
-        query.alerts.extend(definitions::alert(&query, found));
-        query.alerts.extend(files_left_out::alert(found));
+        let alerts = [definitions::alert(query, found), files_left_out::alert(found)];
+        query.alerts.extend(alerts.into_iter().flatten());
         sort_by_cost(&mut query.expr, found);
         let after = mode.file_order.as_ref().map(|order| order.after.clone());
-        let lists = Lists { query: &query, segments: found, workers };
+        let lists = Lists { query, segments: found, workers };
         let (order, shortlist) = match (&query.question, after) {
             (Some(question), _) => {
                 let shortlist = Shortlist::new(lists, question)?;
@@ -253,21 +247,11 @@ impl Planned {
                     Some(_) => Widening::AsBefore { is_enlarged },
                 };
                 let cursor = &mut report.cursor;
-                (order_and_widen(lists, &mut mode, cursor, widening)?, None)
+                (order_and_widen(lists, mode, cursor, widening)?, None)
             }
         };
         report.steps.end("candidates");
-        let unit_cache = UnitCache::default();
-        let context = Context {
-            query,
-            mode,
-            budget,
-            segments,
-            shortlist,
-            unit_cache,
-            places,
-            has_failed_lookups,
-        };
+        let context = Context { setup, segments, shortlist, unit_cache: UnitCache::default() };
         report.caveats = ledger::account(context.running(task), &task.facts, &mut report.skipped);
         Ok((context, order, report))
     }
@@ -276,17 +260,17 @@ impl Planned {
 impl Context {
     pub(crate) fn running<'a>(&'a self, task: &'a Task) -> Running<'a> {
         Running {
-            query: &self.query,
-            mode: &self.mode,
+            query: &self.setup.query,
+            mode: &self.setup.mode,
             request: &task.request,
             snapshots: &self.segments.borrow_owner().0,
             segments: self.segments.borrow_dependent(),
-            places: &self.places,
+            places: &self.setup.places,
             mounts: task.submodules.as_ref().map_or(&[][..], |scope| &scope.mounts),
-            budget: &self.budget,
+            budget: &self.setup.budget,
             serializer: task.serializer.as_ref(),
             parts_elsewhere: task.parts_elsewhere,
-            has_failed_lookups: self.has_failed_lookups,
+            has_failed_lookups: self.setup.has_failed_lookups,
             workers: &task.workers,
             unit_cache: &self.unit_cache,
             shortlist: self.shortlist.as_ref(),
