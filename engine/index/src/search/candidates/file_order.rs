@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use super::order::Candidate;
 use super::segment::{Lists, SegmentCandidates};
 use crate::IndexError;
-use crate::document::{ContentId, RepositoryId};
+use crate::document::RepositoryId;
 use crate::search::paging::position::{Commits, FilePosition};
 use crate::search::running::shared::Running;
 use crate::search::verify::read_ahead::fetch_paths;
@@ -37,7 +37,7 @@ impl FileOrder {
         let id = running.repository_of(verified);
         let encode = || Commits::searched_in(running.query, segment.snapshot, id).encode();
         let commits = Arc::clone(self.commits.lock().entry(id).or_insert_with(encode));
-        let (content, attributes) = version(segment, verified.document);
+        let (content, attributes) = segment.version_of(verified.document);
         let path = segment.view.path(verified.document).to_vec();
         FilePosition { repository: whole(segment, id), path, content, attributes, commits }
     }
@@ -47,7 +47,7 @@ pub(crate) fn sort(running: Running, found: &mut [Verified]) {
     found.order_by_key(|verified| {
         let segment = &running.segments[verified.segment as usize];
         let repository = whole(segment, running.repository_of(verified));
-        (repository, segment.view.path(verified.document), version(segment, verified.document))
+        (repository, segment.view.path(verified.document), segment.version_of(verified.document))
     });
 }
 
@@ -56,11 +56,6 @@ fn whole(segment: &SegmentCandidates, id: RepositoryId) -> RepositoryId {
         true => segment.snapshot.infos.get(&id).map_or(id, |info| info.whole()),
         false => id,
     }
-}
-
-fn version(segment: &SegmentCandidates, document: u32) -> (Option<ContentId>, u8) {
-    let document = segment.view.documents.get(document);
-    (segment.view.content_id(document.blob).ok(), document.attributes)
 }
 
 /// The documents of one repository in one segment.
@@ -124,7 +119,7 @@ impl ByFile {
                 }
             }
             let version_of =
-                |one: &Candidate| version(&segments[one.segment as usize], one.document);
+                |one: &Candidate| segments[one.segment as usize].version_of(one.document);
             // Each run is sorted already, which the stable sort makes use of.
             files
                 .sort_by(|a, b| a.0.cmp(b.0).then_with(|| version_of(&a.1).cmp(&version_of(&b.1))));
@@ -137,7 +132,7 @@ impl ByFile {
     fn follows(&self, segment: &SegmentCandidates, document: u32) -> bool {
         let FilePosition { path, content, attributes, .. } = &self.after;
         match segment.view.path(document).cmp(path.as_slice()) {
-            Ordering::Equal => version(segment, document) > (*content, *attributes),
+            Ordering::Equal => segment.version_of(document) > (*content, *attributes),
             order => order.is_gt(),
         }
     }

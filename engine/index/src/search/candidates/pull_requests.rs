@@ -46,8 +46,7 @@ impl Finder<'_, '_> {
 impl<'a> SegmentCandidates<'a> {
     /// Returns the pull requests that have a document, sorted by number.
     pub(crate) fn pull_requests_with(&self, document: u32) -> Vec<&'a PullRequest> {
-        let place = self.view.documents.get(document).repository;
-        let id = self.loaded.segment.meta.repositories[place as usize];
+        let id = self.repository_of(document);
         let Some(state) = self.snapshot.manifest.repositories.get(&id) else { return Vec::new() };
         let revisions = self.loaded.live.of(id).into_iter().flatten();
         let holding = revisions.filter(|(_, documents)| documents.contains(document));

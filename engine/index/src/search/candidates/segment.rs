@@ -12,7 +12,7 @@ use super::shortcuts::Shortcuts;
 use super::units::{AtomUnits, units_of_text, visible_units};
 use crate::IndexError;
 use crate::bits::Bits;
-use crate::document::{OmitReason, RepositoryId};
+use crate::document::{ContentId, OmitReason, RepositoryId};
 use crate::languages::Language;
 use crate::plan::{Cost, Plan, RowExpr, RunSet};
 use crate::rounds;
@@ -86,6 +86,21 @@ impl SegmentCandidates<'_> {
 
     pub(crate) fn blob_of(&self, document: u32) -> Blob {
         self.view.blobs.get(self.view.documents.get(document).blob)
+    }
+
+    pub(crate) fn repository_of(&self, document: u32) -> RepositoryId {
+        self.loaded.segment.meta.repositories[self.view.documents.get(document).repository as usize]
+    }
+
+    pub(crate) fn language_of(&self, document: u32) -> Option<Language> {
+        let number = self.view.documents.get(document).language;
+        self.loaded.segment.languages.get(usize::from(number)).copied().flatten()
+    }
+
+    /// Returns the content id and the attributes, which distinguish the files that several revisions have at one path.
+    pub(crate) fn version_of(&self, document: u32) -> (Option<ContentId>, u8) {
+        let document = self.view.documents.get(document);
+        (self.view.content_id(document.blob).ok(), document.attributes)
     }
 
     /// Returns the documents whose text may match `plan`, which need not belong to an atom of the query.

@@ -62,10 +62,6 @@ impl<'a> Revision<'a> {
 }
 
 impl<'a> SegmentCandidates<'a> {
-    pub(super) fn repository_of(&self, document: u32) -> RepositoryId {
-        self.loaded.segment.meta.repositories[self.view.documents.get(document).repository as usize]
-    }
-
     /// Returns the revisions that have a document, and that the query selects.
     pub(super) fn revisions_with(&self, query: &Compiled, document: u32) -> Vec<Revision<'a>> {
         let (snapshot, repository) = (self.snapshot, self.repository_of(document));

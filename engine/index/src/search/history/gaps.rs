@@ -109,8 +109,7 @@ pub(crate) fn earliest(query: &Compiled, expr: &Expr) -> i64 {
 fn change(segment: &SegmentCandidates, document: u32) -> Option<String> {
     let view = &segment.view;
     let commit = segment.commit_of(document).ok()?.id(view).ok()?;
-    let repository = view.documents.get(document).repository;
-    let info = segment.snapshot.infos.get(&view.segment.meta.repositories[repository as usize])?;
+    let info = segment.snapshot.infos.get(&segment.repository_of(document))?;
     let path = String::from_utf8_lossy(file_path(view.path(document))?);
     Some(match segment.pull_requests_with(document).first() {
         Some(pull_request) => format!("{}#{}:{path}", info.name, pull_request.number),

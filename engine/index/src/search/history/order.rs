@@ -99,8 +99,7 @@ impl ByTime {
             let Some(commit) = self.commit(segments, segment, place) else { continue };
             let documents = commit.documents.clone();
             let within = place_in_second(commit, &candidates.view, self.is_oldest_first);
-            let repository = candidates.view.documents.get(documents.start).repository;
-            let id = candidates.loaded.segment.meta.repositories[repository as usize];
+            let id = candidates.repository_of(documents.start);
             let name = candidates.snapshot.infos.get(&id).map(|info| &info.name);
             let is_candidate =
                 |one: &u32| candidates.read().is_some_and(|read| read.may.contains(*one));

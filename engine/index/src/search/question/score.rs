@@ -55,9 +55,8 @@ pub(super) fn kind_signals(
     document: u32,
     path: Option<&[u8]>,
 ) -> Signals {
+    let language = segment.language_of(document).map(|language| language.language_type());
     let document = segment.view.documents.get(document);
-    let language = segment.loaded.segment.languages.get(usize::from(document.language));
-    let language = language.copied().flatten().map(|language| language.language_type());
     let flags = path.map_or(document.flags, |path| segment.view.flags_of(&document, path));
     let has = |flag: u8| flags & flag != 0;
     // A file of declarations has the words of the code that it describes, and none of its logic.
@@ -79,8 +78,7 @@ pub(super) fn terms_of_repository(
     segment: &SegmentCandidates,
     document: u32,
 ) -> TermSet {
-    let id = segment.loaded.segment.meta.repositories
-        [segment.view.documents.get(document).repository as usize];
+    let id = segment.repository_of(document);
     let name = segment.snapshot.infos.get(&id).map_or(&[][..], |info| info.name.as_bytes());
     let found = scan(question, &name[paths::name_start(name)..], &mut Vec::new());
     found.iter().filter(|one| one.strength >= 1.0).fold(0, |terms, one| terms | 1 << one.term)

@@ -221,10 +221,12 @@ fn lowest_level<'a>(
 fn keep_best(entries: &mut Vec<Entry>, segments: &[SegmentCandidates]) {
     let identity = |entry: &Entry| {
         let Candidate { segment, document } = entry.candidate;
-        let view = &segments[segment as usize].view;
-        let record = view.documents.get(document);
-        let repository = view.segment.meta.repositories[record.repository as usize];
-        (repository, view.path(document), view.content_id(record.blob).ok())
+        let segment = &segments[segment as usize];
+        (
+            segment.repository_of(document),
+            segment.view.path(document),
+            segment.version_of(document).0,
+        )
     };
     let order = |a: &Entry, b: &Entry| {
         b.estimate.total_cmp(&a.estimate).then_with(|| identity(a).cmp(&identity(b)))

@@ -164,10 +164,10 @@ impl Collector {
         repository: RepositoryId,
         weight: u64,
     ) -> Result<(), IndexError> {
-        if let Some(language) = running.language_of(verified) {
-            *self.languages.entry(language).or_default() += weight;
-        }
         let segment = &running.segments[verified.segment as usize];
+        if let Some(language) = segment.language_of(verified.document) {
+            *self.languages.entry(language.name()).or_default() += weight;
+        }
         for (language, set) in &segment.view.path_sets()?.further_languages {
             if set.contains(verified.document) {
                 *self.further_languages.entry(language.name()).or_default() += weight;
@@ -289,11 +289,7 @@ fn compare(running: Running, a: &Verified, b: &Verified) -> Ordering {
             segment.mount_key(),
         )
     };
-    let content = |verified: &Verified| {
-        let view = &running.segments[verified.segment as usize].view;
-        let document = view.documents.get(verified.document);
-        (view.content_id(document.blob).ok(), document.attributes)
-    };
+    let content = |one: &Verified| running.segments[one.segment as usize].version_of(one.document);
     b.score
         .total_cmp(&a.score)
         .then_with(|| {

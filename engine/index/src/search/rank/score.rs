@@ -104,12 +104,11 @@ impl Verifier<'_> {
             }
             _ => Vec::new(),
         };
-        let language = candidates.loaded.segment.languages.get(usize::from(document.language));
         let path = ScoredPath::new(candidates.view.path(verified.document));
         let scored = Scored {
             segment: verified.segment,
             blob: document.blob,
-            language: language.copied().flatten().map_or("", |language| language.name()),
+            language: candidates.language_of(verified.document).map_or("", |one| one.name()),
             coverage: Coverage::new(self, &symbols, &path.folded),
             path,
             symbols,

@@ -65,9 +65,7 @@ impl<'a> Running<'a> {
     }
 
     pub(crate) fn repository_of(&self, verified: &Verified) -> RepositoryId {
-        let segment = &self.segments[verified.segment as usize];
-        let place = segment.view.documents.get(verified.document).repository;
-        segment.loaded.segment.meta.repositories[place as usize]
+        self.segments[verified.segment as usize].repository_of(verified.document)
     }
 
     /// Returns the snapshot that has a repository. A caller of the library may have put it into any shard.
@@ -105,12 +103,6 @@ impl<'a> Running<'a> {
         self.snapshots.iter().flat_map(of).collect()
     }
 
-    pub(crate) fn language_of(&self, verified: &Verified) -> Option<&'static str> {
-        let segment = &self.segments[verified.segment as usize];
-        let number = segment.view.documents.get(verified.document).language;
-        segment.loaded.segment.languages.get(usize::from(number))?.map(|language| language.name())
-    }
-
     /// Creates a verifier that counts all matches of a document and keeps the first `keep`.
     pub(crate) fn verifier(&self, keep: usize) -> Verifier<'a> {
         Verifier::new(self.query, self.segments, self.pace(), keep)
@@ -137,19 +129,18 @@ impl<'a> Running<'a> {
         if let Some(order) = &self.mode.file_order {
             return order.position_of(self, verified).into();
         }
-        let view = &self.segments[verified.segment as usize].view;
-        let document = view.documents.get(verified.document);
-        let id = self.repository_of(verified);
+        let (segment, document) = (&self.segments[verified.segment as usize], verified.document);
+        let id = segment.repository_of(document);
+        let (content, attributes) = segment.version_of(document);
         let info = self.info(id);
-        let place = self.query.place_in_second(view, verified.document);
-        let mount = self.segments[verified.segment as usize].mount_key();
+        let place = self.query.place_in_second(&segment.view, document);
         DocumentKey {
             score: verified.score,
             name: info.map_or_else(String::new, |info| info.name.clone()),
             repository: info.map_or(id, |info| info.whole()),
-            path: [place.as_slice(), view.path(verified.document), mount].concat(),
-            content: view.content_id(document.blob).ok(),
-            attributes: document.attributes,
+            path: [place.as_slice(), segment.view.path(document), segment.mount_key()].concat(),
+            content,
+            attributes,
         }
         .into()
     }
@@ -322,7 +313,7 @@ impl<'a> Running<'a> {
             },
             submodule: mount.map(|mount| mount.found()),
             content: Some(segment.view.content_id(document.blob)?),
-            language: self.language_of(verified),
+            language: segment.language_of(verified.document).map(|language| language.name()),
             indexed_at: SystemTime::UNIX_EPOCH
                 + Duration::from_millis(revision.map_or(0, |revision| revision.indexed_at)),
             match_count: verified.matches(),

@@ -109,12 +109,9 @@ impl<'a> Containers<'a> {
         blob: &Blob,
     ) -> Result<Packages, Interrupted> {
         let candidates = &verifier.segments[self.segment as usize];
-        let meta = &candidates.loaded.segment;
-        let document = candidates.view.documents.get(self.document);
-        let language = meta.languages.get(usize::from(document.language)).copied().flatten();
+        let language = candidates.language_of(self.document);
         let path = String::from_utf8_lossy(candidates.view.path(self.document));
-        let repository = meta.meta.repositories.get(document.repository as usize);
-        let info = repository.and_then(|id| candidates.snapshot.infos.get(id));
+        let info = candidates.snapshot.infos.get(&candidates.repository_of(self.document));
         let name = info.map(|info| info.name.clone()).unwrap_or_default();
         let text = match Packages::are_in_text(language) {
             true => verifier.text(self.segment, blob, 0..blob.length.min(CLAUSE_BYTES))?,

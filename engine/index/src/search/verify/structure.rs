@@ -244,8 +244,7 @@ impl Verifier<'_> {
         }
         let plain = Refinement::default();
         let refinement = atom.refinement.as_deref().unwrap_or(&plain);
-        let language = candidates.loaded.segment.languages.get(usize::from(record.language));
-        let language = language.copied().flatten();
+        let language = candidates.language_of(document);
         let is_of_lines = refinement.shape.is_none() && !atom.plan.crosses_lines;
         let end = self.load_start(
             number,
