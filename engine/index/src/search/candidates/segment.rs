@@ -25,7 +25,7 @@ use crate::search::running::pace::Pace;
 use crate::search::running::workers::Workers;
 use crate::search::submodules::mounted::Mounted;
 use crate::segment::View;
-use crate::segment::tables::Blob;
+use crate::segment::tables::{Blob, Piece};
 use crate::shard::Snapshot;
 use crate::shard::snapshot::Loaded;
 
@@ -86,6 +86,16 @@ impl SegmentCandidates<'_> {
 
     pub(crate) fn blob_of(&self, document: u32) -> Blob {
         self.view.blobs.get(self.view.documents.get(document).blob)
+    }
+
+    /// Returns the pieces of a content, each with its offset.
+    pub(crate) fn pieces_of(&self, blob: Blob) -> impl Iterator<Item = (u32, Piece)> {
+        let mut end = 0;
+        blob.piece_range().map(move |number| {
+            let piece = self.view.pieces.get(number);
+            end += piece.length;
+            (end - piece.length, piece)
+        })
     }
 
     pub(crate) fn repository_of(&self, document: u32) -> RepositoryId {

@@ -54,12 +54,9 @@ fn fetch_beginnings(running: Running, results: &[&mut Verified]) {
     let mut units = Units::default();
     for result in results {
         let segment = &running.segments[result.segment as usize];
-        let mut offset = 0;
-        for piece in segment.blob_of(result.document).piece_range() {
-            let piece = segment.view.pieces.get(piece);
+        for (offset, piece) in segment.pieces_of(segment.blob_of(result.document)) {
             units.add(result.segment, piece.unit);
-            offset += piece.length;
-            if offset >= BEGINNING {
+            if offset + piece.length >= BEGINNING {
                 break;
             }
         }

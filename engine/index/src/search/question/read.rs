@@ -8,9 +8,9 @@ use super::shortlist::SetWeights;
 use super::terms::{Question, TermSet};
 use super::weights::PARAMETERS;
 use crate::search::candidates::order::Candidate;
+use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::verify::line_feeds::count_line_feeds;
 use crate::search::verify::verifier::{Interrupted, Verifier};
-use crate::segment::View;
 use crate::segment::symbols::StoredSymbol;
 use crate::segment::tables::Piece;
 use crate::sort::SharedSort;
@@ -114,11 +114,11 @@ impl Reading {
         if !verifier.satisfies(segment, document)? {
             return Ok(None);
         }
-        let view = &verifier.segments[segment as usize].view;
-        let blob = view.documents.get(document).blob;
+        let candidates = &verifier.segments[segment as usize];
+        let blob = candidates.view.documents.get(document).blob;
         let symbols = verifier.stored_symbols(segment, blob, u32::MAX)?;
-        view.check_pieces(document)?;
-        let pieces = best_pieces(question, view, blob, &symbols, units, weights);
+        candidates.view.check_pieces(document)?;
+        let pieces = best_pieces(question, candidates, blob, &symbols, units, weights);
         let mut reading = Self {
             candidate,
             occurrences: Vec::new(),
@@ -128,8 +128,7 @@ impl Reading {
             bytes: 0,
         };
         for (offset, piece) in pieces {
-            let slot = verifier.load(segment, piece.unit)?;
-            let text = verifier.slice(slot, segment, &piece)?;
+            let text = verifier.piece_text(segment, &piece)?;
             let occurrences = scan(question, text, buffer);
             let found = occurrences.iter().fold(0, |terms, one| terms | 1 << one.term);
             reading.pieces.push(PieceTerms { listed: units[piece.unit as usize], found });
@@ -209,19 +208,13 @@ impl Reading {
 /// Returns the most promising pieces of a blob in ascending order, with their offsets.
 pub(super) fn best_pieces(
     question: &Question,
-    view: &View,
+    segment: &SegmentCandidates,
     blob: u32,
     symbols: &[StoredSymbol],
     units: &[TermSet],
     weights: &SetWeights,
 ) -> Vec<(u32, Piece)> {
-    let mut offset = 0;
-    let pieces = view.blobs.get(blob).piece_range().map(|number| {
-        let piece = view.pieces.get(number);
-        offset += piece.length;
-        (offset - piece.length, piece)
-    });
-    let mut pieces: Vec<(u32, Piece)> = pieces.collect();
+    let mut pieces = Vec::from_iter(segment.pieces_of(segment.view.blobs.get(blob)));
     if pieces.len() > MAX_PIECES {
         // Positive numbers are ordered like their bits.
         pieces.order_by_key(|(offset, piece)| {

@@ -168,7 +168,7 @@ impl Shortlist {
             let symbols = file.map(|file| file.symbols(blob)).transpose()?.unwrap_or_default();
             let terms = &self.units[candidate.segment as usize];
             segment.view.check_pieces(candidate.document)?;
-            let pieces = best_pieces(question, &segment.view, blob, &symbols, terms, &self.weights);
+            let pieces = best_pieces(question, segment, blob, &symbols, terms, &self.weights);
             for (_, piece) in pieces {
                 units.add(candidate.segment, piece.unit);
             }

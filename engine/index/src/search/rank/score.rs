@@ -266,17 +266,12 @@ impl Verifier<'_> {
         symbol: &StoredSymbol,
         scored: &Scored,
     ) -> Result<(&[u8], &[u8]), Interrupted> {
-        let view = &self.segments[scored.segment as usize].view;
-        let mut at = symbol.start;
-        let mut pieces = view.blobs.get(scored.blob).piece_range().map(|one| view.pieces.get(one));
-        let piece = pieces.find(|piece| {
-            let is_within = at < piece.length;
-            at -= if is_within { 0 } else { piece.length };
-            is_within
-        });
-        let Some(piece) = piece else { return Ok((&[], &[])) };
-        let slot = self.load(scored.segment, piece.unit)?;
-        let (before, from) = self.slice(slot, scored.segment, &piece)?.split_at(at as usize);
+        let candidates = &self.segments[scored.segment as usize];
+        let mut pieces = candidates.pieces_of(candidates.view.blobs.get(scored.blob));
+        let piece = pieces.find(|(offset, piece)| symbol.start < offset + piece.length);
+        let Some((offset, piece)) = piece else { return Ok((&[], &[])) };
+        let text = self.piece_text(scored.segment, &piece)?;
+        let (before, from) = text.split_at((symbol.start - offset) as usize);
         let before = &before[before.len().saturating_sub(HEAD_BYTES)..];
         let head = before.rsplit(|byte| *byte == b'\n').next().unwrap_or(before);
         Ok((head, &from[..from.len().min(symbol.length as usize)]))

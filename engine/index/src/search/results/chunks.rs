@@ -193,17 +193,13 @@ impl Verifier<'_> {
         column: &mut Column,
         to: u32,
     ) -> Result<(), Interrupted> {
-        let mut offset = 0;
-        for number in blob.piece_range() {
-            let piece = self.segments[segment as usize].view.pieces.get(number);
+        for (offset, piece) in self.segments[segment as usize].pieces_of(*blob) {
             if offset >= to {
                 break;
             }
             if offset >= column.offset {
-                let slot = self.load(segment, piece.unit)?;
-                column.pass(self.slice(slot, segment, &piece)?);
+                column.pass(self.piece_text(segment, &piece)?);
             }
-            offset += piece.length;
         }
         Ok(())
     }

@@ -93,16 +93,13 @@ impl Verifier<'_> {
         mut hits: &[Hit],
         line_bytes: usize,
     ) -> Result<Option<Vec<u8>>, Interrupted> {
-        let view = &self.segments[segment as usize].view;
+        let candidates = &self.segments[segment as usize];
         let mut listed = Vec::with_capacity(hits.len() * LINE_BYTES);
-        let mut offset = 0;
-        for piece in view.blobs.get(blob).piece_range() {
-            let piece = view.pieces.get(piece);
+        for (offset, piece) in candidates.pieces_of(candidates.view.blobs.get(blob)) {
             let end = offset + piece.length;
             let (these, rest) = hits.split_at(hits.partition_point(|hit| hit.start < end));
             if !these.is_empty() {
-                let slot = self.load(segment, piece.unit)?;
-                let text = self.slice(slot, segment, &piece)?;
+                let text = self.piece_text(segment, &piece)?;
                 if !list(text, offset, these, line_bytes, &mut listed) {
                     return Ok(None);
                 }
@@ -110,7 +107,7 @@ impl Verifier<'_> {
             if rest.is_empty() {
                 return Ok(Some(listed));
             }
-            (hits, offset) = (rest, end);
+            hits = rest;
         }
         Ok(None)
     }

@@ -66,8 +66,7 @@ impl Verifier<'_> {
                     continue;
                 }
                 // Reading other pieces may have replaced this one in its slot.
-                let slot = self.load(segment, piece.unit)?;
-                line += count_line_feeds(&self.slice(slot, segment, &piece)?[counted..at]);
+                line += count_line_feeds(&self.piece_text(segment, &piece)?[counted..at]);
                 counted = at;
                 // Parsing limits the number of definitions per content, so all are kept.
                 found.lines += u64::from(found.hits.last().is_none_or(|last| last.line != line));

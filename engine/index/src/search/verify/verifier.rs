@@ -443,6 +443,12 @@ impl<'a> Verifier<'a> {
         })
     }
 
+    /// Combines [`Self::load`] and [`Self::slice`], for a caller that does not use the verifier while it has the text.
+    pub(crate) fn piece_text(&mut self, segment: u32, piece: &Piece) -> Result<&[u8], Interrupted> {
+        let slot = self.load(segment, piece.unit)?;
+        self.slice(slot, segment, piece)
+    }
+
     /// Joins the pieces of a content in `whole`.
     pub(crate) fn load_whole(&mut self, segment: u32, blob: u32) -> Result<(), Interrupted> {
         if self.whole_of == Some((segment, blob)) {
@@ -487,17 +493,13 @@ impl<'a> Verifier<'a> {
         range: Range<u32>,
     ) -> Result<Vec<u8>, Interrupted> {
         let mut bytes = Vec::with_capacity(range.len());
-        let mut offset = 0;
-        for piece in blob.piece_range() {
-            let piece = self.segments[segment as usize].view.pieces.get(piece);
+        for (offset, piece) in self.segments[segment as usize].pieces_of(*blob) {
             let (from, to) = (range.start.max(offset), range.end.min(offset + piece.length));
             if from < to {
-                let slot = self.load(segment, piece.unit)?;
-                let text = self.slice(slot, segment, &piece)?;
+                let text = self.piece_text(segment, &piece)?;
                 bytes.extend_from_slice(&text[(from - offset) as usize..(to - offset) as usize]);
             }
-            offset += piece.length;
-            if offset >= range.end {
+            if to == range.end {
                 break;
             }
         }
