@@ -5,52 +5,34 @@
 
 use std::ops::Range;
 
-use super::verifier::{Interrupted, Verifier};
-use crate::search::candidates::segment::SegmentCandidates;
+use super::spans::Pieces;
+use super::verifier::Interrupted;
 use crate::search::compile::query::Atom;
 
 /// An assertion looks at one character beside a match.
 const LOOK_AROUND: usize = 4;
 
-impl Verifier<'_> {
+impl Pieces<'_, '_> {
     /// Returns the first span among the remaining pieces of a content.
     pub(super) fn next_cut_span(
         &mut self,
-        number: usize,
-        segment: u32,
         pieces: Range<u32>,
     ) -> Result<Option<Range<u32>>, Interrupted> {
-        let (atom, candidates) = (&self.query.atoms[number], &self.segments[segment as usize]);
-        let mut walk = Walk { verifier: self, atom, candidates, number, segment };
         let mut span: Option<Range<u32>> = None;
         for piece in pieces.clone() {
-            if !walk.is_candidate(piece) {
+            if !self.is_candidate(piece) {
                 continue;
             }
             let least = span.as_ref().map_or(pieces.start, |span| span.end - 1);
-            let first = walk.furthest(piece, (least..piece).rev())?;
+            let first = self.furthest(piece, (least..piece).rev())?;
             let start = match &span {
                 Some(span) if first >= span.end => break,
                 Some(span) => span.start,
                 None => first,
             };
-            span = Some(start..walk.furthest(piece, piece + 1..pieces.end)? + 1);
+            span = Some(start..self.furthest(piece, piece + 1..pieces.end)? + 1);
         }
         Ok(span)
-    }
-}
-
-struct Walk<'v, 'a> {
-    verifier: &'v mut Verifier<'a>,
-    atom: &'a Atom,
-    candidates: &'a SegmentCandidates<'a>,
-    number: usize,
-    segment: u32,
-}
-
-impl Walk<'_, '_> {
-    fn is_candidate(&self, piece: u32) -> bool {
-        self.candidates.may_hold(self.number, self.candidates.view.pieces.get(piece).unit)
     }
 
     /// Returns the last of the `neighbours` that a match in a candidate piece needs. It stops at the next candidate,
@@ -73,11 +55,8 @@ impl Walk<'_, '_> {
             if passed >= reach || self.is_candidate(number) {
                 break;
             }
-            if !barriers.is_empty() {
-                let slot = self.verifier.load(self.segment, piece.unit)?;
-                if barriers.are_in(self.verifier.slice(slot, self.segment, &piece)?) {
-                    break;
-                }
+            if !barriers.is_empty() && barriers.are_in(self.text(number)?) {
+                break;
             }
         }
         Ok(last)

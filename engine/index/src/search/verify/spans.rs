@@ -9,6 +9,8 @@ use super::line_feeds::count_line_feeds;
 use super::scan::Scan;
 use super::verifier::{AtomMatches, Interrupted, Verifier};
 use crate::plan::{Borders, RunSet, Runs, States};
+use crate::search::candidates::segment::SegmentCandidates;
+use crate::search::compile::query::Atom;
 use crate::segment::tables::Blob;
 
 /// A span that would grow by more pieces at once takes all that remain on that side. Examining them first would
@@ -67,65 +69,56 @@ impl<'a> Verifier<'a> {
         blob: &Blob,
         from: u32,
     ) -> Result<Option<Range<u32>>, Interrupted> {
-        let (candidates, end) = (&self.segments[segment as usize], blob.piece_range().end);
+        let (atom, candidates) = (&self.query.atoms[number], &self.segments[segment as usize]);
+        let mut pieces = Pieces { verifier: self, atom, candidates, number, segment };
+        let end = blob.piece_range().end;
         if blob.cut_line {
-            return self.next_cut_span(number, segment, from..end);
+            return pieces.next_cut_span(from..end);
         }
-        let Some(runs) = &self.query.atoms[number].runs else {
-            let may_hold =
-                |piece| candidates.may_hold(number, candidates.view.pieces.get(piece).unit);
-            return Ok((from..end).any(may_hold).then_some(from..end));
+        let Some(runs) = &atom.runs else {
+            return Ok((from..end).any(|piece| pieces.is_candidate(piece)).then_some(from..end));
         };
         let anchors = candidates.anchors(number);
-        let mut pieces = Pieces { verifier: self, number, segment, runs, anchors, end };
-        match &runs.borders {
-            Some(borders) => {
-                let (before, after) = runs.line_feeds_around(anchors, borders);
-                Grower { pieces, borders, before, after }.span(from)
-            }
-            None => {
-                for piece in from..end {
-                    if pieces.is_candidate(piece) && pieces.has_anchor(piece)? {
-                        return Ok(Some(from..end));
-                    }
-                }
-                Ok(None)
+        if let Some(borders) = &runs.borders {
+            let (before, after) = runs.line_feeds_around(anchors, borders);
+            return Grower { pieces, end, runs, anchors, borders, before, after }.span(from);
+        }
+        for piece in from..end {
+            if pieces.is_candidate(piece) && runs.may_be_in(anchors, pieces.text(piece)?) {
+                return Ok(Some(from..end));
             }
         }
+        Ok(None)
     }
 }
 
-/// The pieces of one content, up to `end`.
-struct Pieces<'v, 'a> {
+/// The pieces of one segment, in which one atom is searched.
+pub(super) struct Pieces<'v, 'a> {
     verifier: &'v mut Verifier<'a>,
+    pub(super) atom: &'a Atom,
+    pub(super) candidates: &'a SegmentCandidates<'a>,
     number: usize,
     segment: u32,
-    runs: &'a Runs,
-    anchors: RunSet,
-    end: u32,
 }
 
 impl Pieces<'_, '_> {
-    fn text(&mut self, piece: u32) -> Result<&[u8], Interrupted> {
-        let piece = self.verifier.segments[self.segment as usize].view.pieces.get(piece);
-        let slot = self.verifier.load(self.segment, piece.unit)?;
-        self.verifier.slice(slot, self.segment, &piece)
+    pub(super) fn text(&mut self, piece: u32) -> Result<&[u8], Interrupted> {
+        let piece = self.candidates.view.pieces.get(piece);
+        self.verifier.piece_text(self.segment, &piece)
     }
 
-    fn is_candidate(&self, piece: u32) -> bool {
-        let candidates = &self.verifier.segments[self.segment as usize];
-        candidates.may_hold(self.number, candidates.view.pieces.get(piece).unit)
-    }
-
-    fn has_anchor(&mut self, piece: u32) -> Result<bool, Interrupted> {
-        let (runs, anchors) = (self.runs, self.anchors);
-        Ok(runs.may_be_in(anchors, self.text(piece)?))
+    pub(super) fn is_candidate(&self, piece: u32) -> bool {
+        self.candidates.may_hold(self.number, self.candidates.view.pieces.get(piece).unit)
     }
 }
 
 /// Grows a span from an anchor across the borders that a match may cross.
 struct Grower<'v, 'a> {
     pieces: Pieces<'v, 'a>,
+    /// End of the content's pieces.
+    end: u32,
+    runs: &'a Runs,
+    anchors: RunSet,
     borders: &'a Borders,
     /// The line feeds of the pattern that can precede an anchor, and those that can follow one.
     before: States,
@@ -150,13 +143,13 @@ impl Grower<'_, '_> {
     /// Returns the first candidate at or after `from`. One whose neighbours down to `least` would have to be read is
     /// confirmed first.
     fn next_anchor(&mut self, from: u32, least: u32) -> Result<Option<u32>, Interrupted> {
-        for piece in from..self.pieces.end {
+        for piece in from..self.end {
             if !self.pieces.is_candidate(piece) {
                 continue;
             }
             let is_open = piece > least && self.may_enter(piece, self.before)?
-                || piece + 1 < self.pieces.end && self.may_leave(piece, self.after)?;
-            if !is_open || self.pieces.has_anchor(piece)? {
+                || piece + 1 < self.end && self.may_leave(piece, self.after)?;
+            if !is_open || self.runs.may_be_in(self.anchors, self.pieces.text(piece)?) {
                 return Ok(Some(piece));
             }
         }
@@ -178,11 +171,11 @@ impl Grower<'_, '_> {
     /// Returns the end of the pieces that the matches of an anchor can touch.
     fn end(&mut self, anchor: u32) -> Result<u32, Interrupted> {
         let mut end = anchor + 1;
-        while end < self.pieces.end
+        while end < self.end
             && self.may_leave(end - 1, self.after)?
             && self.may_enter(end, self.after)?
         {
-            end = if end - anchor <= MAX_GROWTH { end + 1 } else { self.pieces.end };
+            end = if end - anchor <= MAX_GROWTH { end + 1 } else { self.end };
         }
         Ok(end)
     }
