@@ -10,7 +10,6 @@ use crate::document::RepositoryId;
 use crate::plan::{Fragments, GramExpr, Runs, plan_syntax};
 use crate::rounds;
 use crate::search::results::response::Visible;
-use crate::shard::snapshot::Loaded;
 use crate::shard::{Shard, Snapshot};
 
 /// Longer expressions are not planned.
@@ -69,9 +68,9 @@ fn possible_files(
     else {
         return Ok(None);
     };
-    let live = |loaded| live_set(loaded, id, revision);
-    let segments = || snapshot.segments.iter().filter_map(|loaded| Some((loaded, live(loaded)?)));
-    if let Some((_, largest)) = largest_segment(segments().map(|(loaded, _)| (snapshot, loaded))) {
+    let live = snapshot.segments.iter().map(|one| Some((one, one.live.of(id)?.get(revision)?)));
+    let segments = Vec::from_iter(live.flatten());
+    if let Some((_, largest)) = largest_segment(segments.iter().map(|(one, _)| (snapshot, *one))) {
         let lookup = Lookup { plan: &plan, rows: &rows, runs: runs.as_ref(), fragments: None };
         let sort =
             gram_sorter(snapshot, largest, &Visible::All, grams_of(lookup.gram_expressions()))?;
@@ -82,7 +81,7 @@ fn possible_files(
     let lookup =
         Lookup { plan: &plan, rows: &rows, runs: runs.as_ref(), fragments: fragments.as_ref() };
     let mut found = PossibleFiles { commit: indexed.commit.clone(), total: 0, paths: Vec::new() };
-    for (loaded, live) in segments() {
+    for (loaded, live) in segments {
         let view = loaded.segment.paged_view()?;
         let (found_units, _) = rounds::complete(units_of(loaded, &view, lookup, None))?;
         loaded.segment.file().prefetch(view.places_of_unit_documents(&found_units.units));
@@ -97,12 +96,4 @@ fn possible_files(
         view.check()?;
     }
     Ok(Some(found))
-}
-
-fn live_set<'a>(
-    loaded: &'a Loaded,
-    id: RepositoryId,
-    revision: &str,
-) -> Option<&'a roaring::RoaringBitmap> {
-    loaded.live.of(id)?.get(revision)
 }

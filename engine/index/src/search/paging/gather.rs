@@ -363,10 +363,7 @@ impl Gatherer {
             return Some(Some(united));
         }
         let ready = self.sources.iter_mut().filter(|source| !source.ready.is_empty());
-        let source = ready.min_by(|a, b| match (a.ready.front(), b.ready.front()) {
-            (Some(a), Some(b)) => a.key.cmp(&b.key),
-            (a, b) => a.is_none().cmp(&b.is_none()),
-        })?;
+        let source = ready.min_by(|a, b| a.ready[0].key.cmp(&b.ready[0].key))?;
         let ranked = source.ready.pop_front()?;
         source.at = Place { window: ranked.window, within: ranked.within };
         let identity = ranked.key.identity();

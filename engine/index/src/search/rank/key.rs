@@ -205,10 +205,10 @@ impl RankKey {
                 let [attributes, content] = array(from)?;
                 let content = match content {
                     0 => None,
-                    length => Some(ContentId::from_bytes(slice(from, usize::from(length))?)?),
+                    length => Some(ContentId::from_bytes(from.split_off(..usize::from(length))?)?),
                 };
                 let length = usize::try_from(u32::from_le_bytes(array(from)?)).ok()?;
-                let name = text(slice(from, length)?)?;
+                let name = text(from.split_off(..length)?)?;
                 let path = from.to_vec();
                 Some(DocumentKey { score, name, repository, path, content, attributes }.into())
             }
@@ -233,12 +233,6 @@ fn array<const N: usize>(from: &mut &[u8]) -> Option<[u8; N]> {
     let (taken, rest) = from.split_first_chunk::<N>()?;
     *from = rest;
     Some(*taken)
-}
-
-fn slice<'a>(from: &mut &'a [u8], length: usize) -> Option<&'a [u8]> {
-    let (taken, rest) = from.split_at_checked(length)?;
-    *from = rest;
-    Some(taken)
 }
 
 fn text(bytes: &[u8]) -> Option<String> {

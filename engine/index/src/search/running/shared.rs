@@ -103,11 +103,6 @@ impl<'a> Running<'a> {
         self.snapshots.iter().flat_map(of).collect()
     }
 
-    /// Creates a verifier that counts all matches of a document and keeps the first `keep`.
-    pub(crate) fn verifier(&self, keep: usize) -> Verifier<'a> {
-        Verifier::new(self.query, self.segments, self.pace(), keep)
-    }
-
     pub(crate) fn lists(&self) -> Lists<'a> {
         Lists { query: self.query, segments: self.segments, workers: self.workers }
     }

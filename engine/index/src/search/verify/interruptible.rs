@@ -121,16 +121,7 @@ impl Interruptible {
         if self.at_start && from > 0 {
             return Ok(None);
         }
-        self.find(text, from, &mut self.caches.get(), pace)
-    }
-
-    fn find(
-        &self,
-        text: &[u8],
-        from: usize,
-        caches: &mut Caches,
-        pace: &Pace,
-    ) -> Result<Option<(usize, usize)>, Stopped> {
+        let mut caches = self.caches.get();
         if let Some(automata) = &self.automata
             && let Some(built) = &mut caches.automata
         {

@@ -13,6 +13,7 @@ use crate::search::compile::query::{Atom, Compiled, CompiledFilter, Expr};
 use crate::search::dependencies::Readers;
 use crate::search::results::unit_cache::{Key, UnitCache, spare_buffer};
 use crate::search::running::pace::{Pace, Stopped};
+use crate::search::running::shared::Running;
 use crate::segment::symbols::StoredSymbol;
 use crate::segment::tables::{Blob, Piece};
 use crate::{IndexError, PullRequest};
@@ -140,18 +141,13 @@ pub(crate) struct Verifier<'a> {
     pub(crate) readers: Readers<'a>,
 }
 
-impl<'a> Verifier<'a> {
+impl<'a> Running<'a> {
     /// Creates a verifier that counts all matches of a document and keeps the first `keep`.
-    pub(crate) fn new(
-        query: &'a Compiled,
-        segments: &'a [SegmentCandidates<'a>],
-        pace: Pace<'a>,
-        keep: usize,
-    ) -> Self {
-        Self {
-            query,
-            segments,
-            pace,
+    pub(crate) fn verifier(&self, keep: usize) -> Verifier<'a> {
+        Verifier {
+            query: self.query,
+            segments: self.segments,
+            pace: self.pace(),
             keep_hits: keep,
             stops_early: false,
             cache: Vec::new(),
@@ -160,13 +156,15 @@ impl<'a> Verifier<'a> {
             whole: Vec::new(),
             whole_of: None,
             found: Vec::new(),
-            shared: vec![None; query.atoms.len()],
+            shared: vec![None; self.query.atoms.len()],
             pull_request: None,
             matched_in: Vec::new(),
             readers: Readers::default(),
         }
     }
+}
 
+impl<'a> Verifier<'a> {
     /// Reads units from `kept` if possible, instead of decompressing them again.
     pub(crate) fn with_cache(self, kept: Option<&'a UnitCache>) -> Self {
         Self { kept, ..self }
