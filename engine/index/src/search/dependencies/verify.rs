@@ -7,8 +7,7 @@ use aeterna_dependencies::{Entry, Kind, Version, kind};
 
 use super::{Found, Manifest};
 use crate::search::compile::query::Atom;
-use crate::search::verify::scan::Scan;
-use crate::search::verify::verifier::{AtomMatches, Interrupted, Verifier};
+use crate::search::verify::verifier::{Interrupted, Verifier};
 
 /// Number of files of one segment whose entries are kept, and of the entries in such a file. Files without a match take
 /// at most half of the places.
@@ -36,29 +35,26 @@ impl Manifest {
 }
 
 impl Verifier<'_> {
-    /// Returns the places of the entries that match the package of an atom.
-    pub(crate) fn package_matches(
+    /// Returns the places of the entries that match the package of an atom. If there are any, the text is then in
+    /// `whole`.
+    pub(crate) fn package_ranges(
         &mut self,
         number: usize,
         segment: u32,
         document: u32,
-    ) -> Result<AtomMatches, Interrupted> {
-        let (read, mut matches) =
-            (self.read_manifest(number, segment, document)?, AtomMatches::default());
+    ) -> Result<Vec<(usize, usize)>, Interrupted> {
+        let read = self.read_manifest(number, segment, document)?;
         if !read.mentions.is_empty() {
             self.report_mentions(number, segment, document, &read.mentions)?;
         }
         let ranges = read.matches(&self.query.atoms[number]).map(|found| &found.entry.range);
         let mut ranges = Vec::from_iter(ranges.map(|range| (range.start, range.end)));
-        if ranges.is_empty() {
-            return Ok(matches);
+        if !ranges.is_empty() {
+            let view = &self.segments[segment as usize].view;
+            self.load_whole(segment, view.documents.get(document).blob)?;
         }
-        let view = &self.segments[segment as usize].view;
-        self.load_whole(segment, view.documents.get(document).blob)?;
         ranges.dedup_by(|next, before| next.0 < before.1);
-        let scan = Scan { atom: &self.query.atoms[number], number, offset: 0, line: 0, last: true };
-        scan.record(&self.whole, ranges, &mut matches, usize::MAX, &self.pace)?;
-        Ok(matches)
+        Ok(ranges)
     }
 
     /// Returns the entries that the result for a document shows.

@@ -213,19 +213,16 @@ impl Verifier<'_> {
         segment: u32,
         document: u32,
     ) -> Result<AtomMatches, Interrupted> {
-        if self.query.atoms[number].package().is_some() {
-            return self.package_matches(number, segment, document);
-        }
-        let ranges = self.captured(number, segment, document)?.into_iter().map(|(range, _)| range);
+        let atom = &self.query.atoms[number];
+        let ranges = if atom.package().is_some() {
+            self.package_ranges(number, segment, document)?
+        } else {
+            let all = self.captured(number, segment, document)?;
+            side_by_side(all.into_iter().map(|(range, _)| range).collect())
+        };
         let mut found = AtomMatches::default();
-        let scan = Scan { atom: &self.query.atoms[number], number, offset: 0, line: 0, last: true };
-        scan.record(
-            &self.whole,
-            side_by_side(ranges.collect()),
-            &mut found,
-            usize::MAX,
-            &self.pace,
-        )?;
+        let scan = Scan { atom, number, offset: 0, line: 0, last: true };
+        scan.record(&self.whole, ranges, &mut found, usize::MAX, &self.pace)?;
         Ok(found)
     }
 
