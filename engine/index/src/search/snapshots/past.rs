@@ -43,15 +43,6 @@ pub(crate) const NO_COMMIT_THAT_OLD: &str =
 const TURNED_OFF: &str = "this server searches only indexed branches and tags, as \
     `history.max_commits` is 0";
 
-/// The result of looking for revisions in one repository.
-#[must_use]
-enum Outcome {
-    Found(Wanted),
-    /// The repository certainly has none of the revisions.
-    Absent,
-    Failed(Refusal),
-}
-
 /// Adds the commits to the snapshots, and returns the reasons why some are missing. A cursor's snapshots are not
 /// changed, as the first page has added the commits to them.
 pub(crate) fn add_commits(
@@ -60,17 +51,16 @@ pub(crate) fn add_commits(
     request: &SearchRequest,
     pinned: &mut Pinned,
 ) -> Vec<Gap> {
-    let allowance = allowance(query, request);
-    let mut lookup = Lookup { past, query, allowance: &allowance, gaps: Gaps::default() };
+    let mut lookup = Lookup::new(past, query, request);
     let wanted = lookup.commits(request, &pinned.snapshots);
-    let mut gaps = lookup.gaps;
+    let Lookup { allowance, mut gaps, .. } = lookup;
     let filter = QueryFilter::new(query, request);
     let filter = filter.as_ref().map(|filter| filter as &dyn FileFilter);
     for (place, wanted) in wanted {
         if request.cursor.is_some() {
             let message = "the first page lacked this commit of these repositories; search again";
             for one in &wanted {
-                gaps.add(GapReason::IndexStale, message.to_owned(), &one.repository.name);
+                gaps.add(GapReason::IndexStale, message, &one.repository.name);
             }
             continue;
         }
@@ -92,21 +82,27 @@ fn needs(query: &Compiled) -> Needs {
     }
 }
 
-pub(crate) fn allowance(query: &Compiled, request: &SearchRequest) -> Allowance {
-    let time = query.options.timeout.unwrap_or(request.limits.deadline);
-    // A quarter of the time is left for searching.
-    let until = Instant::now() + time.min(request.limits.deadline) / 4 * 3;
-    Allowance::new(until, request.cancel.clone())
-}
-
+/// Reads commits that are not indexed, within the limits of one search.
 pub(crate) struct Lookup<'a> {
-    pub(crate) past: &'a PastRevisions,
-    pub(crate) query: &'a Compiled,
-    pub(crate) allowance: &'a Allowance,
+    pub(super) past: &'a PastRevisions,
+    pub(super) query: &'a Compiled,
+    pub(super) allowance: Allowance,
     pub(crate) gaps: Gaps,
 }
 
-impl Lookup<'_> {
+impl<'a> Lookup<'a> {
+    pub(crate) fn new(
+        past: &'a PastRevisions,
+        query: &'a Compiled,
+        request: &SearchRequest,
+    ) -> Self {
+        let time = query.options.timeout.unwrap_or(request.limits.deadline);
+        // A quarter of the time is left for searching.
+        let until = Instant::now() + time.min(request.limits.deadline) / 4 * 3;
+        let allowance = Allowance::new(until, request.cancel.clone());
+        Self { past, query, allowance, gaps: Gaps::default() }
+    }
+
     /// Returns a copy of a snapshot with those of the commits that exist. Adds the repositories that get a gap to `refused`.
     pub(crate) fn with_commits(
         &mut self,
@@ -119,24 +115,20 @@ impl Lookup<'_> {
         let is_off = self.past.source.get().is_some_and(|source| !source.is_enabled());
         for (id, names) in commits {
             let Some(state) = snapshot.manifest.repositories.get(id) else { continue };
-            match (!is_off).then(|| self.resolve(Selected { place, snapshot, state }, names)) {
-                Some(Outcome::Found(found)) => wanted.push(found),
-                Some(Outcome::Absent) => {}
-                Some(Outcome::Failed(why)) => {
+            if is_off {
+                refused.push(*id);
+                self.gaps.add(GapReason::RepositoryNotIndexed, TURNED_OFF, &state.info.name);
+                continue;
+            }
+            match self.resolve(Selected { place, snapshot, state }, names) {
+                Ok(found) => wanted.extend(found),
+                Err(why) => {
                     refused.push(*id);
                     self.gaps.refuse(self.query, &state.info, why);
                 }
-                None => {
-                    refused.push(*id);
-                    self.gaps.add(
-                        GapReason::RepositoryNotIndexed,
-                        TURNED_OFF.to_owned(),
-                        &state.info.name,
-                    );
-                }
             }
         }
-        let Self { past, query, allowance, ref mut gaps } = *self;
+        let Self { past, query, ref allowance, ref mut gaps } = *self;
         let refuse = &mut |repository: &RepositoryInfo, why| {
             refused.push(repository.id);
             gaps.refuse(query, repository, why);
@@ -166,7 +158,7 @@ impl Lookup<'_> {
         }
         if self.past.source.get().is_some_and(|source| !source.is_enabled()) {
             for name in names.iter().filter(|name| is_past(name)) {
-                self.gaps.add(GapReason::RevisionNotIndexed, TURNED_OFF.to_owned(), name);
+                self.gaps.add(GapReason::RevisionNotIndexed, TURNED_OFF, name);
             }
             return all;
         }
@@ -175,16 +167,16 @@ impl Lookup<'_> {
                 "a commit or tag that is not indexed is looked for in at most {MAX_LOOKUPS} \
                  repositories; select fewer with `repo:`"
             );
-            return self.refuse(message, &names);
+            return self.refuse(&message, &names);
         }
         let is_counted =
             self.query.counted == Some(ValueOf::Revision) && names.len() <= MAX_COUNTED_NAMES;
         let (mut count, most) = (0, if is_counted { MAX_COUNTED_COMMITS } else { MAX_COMMITS });
         for one in selected {
             let wanted = match self.resolve(one, &names) {
-                Outcome::Found(wanted) => wanted,
-                Outcome::Absent => continue,
-                Outcome::Failed(why) => {
+                Ok(Some(wanted)) => wanted,
+                Ok(None) => continue,
+                Err(why) => {
                     self.gaps.refuse(self.query, &one.state.info, why);
                     continue;
                 }
@@ -195,29 +187,29 @@ impl Lookup<'_> {
                     "at most {most} commits that are not indexed are searched at once; \
                      select fewer repositories with `repo:`"
                 );
-                return self.refuse(message, &names);
+                return self.refuse(&message, &names);
             }
             all.entry(one.place).or_default().push(wanted);
         }
         if count > 0 && self.query.asks_for_changes() {
             let message = "`author:` and dates of changes apply only to indexed revisions; leave \
                 them out, or search the history with `type:diff`";
-            return self.refuse(message.to_owned(), &names);
+            return self.refuse(message, &names);
         }
         all
     }
 
-    fn refuse(&mut self, message: String, names: &BTreeSet<&str>) -> BTreeMap<usize, Vec<Wanted>> {
-        names.iter().for_each(|name| self.gaps.add(GapReason::MatchLimit, message.clone(), name));
+    fn refuse(&mut self, message: &str, names: &BTreeSet<&str>) -> BTreeMap<usize, Vec<Wanted>> {
+        names.iter().for_each(|name| self.gaps.add(GapReason::MatchLimit, message, name));
         BTreeMap::new()
     }
 
-    /// Looks for the names that a repository has not indexed in its history.
-    fn resolve(&self, one: Selected, names: &BTreeSet<&str>) -> Outcome {
+    /// Looks for the names that a repository has not indexed in its history. Returns `None` if it certainly has none.
+    fn resolve(&self, one: Selected, names: &BTreeSet<&str>) -> Result<Option<Wanted>, Refusal> {
         let Selected { snapshot, state, .. } = one;
         let id = state.info.id;
         // An index without a source has no history besides its revisions.
-        let Some(revisions) = self.past.source.get() else { return Outcome::Absent };
+        let Some(revisions) = self.past.source.get() else { return Ok(None) };
         let indexed = state.revisions.iter().filter(|(name, _)| !snapshot.is_past(id, name));
         let indexed = indexed.map(|(name, revision)| (name.clone(), revision.commit.clone()));
         let (now, stop) = (ParseOptions::new(&Linguist).now_seconds(), || self.allowance.is_late());
@@ -237,11 +229,8 @@ impl Lookup<'_> {
             }
             Ok(Wanted { repository: Arc::new(state.info.clone()), source, commits })
         };
-        match look_up() {
-            Ok(wanted) if wanted.commits.is_empty() => Outcome::Absent,
-            Ok(wanted) => Outcome::Found(wanted),
-            Err(why) => Outcome::Failed(self.allowance.refusal(|| why)),
-        }
+        let wanted = look_up().map_err(|why| self.allowance.refusal(|| why))?;
+        Ok((!wanted.commits.is_empty()).then_some(wanted))
     }
 }
 
@@ -268,11 +257,11 @@ fn names(query: &Compiled) -> BTreeSet<&str> {
 pub(crate) struct Gaps(pub(crate) Vec<Gap>);
 
 impl Gaps {
-    pub(crate) fn add(&mut self, reason: GapReason, message: String, item: &str) {
+    pub(crate) fn add(&mut self, reason: GapReason, message: &str, item: &str) {
         match self.0.iter_mut().find(|known| known.message == message) {
             Some(known) => known.add_name(item),
             None => {
-                let cause = cause_of(&message);
+                let cause = cause_of(message);
                 self.0.push(Gap { cause, ..Gap::new(reason, message).with_names([item]) });
             }
         }
@@ -297,6 +286,6 @@ impl Gaps {
                 format!("this revision cannot be searched in these repositories: {why}"),
             ),
         };
-        self.add(reason, message, &repository.name);
+        self.add(reason, &message, &repository.name);
     }
 }

@@ -6,14 +6,14 @@ use std::sync::Arc;
 
 use aeterna_query::PastRevision;
 
-use super::past::{Gaps, allowance};
+use super::past::Lookup;
 use super::pin::Pinned;
 use crate::document::{RepositoryInfo, RevisionName};
 use crate::search::compile::query::Compiled;
 use crate::search::gaps::gap::{Gap, GapReason};
 use crate::search::paging::position::{Commits, FilePosition, digest, searched_revisions};
 use crate::search::results::response::{SearchFailure, SearchRequest};
-use crate::shard::past::{Allowance, PastRevisions, Refusal, Wanted};
+use crate::shard::past::{PastRevisions, Refusal, Wanted};
 use crate::shard::{Snapshot, shard_number};
 
 /// The same for a hidden repository as for one that does not exist.
@@ -34,14 +34,13 @@ pub(crate) fn rewind(
 ) -> Result<Vec<Gap>, SearchFailure> {
     let Some(whole) = after.repository() else { return Ok(Vec::new()) };
     let commits = Commits::decode(&after.commits).ok_or(SearchFailure::BadCursor)?;
-    let allowance = allowance(query, request);
-    let mut gaps = Gaps::default();
+    let mut lookup = Lookup::new(past, query, request);
     for (shard, snapshot) in pinned.shards.iter().zip(&mut pinned.snapshots) {
         let ids = snapshot.parts.iter().chain([&whole]).filter(|id| request.visible.contains(id));
         let found = ids.filter_map(|id| snapshot.infos.get(id)).find(|info| info.whole() == whole);
         let Some(info) = found.cloned() else {
             if shard.number() == shard_number(whole, count) {
-                gaps.0.push(Gap::new(GapReason::RepositoryNotIndexed, REMOVED));
+                lookup.gaps.0.push(Gap::new(GapReason::RepositoryNotIndexed, REMOVED));
             }
             continue;
         };
@@ -54,23 +53,21 @@ pub(crate) fn rewind(
         let fits = |one: &Snapshot| is_same(one) && one.infos.keys().eq(snapshot.infos.keys());
         let rewound = match shard.recent_snapshot(fits) {
             Some(recent) => Ok(recent),
-            None => from_history(past, query, snapshot, &info, &commits, &allowance),
+            None => from_history(&lookup, snapshot, &info, &commits),
         };
         match rewound {
             Ok(rewound) => *snapshot = rewound,
-            Err(why) => gaps.refuse(query, &info, why),
+            Err(why) => lookup.gaps.refuse(query, &info, why),
         }
     }
-    Ok(gaps.0)
+    Ok(lookup.gaps.0)
 }
 
 fn from_history(
-    past: &PastRevisions,
-    query: &Compiled,
+    Lookup { past, query, allowance, .. }: &Lookup,
     snapshot: &Snapshot,
     info: &Arc<RepositoryInfo>,
     commits: &Commits,
-    allowance: &Allowance,
 ) -> Result<Arc<Snapshot>, Refusal> {
     let gone = || Refusal::Unreadable(COMMIT_GONE.to_owned());
     let now = searched_revisions(query, snapshot, info.id);

@@ -11,7 +11,7 @@ use crate::document::{RepositoryId, RevisionName};
 use crate::search::compile::query::{Compiled, CompiledFilter};
 use crate::search::gaps::gap::{Gap, GapReason};
 use crate::search::results::response::SearchRequest;
-use crate::search::snapshots::past::{Gaps, Lookup, allowance};
+use crate::search::snapshots::past::Lookup;
 use crate::search::snapshots::pin::{Pinned, ShardPlaces};
 use crate::shard::Snapshot;
 use crate::shard::manifest::RepositoryState;
@@ -46,8 +46,7 @@ pub(crate) fn open(
     request: &SearchRequest,
     (pinned, places): (&Pinned, &ShardPlaces),
 ) -> (Vec<Mounted>, Vec<Gap>) {
-    let allowance = allowance(query, request);
-    let mut lookup = Lookup { past, query, allowance: &allowance, gaps: Gaps::default() };
+    let mut lookup = Lookup::new(past, query, request);
     let mut here = Vec::new();
     let mut lacking: BTreeMap<usize, BTreeMap<RepositoryId, BTreeSet<&str>>> = BTreeMap::new();
     for mount in mounts {
@@ -56,11 +55,7 @@ pub(crate) fn open(
             let state = pinned.snapshots[place].manifest.repositories.get(id);
             let Some(state) = state.filter(|one| !one.damaged && request.visible.contains(id))
             else {
-                lookup.gaps.add(
-                    GapReason::RepositoryNotIndexed,
-                    NOT_IN_INDEX.to_owned(),
-                    &mount.name(),
-                );
+                lookup.gaps.add(GapReason::RepositoryNotIndexed, NOT_IN_INDEX, &mount.name());
                 continue;
             };
             for commit in mount.pins.keys().filter(|one| revision_at(state, one).is_none()) {
@@ -82,11 +77,7 @@ pub(crate) fn open(
             revisions.extend(name.map(|name| (name.clone(), pinning.clone())));
         }
         if revisions.len() < mount.pins.len() && !refused.contains(&id) {
-            lookup.gaps.add(
-                GapReason::RepositoryNotIndexed,
-                PIN_NOT_FETCHED.to_owned(),
-                &mount.name(),
-            );
+            lookup.gaps.add(GapReason::RepositoryNotIndexed, PIN_NOT_FETCHED, &mount.name());
         }
         let key = format!("\0{}", mount.name()).into_bytes();
         all.push(Mounted { mount: mount.clone(), id, place, snapshot, revisions, key });
