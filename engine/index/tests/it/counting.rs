@@ -1,17 +1,20 @@
 //! Tests of searches that only count: exactly, or from a sample.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
 
-use aeterna_index::ShardSet;
 use aeterna_index::search::{
-    CountMethod, FacetValue, Finding, Relation, SearchOutcome, SearchRequest, SourceSummary,
-    Visible,
+    CountMethod, FacetValue, Finding, Mount, Relation, SearchOutcome, SearchRequest, SourceSummary,
+    SubmoduleScope, SubmoduleStep, Visible,
 };
+use aeterna_index::{ForgeTexts, NoProgress, RevisionChange, ShardSet};
 use aeterna_testkit::Random;
+use serde_json::json;
 
 use crate::generate::{self, Queries};
 use crate::support::{
-    Memory, index, indexed, info, open, options, repository_id, request, search, settle,
+    Memory, file, index, indexed, info, open, options, replace, repository_id, request, search,
+    settle,
 };
 
 fn counted(set: &ShardSet, request: &SearchRequest, method: CountMethod) -> SearchOutcome {
@@ -73,6 +76,40 @@ fn repositories_are_counted_without_reading_all_of_their_matches() {
     assert_eq!(some.documents, all.documents);
     assert_eq!(some.matches.relation, Relation::GreaterOrEqual);
     assert_eq!(counts(CountMethod::RepositoryNames).documents.value, 1);
+}
+
+#[test]
+fn a_match_in_a_library_does_not_end_the_count_of_its_parents() {
+    let folder = tempfile::tempdir().unwrap();
+    let (set, source, library) = (open(folder.path()), Memory::default(), info(1, "a/library"));
+    // The library's first file matches. The pinned commit has its only match after many false candidates.
+    let mut update = replace(&library, "2", vec![file("a.txt", source.put(b"needle\n"))]);
+    let pinned = (0..100).map(|at| {
+        let text = format!("{} {at}\n", if at == 99 { "needle" } else { "thread" });
+        file(format!("b{at:02}.txt"), source.put(text.as_bytes()))
+    });
+    let (name, commit) = ("old".to_owned(), "1".to_owned());
+    update.revisions.push(RevisionChange::Replace { name, commit, files: pinned.collect() });
+    set.shard_of(library.id).unwrap().apply(&update, &source, &NoProgress).unwrap();
+    let mount = |number: u128| {
+        let info = info(number, &format!("a/parent{number}"));
+        let parent =
+            json!({"info": info, "texts": ForgeTexts::default(), "head": ["main", "3", 0]});
+        Mount {
+            parent: serde_json::from_value(parent).unwrap(),
+            folder: "library/".to_owned(),
+            parts: vec![library.id],
+            pins: BTreeMap::from([("1".to_owned(), vec!["main".to_owned()])]),
+        }
+    };
+    let mounts = vec![mount(2), mount(3)];
+    let scope = Arc::new(SubmoduleScope { step: SubmoduleStep::Search, mounts });
+    let write = |_: Finding, _: &mut Vec<u8>| {};
+    for method in [CountMethod::Exact, CountMethod::Repositories] {
+        let search = set.run(&request("type:repo needle"), &write).counting(method);
+        let found = search.with_submodules(Some(Arc::clone(&scope))).response().unwrap();
+        assert_eq!(found.counts.documents.value, 3, "{method:?}");
+    }
 }
 
 #[test]
