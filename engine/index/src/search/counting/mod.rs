@@ -11,6 +11,7 @@ use super::rank::collect::Collector;
 use super::running::shared::Running;
 use super::verify::verifier::Verified;
 use crate::IndexError;
+use crate::document::RepositoryId;
 
 /// An estimate counts the matches of documents that have at most this many bytes together.
 const SMALL_BYTES: u64 = 8 << 20;
@@ -117,21 +118,19 @@ fn is_decided_by_filters(query: &Compiled) -> bool {
     query.atoms.is_empty() && query.history.is_none() && !query.pull_requests
 }
 
-/// Returns at least one matching document of each repository that has any.
+/// Returns at least one matching document of each repository that has any. A search with mounts never uses this method.
 fn some_of_each_repository(
     running: Running,
     candidates: &[Candidate],
     verify: &mut Verify<'_>,
 ) -> Result<Vec<Verified>, IndexError> {
-    // A submodule counts for each of its parents.
-    let mount = |segment: u32| running.segments[segment as usize].mount.map(|_| segment);
-    let mut open: Vec<(_, &[Candidate])> = Vec::new();
+    let mut open: Vec<(RepositoryId, &[Candidate])> = Vec::new();
     for mut rest in candidates.chunk_by(|a, b| a.segment == b.segment) {
         let view = &running.segments[rest[0].segment as usize].view;
         for id in &view.segment.meta.repositories {
             let end = view.documents_in(*id).end;
             let (own, later) = rest.split_at(rest.partition_point(|one| one.document < end));
-            open.extend(own.first().map(|first| ((*id, mount(first.segment)), own)));
+            open.extend((!own.is_empty()).then_some((*id, own)));
             rest = later;
         }
     }
@@ -139,9 +138,8 @@ fn some_of_each_repository(
     while !open.is_empty() && running.budget.go_on() {
         let batch = open.iter().flat_map(|(_, own)| own.iter().take(round.end).skip(round.start));
         found.extend(verify(&Vec::from_iter(batch.copied()), Depth::FirstMatch)?);
-        let matched: HashSet<_> =
-            found.iter().map(|one| (running.repository_of(one), mount(one.segment))).collect();
-        open.retain(|(key, own)| own.len() > round.end && !matched.contains(key));
+        let matched: HashSet<_> = found.iter().map(|one| running.repository_of(one)).collect();
+        open.retain(|(id, own)| own.len() > round.end && !matched.contains(id));
         round = round.end..round.end.saturating_mul(ROUND_GROWTH);
     }
     Ok(found)
