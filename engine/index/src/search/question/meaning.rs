@@ -8,7 +8,7 @@ use super::weights::PARAMETERS;
 use crate::IndexError;
 use crate::search::running::shared::Running;
 use crate::search::verify::read_ahead::{Units, may_be_cold};
-use crate::search::verify::verifier::{Interrupted, Verified, Verifier};
+use crate::search::verify::verifier::{Interrupted, Verified, Verifier, unless_stopped};
 use crate::sort::SharedSort;
 
 /// Number of results that are compared with the question.
@@ -34,14 +34,10 @@ pub(super) fn raise_best(
     best.order_by_key(|result| (result.segment, result.document));
     fetch_beginnings(running, &best);
     let raise = |(verifier, counts): &mut (Verifier, WordCounts), result: &mut Verified| {
-        match file_vector(verifier, counts, result) {
-            Ok(vector) => {
-                result.score = combined(result.score, question.vector.similarity(&vector))
-            }
-            Err(Interrupted::Budget) => {}
-            Err(Interrupted::Index(error)) => return Err(error),
+        if let Some(vector) = unless_stopped(file_vector(verifier, counts, result))? {
+            result.score = combined(result.score, question.vector.similarity(&vector));
         }
-        Ok(())
+        Ok::<(), IndexError>(())
     };
     let state = || (running.verifier(0), WordCounts::new());
     running.workers.map(best, BATCH, state, raise).into_iter().collect()

@@ -14,7 +14,7 @@ use crate::search::candidates::order::Candidate;
 use crate::search::candidates::segment::{Lists, SegmentCandidates};
 use crate::search::running::shared::Running;
 use crate::search::verify::read_ahead::{Units, fetch_symbols, may_be_cold};
-use crate::search::verify::verifier::{Interrupted, Verified};
+use crate::search::verify::verifier::{Verified, unless_stopped};
 use crate::segment::block::UNIT_BYTES;
 use crate::sort::SharedSort;
 
@@ -134,13 +134,9 @@ impl Shortlist {
             },
         );
         read.order_by_key(|(place, _)| *place);
-        let mut readings = Vec::with_capacity(read.len());
+        let mut readings: Vec<Reading> = Vec::with_capacity(read.len());
         for (_, reading) in read {
-            match reading {
-                Ok(reading) => readings.extend(reading),
-                Err(Interrupted::Budget) => {}
-                Err(Interrupted::Index(error)) => return Err(error),
-            }
+            readings.extend(unless_stopped(reading)?.flatten());
         }
         let scorer = Scorer::new(question, self.pieces, &self.corrected_frequencies(&readings));
         let score = |(): &mut (), reading: Reading| {

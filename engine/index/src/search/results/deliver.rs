@@ -7,7 +7,7 @@ use super::serializer::{Serializer, estimated_bytes};
 use crate::IndexError;
 use crate::search::rank::key::RankKey;
 use crate::search::running::shared::Running;
-use crate::search::verify::verifier::{Interrupted, Verified, Verifier};
+use crate::search::verify::verifier::{Interrupted, Verified, Verifier, unless_stopped};
 use crate::search::verify::windows::Places;
 
 /// Approximate size of a batch of results, in bytes.
@@ -91,10 +91,7 @@ fn write_document(
         }
         Ok(vec![written])
     };
-    match write() {
-        Err(Interrupted::Budget) => Ok(Vec::new()),
-        written => written,
-    }
+    Ok(unless_stopped(write())?.unwrap_or_default())
 }
 
 /// Serializes repository results; `first` is the index of the first one among all results.

@@ -26,7 +26,7 @@ use crate::search::results::unit_cache::UnitCache;
 use crate::search::snapshots::pin::ShardPlaces;
 use crate::search::submodules::Mount;
 use crate::search::verify::read_ahead::fetch_results;
-use crate::search::verify::verifier::{Interrupted, Verified, Verifier};
+use crate::search::verify::verifier::{Interrupted, Verified, Verifier, unless_stopped};
 use crate::search::verify::windows::RANKED_HITS;
 use crate::shard::Snapshot;
 use crate::sort::SharedSort;
@@ -165,11 +165,7 @@ impl<'a> Running<'a> {
         made.order_by_key(|(rank, _)| *rank);
         let mut results = Vec::with_capacity(made.len());
         for (rank, result) in made {
-            match result {
-                Ok(result) => results.push((rank, result)),
-                Err(Interrupted::Budget) => {}
-                Err(Interrupted::Index(error)) => return Err(error),
-            }
+            results.extend(unless_stopped(result)?.map(|result| (rank, result)));
         }
         Ok(results)
     }

@@ -105,6 +105,15 @@ pub(crate) enum Interrupted {
     Index(IndexError),
 }
 
+/// Returns `None` for work that a limit has ended, which the answer reports.
+pub(crate) fn unless_stopped<T>(result: Result<T, Interrupted>) -> Result<Option<T>, IndexError> {
+    match result {
+        Ok(value) => Ok(Some(value)),
+        Err(Interrupted::Budget) => Ok(None),
+        Err(Interrupted::Index(error)) => Err(error),
+    }
+}
+
 impl From<IndexError> for Interrupted {
     fn from(error: IndexError) -> Self {
         Self::Index(error)
@@ -467,19 +476,14 @@ impl<'a> Verifier<'a> {
         pieces: Range<u32>,
     ) -> Result<(), Interrupted> {
         self.whole_of = None;
-        self.whole.clear();
+        let mut whole = std::mem::take(&mut self.whole);
+        whole.clear();
         let view = &self.segments[segment as usize].view;
         view.fetch_text(pieces.clone());
         for piece in pieces {
-            let piece = view.pieces.get(piece);
-            let slot = self.load(segment, piece.unit)?;
-            let range = piece.start as usize..piece.start as usize + piece.length as usize;
-            let Some(text) = self.cache[slot].1.get(range) else {
-                let file = self.segments[segment as usize].loaded.segment.file();
-                return Err(file.damaged("a piece reaches out of its unit").into());
-            };
-            self.whole.extend_from_slice(text);
+            whole.extend_from_slice(self.piece_text(segment, &view.pieces.get(piece))?);
         }
+        self.whole = whole;
         Ok(())
     }
 
