@@ -5,6 +5,11 @@ use time::OffsetDateTime;
 
 use super::RequestState;
 
+/// SQLSTATEs from appendix A of PostgreSQL's manual: 57P01 to 57P03 are a server that stops or starts; 53300 is too many
+/// connections; 25P03, 55P03 and 57014 are timeouts; 25006 is a server in recovery, or a replica.
+const TRANSIENT: &[&str] =
+    &["57P01", "57P02", "57P03", "53300", "25P03", "55P03", "57014", "25006"];
+
 /// An error of the catalog. It never contains the address of the database.
 #[derive(Debug, thiserror::Error)]
 pub enum CatalogError {
@@ -131,17 +136,10 @@ impl CatalogError {
     pub fn is_unavailable(&self) -> bool {
         let Self::Database { source, .. } = self else { return matches!(self, Self::Emptied) };
         match source {
-            // SQLSTATEs from appendix A of PostgreSQL's manual: 08 is a broken connection, except
-            // for 08P01, with which a pooler rejects a request; 57P01 to 57P03 are a server that
-            // stops or starts; 53300 is too many connections; 25P03 and 57014 are a transaction or
-            // statement that took too long; 25006 is a server in recovery, or a replica.
+            // The class 08 is a broken connection, except for 08P01, with which a pooler rejects a request.
             sqlx::Error::Database(error) => error.code().is_some_and(|code| {
                 code.len() == 5
-                    && (code.starts_with("08") && code != "08P01"
-                        || matches!(
-                            &*code,
-                            "57P01" | "57P02" | "57P03" | "53300" | "25P03" | "57014" | "25006"
-                        ))
+                    && (code.starts_with("08") && code != "08P01" || TRANSIENT.contains(&&*code))
             }),
             sqlx::Error::Io(_) => !self.is_disk_full(),
             // A proxy whose server is down closes the connection after the first message, which

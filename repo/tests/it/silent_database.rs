@@ -156,6 +156,27 @@ async fn a_change_that_waits_for_a_takeover_is_refused() {
     assert!(catalog.transitions(id, 5).await.unwrap().is_empty());
 }
 
+#[tokio::test]
+async fn the_database_ends_a_single_statement_that_waits_for_a_lock() {
+    let server = postgres().await;
+    let catalog = Catalog::open(&server, CONNECTIONS, 5).await.unwrap();
+    catalog.raise_epoch(fence(1)).await.unwrap();
+    let owner = catalog.under(fence(1));
+    let id = inserted(&owner, &new("a/b", "u")).await.repository.id;
+    let _locked = lock(&server).await;
+    let asked = tokio::spawn(async move { owner.set_state(id, State::Cloning).await });
+    waiting(&server, 1).await;
+
+    // A blocking task holds a paused clock still, so the node's own deadline cannot come first.
+    let (_running, ended) = std::sync::mpsc::channel::<()>();
+    tokio::task::spawn_blocking(move || ended.recv_timeout(TIMEOUT));
+    tokio::time::pause();
+    let error = asked.await.unwrap().unwrap_err();
+    let is_from_server =
+        matches!(error, CatalogError::Database { source: sqlx::Error::Database(_), .. });
+    assert!(is_from_server && error.is_unavailable(), "{error}");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_change_of_state_that_waits_for_an_archiving_records_no_transition() {
     let server = postgres().await;
