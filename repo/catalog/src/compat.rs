@@ -68,7 +68,7 @@ pub(crate) const SET_HISTORY_RESTORED: &str = "INSERT INTO codesearch_archives (
      ON CONFLICT (repository_id) DO UPDATE SET history_archived_at = NULL";
 /// The released [`Archive`] cannot get a field, so an archived history is read as restored and cleared.
 pub(crate) const ARCHIVE_COLUMNS: &str = "phase, bundle, bytes, changed_at, CASE WHEN phase = 'restored' \
-     THEN COALESCE(history_archived_at = changed_at, FALSE) ELSE cleared END";
+     THEN COALESCE(history_archived_at = changed_at, FALSE) ELSE cleared END AS is_cleared";
 
 impl Archive {
     /// Returns whether the repository is searched, while its git data is only in this archive.

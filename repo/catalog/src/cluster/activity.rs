@@ -8,7 +8,7 @@ use tokio::sync::Mutex;
 use uuid::Uuid;
 
 use crate::database::rewinds::Counter;
-use crate::database::sql::{Sql, row};
+use crate::database::sql::{Sql, sqlx_row};
 use crate::permissions::readers::{ReadersVersion, readers_counts};
 use crate::{Catalog, CatalogError, Pool, now};
 
@@ -32,7 +32,7 @@ pub enum Work {
     ForgeChanges,
 }
 
-row! {
+sqlx_row! {
     #[derive(Clone, Copy, Debug)]
     pub struct Activity {
         policy_version: i64,

@@ -2,7 +2,7 @@
 
 use aeterna_repo_boxed::boxed;
 
-use crate::database::sql::{Sql, Values, row};
+use crate::database::sql::{Sql, Values, sqlx_row};
 use crate::{Catalog, CatalogError, now};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -42,7 +42,7 @@ impl NodeStatus {
     }
 }
 
-row! {
+sqlx_row! {
     #[derive(Clone, Debug, PartialEq, Eq)]
     pub struct NodeRow {
         /// Name of the node, not the id of a shard.

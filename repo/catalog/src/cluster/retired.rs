@@ -5,19 +5,20 @@ use std::time::Duration;
 
 use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
-use uuid::Uuid;
 
-use crate::database::sql::Sql;
+use crate::database::sql::{Sql, row};
 use crate::{Catalog, CatalogError};
 
 /// The shard of the rows that a single server has written.
 const ANY_SHARD: i64 = -1;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Retired {
-    pub repository: RepositoryId,
-    pub folder: String,
-    since: i64,
+row! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    pub struct Retired {
+        pub repository: RepositoryId,
+        pub folder: String,
+        since: i64,
+    }
 }
 
 #[boxed]
@@ -55,14 +56,9 @@ impl Catalog {
         let grace = i64::try_from(grace.as_millis()).unwrap_or(i64::MAX);
         let latest = self.clock().await?.steady.saturating_sub(grace);
         let action = "listing retired git data";
-        let sql = "SELECT repository_id, folder, since FROM codesearch_retired \
+        let sql = "SELECT repository_id AS repository, folder, since FROM codesearch_retired \
              WHERE shard IN ($1, $2) AND since <= $3 ORDER BY since";
-        let rows: Vec<(Uuid, String, i64)> =
-            self.all(action, sql, &[&i64::from(shard), &ANY_SHARD, &latest]).await?;
-        let rows = rows.into_iter();
-        Ok(rows
-            .map(|(id, folder, since)| Retired { repository: RepositoryId(id), folder, since })
-            .collect())
+        self.all(action, sql, &[&i64::from(shard), &ANY_SHARD, &latest]).await
     }
 
     /// Returns false if the folder was retired again since it was listed, or the database has lost the row. Checks the fence.
@@ -70,8 +66,7 @@ impl Catalog {
     pub async fn is_still_retired(&self, retired: &Retired) -> Result<bool, CatalogError> {
         let mut tx = self.begin("reading retired git data").await?;
         let sql = "SELECT since FROM codesearch_retired WHERE folder = $1";
-        let since =
-            tx.optional::<i64, _>("reading retired git data", sql, &[&retired.folder]).await?;
+        let since = tx.optional::<i64>("reading retired git data", sql, &[&retired.folder]).await?;
         tx.commit().await?;
         Ok(since == Some(retired.since))
     }
@@ -87,7 +82,7 @@ impl Catalog {
     #[doc(hidden)]
     pub async fn repositories_with_retired(&self) -> Result<HashSet<RepositoryId>, CatalogError> {
         let sql = "SELECT repository_id FROM codesearch_retired";
-        let ids: Vec<Uuid> = self.all("listing retired git data", sql, &[]).await?;
-        Ok(ids.into_iter().map(RepositoryId).collect())
+        let ids: Vec<RepositoryId> = self.all("listing retired git data", sql, &[]).await?;
+        Ok(HashSet::from_iter(ids))
     }
 }

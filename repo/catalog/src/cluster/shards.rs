@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use crate::database::rewinds::Counter;
 use crate::database::sql::Sql;
-use crate::repositories::rows::{Record, into_records};
+use crate::repositories::rows::Record;
 use crate::{Catalog, CatalogError, Pool};
 
 const ASSIGN_BATCH: i64 = 1_000;
@@ -111,8 +111,7 @@ impl Catalog {
 
     pub async fn cluster(&self) -> Result<Option<(Uuid, u32)>, CatalogError> {
         let sql = "SELECT cluster_id, shards FROM codesearch_cluster";
-        let row: Option<(Uuid, i64)> = self.optional("looking for a cluster", sql, &[]).await?;
-        Ok(row.map(|(cluster, shards)| (cluster, u32::try_from(shards).unwrap_or(0))))
+        self.optional("looking for a cluster", sql, &[]).await
     }
 
     /// Assigns the catalog to a cluster, and every repository to its shard.
@@ -130,10 +129,9 @@ impl Catalog {
         let sql = "INSERT INTO codesearch_cluster (only_row, cluster_id, shards) VALUES (1, $1, $2) \
              ON CONFLICT DO NOTHING";
         self.execute(action, sql, &[&cluster, &i64::from(shards)]).await?;
-        let (theirs, number): (Uuid, i64) =
+        let (theirs, number): (Uuid, u32) =
             self.one(action, "SELECT cluster_id, shards FROM codesearch_cluster", &[]).await?;
-        if theirs != cluster || number != i64::from(shards) {
-            let number = u32::try_from(number).unwrap_or(0);
+        if theirs != cluster || number != shards {
             return Err(CatalogError::OtherCluster { theirs, number, cluster, shards });
         }
         self.assign_shards(number_of).await
@@ -165,7 +163,7 @@ impl Catalog {
     /// Returns every repository of a shard, including removed ones.
     pub async fn of_shard(&self, shard: u32) -> Result<Vec<Record>, CatalogError> {
         let sql = self.select_records("WHERE r.shard = $1 ORDER BY r.tenant, r.name");
-        into_records(self.all("listing a shard's repositories", sql, &[&i64::from(shard)]).await?)
+        self.all("listing a shard's repositories", sql, &[&i64::from(shard)]).await
     }
 
     #[doc(hidden)]
@@ -175,9 +173,7 @@ impl Catalog {
         changes: i64,
     ) -> Result<Vec<Record>, CatalogError> {
         let sql = self.select_records("WHERE r.shard = $1 AND r.changed > $2");
-        into_records(
-            self.all("listing what has changed", sql, &[&i64::from(shard), &changes]).await?,
-        )
+        self.all("listing what has changed", sql, &[&i64::from(shard), &changes]).await
     }
 
     /// Returns the change counters of each shard; shards that never had an owner are left out. The same read renews

@@ -4,10 +4,10 @@
 use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
-use crate::database::sql::{Sql, row};
+use crate::database::sql::{Sql, sqlx_row};
 use crate::{Catalog, CatalogError};
 
-row! {
+sqlx_row! {
     #[derive(Clone, Debug, PartialEq, Eq)]
     pub struct SoleServer {
         /// Stays the same across restarts.

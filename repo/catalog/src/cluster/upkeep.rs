@@ -6,10 +6,9 @@ use std::ops::Range;
 use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
-use uuid::Uuid;
 
-use crate::database::sql::Sql;
-use crate::{Catalog, CatalogError, now, time_of};
+use crate::database::sql::{Sql, Timestamp};
+use crate::{Catalog, CatalogError, now};
 
 /// Time for which the upkeep looks for late uploads of a removed repository, after it has deleted its git data.
 const REMOVAL_MILLIS: i64 = 7 * 24 * 3600 * 1000;
@@ -30,15 +29,14 @@ impl Catalog {
     pub async fn removals(&self, shard: u32) -> Result<Vec<RepositoryId>, CatalogError> {
         let sql = "SELECT m.repository_id FROM codesearch_removals m WHERE m.shard = $1 \
              AND NOT EXISTS (SELECT 1 FROM codesearch_repositories r WHERE r.id = m.repository_id)";
-        let ids: Vec<Uuid> = self.all("listing removals", sql, &[&i64::from(shard)]).await?;
-        Ok(ids.into_iter().map(RepositoryId).collect())
+        self.all("listing removals", sql, &[&i64::from(shard)]).await
     }
 
     #[doc(hidden)]
     pub async fn repositories_with_archives(&self) -> Result<HashSet<RepositoryId>, CatalogError> {
         let sql = "SELECT repository_id FROM codesearch_archives";
-        let ids: Vec<Uuid> = self.all("listing archives", sql, &[]).await?;
-        Ok(ids.into_iter().map(RepositoryId).collect())
+        let ids: Vec<RepositoryId> = self.all("listing archives", sql, &[]).await?;
+        Ok(HashSet::from_iter(ids))
     }
 
     #[doc(hidden)]
@@ -61,7 +59,8 @@ impl Catalog {
     #[doc(hidden)]
     pub async fn upkeep_introduced_at(&self) -> Result<OffsetDateTime, CatalogError> {
         let sql = "SELECT installed_on FROM codesearch_migrations WHERE version = 20270101000070";
-        self.one("reading the start of the upkeep", sql, &[]).await
+        let at: Timestamp = self.one("reading the start of the upkeep", sql, &[]).await?;
+        Ok(at.0)
     }
 
     /// Returns the earliest of the shards' last upkeeps, or `None` if one of them has had none.
@@ -72,8 +71,8 @@ impl Catalog {
     ) -> Result<Option<OffsetDateTime>, CatalogError> {
         let (start, end) = (i64::from(shards.start), i64::from(shards.end));
         let sql = "SELECT COUNT(*), MIN(ended_at) FROM codesearch_upkeep WHERE shard >= $1 AND shard < $2";
-        let (count, ended): (i64, Option<i64>) =
+        let (count, ended): (i64, Option<OffsetDateTime>) =
             self.one("reading the last upkeep", sql, &[&start, &end]).await?;
-        Ok(ended.filter(|_| count == end - start).map(time_of))
+        Ok(ended.filter(|_| count == end - start))
     }
 }

@@ -16,7 +16,7 @@ use aeterna_repo_model::DatabaseUrl;
 use sqlx::{AssertSqlSafe, Executor, SqlitePool};
 
 use super::postgres::{Connections, LeasedTransaction};
-use super::sql::{Sql, row};
+use super::sql::{Sql, sqlx_row};
 use crate::{Catalog, CatalogError, Pool, now};
 
 const READ_RECORD: &str = "SELECT folder, cold_storage, stamp FROM codesearch_import";
@@ -50,7 +50,7 @@ pub enum ImportError {
     OtherImport(String),
 }
 
-row! {
+sqlx_row! {
     #[derive(Clone, Debug, PartialEq, Eq)]
     pub struct ImportRecord {
         pub folder: String,
@@ -114,7 +114,7 @@ impl Snapshot {
 
     async fn count(&self, rows: &'static str) -> Result<u64, CatalogError> {
         let sql = AssertSqlSafe(format!("SELECT COUNT(*) FROM {rows}"));
-        self.catalog.one("counting rows", sql, &[]).await.map(i64::unsigned_abs)
+        self.catalog.one("counting rows", sql, &[]).await
     }
 }
 

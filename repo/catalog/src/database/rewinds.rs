@@ -18,7 +18,7 @@ use time::OffsetDateTime;
 use tokio::sync::Notify;
 
 use super::failover;
-use super::sql::Sql;
+use super::sql::{Sql, Timestamp};
 use crate::{Catalog, CatalogError};
 
 /// Minimum interval of reads on connections that are not new. These outlast a restore, and behind a pooler a failover.
@@ -192,8 +192,9 @@ impl Catalog {
     #[doc(hidden)]
     pub async fn is_recreated(&self) -> Result<bool, CatalogError> {
         let sql = "SELECT installed_on FROM codesearch_migrations ORDER BY version LIMIT 1";
-        let at: Option<OffsetDateTime> =
+        let row: Option<Timestamp> =
             self.optional("reading the age of its tables", sql, &[]).await?;
+        let at = row.map(|Timestamp(at)| at);
         let mut seen = self.rewinds.seen.lock();
         seen.created_at = seen.created_at.into_iter().chain(at).min();
         Ok(at != seen.created_at)

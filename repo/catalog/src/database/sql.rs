@@ -3,6 +3,7 @@
 //! Each method of [`Sql`] takes the action that its error names, the statement, and the values of its placeholders. Text
 //! from users is always a value: a statement that is built at run time consists of constants, numbers and placeholders.
 
+mod rows;
 mod single;
 mod transaction;
 mod values;
@@ -14,17 +15,18 @@ use sqlx::postgres::{PgArguments, Postgres};
 use sqlx::sqlite::{Sqlite, SqliteArguments};
 use sqlx::{AssertSqlSafe, Either, Error, Executor, SqlSafeStr, SqlStr};
 
+pub(crate) use self::rows::{Column, Decoded, Row, Timestamp, row, sqlx_row};
 pub(crate) use self::transaction::Transaction;
-pub(crate) use self::values::{Values, each, row};
+pub(crate) use self::values::{Values, each};
 
+use self::rows::DriverRow;
 use self::transaction::Open;
-use self::values::{Decoded, Row};
 use crate::{Catalog, CatalogError, Pool};
 
 type Answer<'a, T> = BoxFuture<'a, Result<T, CatalogError>>;
 /// The rows of an answer, and the number of changed rows.
-type Steps<'a> = BoxStream<'a, Result<Either<u64, Row>, Error>>;
-type Reader<'a> = &'a mut (dyn FnMut(Row) -> Result<(), Error> + Send);
+type Steps<'a> = BoxStream<'a, Result<Either<u64, DriverRow>, Error>>;
+type Reader<'a> = &'a mut (dyn FnMut(Row) -> Result<(), CatalogError> + Send);
 
 pub(crate) struct Statement {
     text: SqlStr,
@@ -57,7 +59,7 @@ pub(crate) enum Target<'a> {
     Transaction(&'a mut Open),
 }
 
-/// A row is read as a tuple, as a struct of [`row!`], or as the value of its only column.
+/// A row is read as a tuple, as a struct of [`row!`] or another [`Decoded`] type, or as the value of its only column.
 pub(crate) trait Sql<'a>: Sized {
     fn target(self) -> Target<'a>;
 
@@ -69,13 +71,10 @@ pub(crate) trait Sql<'a>: Sized {
         values: Values<'a>,
     ) -> Answer<'a, u64> {
         let (target, statement) = (self.target(), sql.into());
-        Box::pin(async move {
-            let changed = target.run(statement, values, &mut |_| Ok(())).await;
-            changed.map_err(CatalogError::database(action))
-        })
+        Box::pin(async move { target.run(action, statement, values, &mut |_| Ok(())).await })
     }
 
-    fn all<T: Decoded<Shape>, Shape>(
+    fn all<T: Decoded>(
         self,
         action: &'static str,
         sql: impl Into<Statement>,
@@ -85,33 +84,30 @@ pub(crate) trait Sql<'a>: Sized {
         Box::pin(async move {
             let mut all = Vec::new();
             let mut read = |row: Row| T::decode(&row).map(|row| all.push(row));
-            target
-                .run(statement, values, &mut read)
-                .await
-                .map_err(CatalogError::database(action))?;
+            target.run(action, statement, values, &mut read).await?;
             Ok(all)
         })
     }
 
     /// Returns the first row.
-    fn optional<T: Decoded<Shape>, Shape>(
+    fn optional<T: Decoded>(
         self,
         action: &'static str,
         sql: impl Into<Statement>,
         values: Values<'a>,
     ) -> Answer<'a, Option<T>> {
-        let all = self.all::<T, Shape>(action, sql, values);
+        let all = self.all::<T>(action, sql, values);
         Box::pin(async move { Ok(all.await?.into_iter().next()) })
     }
 
     /// Like [`Self::optional`], and fails if there is no row.
-    fn one<T: Decoded<Shape>, Shape>(
+    fn one<T: Decoded>(
         self,
         action: &'static str,
         sql: impl Into<Statement>,
         values: Values<'a>,
     ) -> Answer<'a, T> {
-        let row = self.optional::<T, Shape>(action, sql, values);
+        let row = self.optional::<T>(action, sql, values);
         Box::pin(async move {
             row.await?.ok_or(CatalogError::Database { action, source: Error::RowNotFound })
         })
@@ -136,49 +132,49 @@ impl Catalog {
     }
 }
 
-impl Target<'_> {
+impl<'a> Target<'a> {
     async fn run(
         self,
+        action: &'static str,
         statement: Statement,
         values: Values<'_>,
         read: Reader<'_>,
-    ) -> Result<u64, Error> {
+    ) -> Result<u64, CatalogError> {
+        let failed = || CatalogError::database(action);
+        let mut steps = self.start(statement, values).await.map_err(failed())?;
+        let mut changed = 0;
+        while let Some(step) = steps.try_next().await.map_err(failed())? {
+            match step {
+                Either::Left(rows) => changed += rows,
+                Either::Right(columns) => read(Row { columns, action })?,
+            }
+        }
+        Ok(changed)
+    }
+
+    async fn start(self, statement: Statement, values: Values<'_>) -> Result<Steps<'a>, Error> {
         let (catalog, replicas) = match self {
             Self::Primary(catalog) => (catalog, None),
             Self::Replica(catalog) => (catalog, catalog.read_replicas.as_deref()),
             Self::Transaction(Open::Sqlite { work, .. }) => {
-                return follow(statement.in_sqlite(&mut **work, values)?, read).await;
+                return statement.in_sqlite(&mut **work, values);
             }
-            Self::Transaction(Open::Postgres(work)) => {
-                return follow(statement.in_postgres(work, values)?, read).await;
-            }
+            Self::Transaction(Open::Postgres(work)) => return statement.in_postgres(work, values),
         };
         if let Some(replicas) = replicas
             && let Some(replica) = replicas.current().await
         {
             let steps = statement.in_postgres(replica.connections(), values)?;
             match steps.try_collect::<Vec<_>>().await {
-                Ok(steps) => return follow(stream::iter(steps).map(Ok).boxed(), read).await,
+                Ok(steps) => return Ok(stream::iter(steps).map(Ok).boxed()),
                 Err(error) => replica.failed(&error),
             }
         }
-        let steps = match &catalog.pool {
-            Pool::Sqlite(pool) => statement.in_sqlite(pool, values)?,
-            Pool::Postgres(connections) => statement.in_postgres(connections, values)?,
-        };
-        follow(steps, read).await
-    }
-}
-
-async fn follow(mut steps: Steps<'_>, read: Reader<'_>) -> Result<u64, Error> {
-    let mut changed = 0;
-    while let Some(step) = steps.try_next().await? {
-        match step {
-            Either::Left(rows) => changed += rows,
-            Either::Right(row) => read(row)?,
+        match &catalog.pool {
+            Pool::Sqlite(pool) => statement.in_sqlite(pool, values),
+            Pool::Postgres(connections) => statement.in_postgres(connections, values),
         }
     }
-    Ok(changed)
 }
 
 impl Statement {
@@ -193,7 +189,9 @@ impl Statement {
         }
         let query = sqlx::query_with(self.text.clone(), arguments).persistent(self.is_prepared);
         let steps = database.fetch_many(query);
-        Ok(steps.map_ok(|step| step.map_either(|done| done.rows_affected(), Row::Sqlite)).boxed())
+        Ok(steps
+            .map_ok(|step| step.map_either(|done| done.rows_affected(), DriverRow::Sqlite))
+            .boxed())
     }
 
     fn in_postgres<'a>(
@@ -207,6 +205,8 @@ impl Statement {
         }
         let query = sqlx::query_with(self.text.clone(), arguments).persistent(self.is_prepared);
         let steps = database.fetch_many(query);
-        Ok(steps.map_ok(|step| step.map_either(|done| done.rows_affected(), Row::Postgres)).boxed())
+        Ok(steps
+            .map_ok(|step| step.map_either(|done| done.rows_affected(), DriverRow::Postgres))
+            .boxed())
     }
 }

@@ -67,9 +67,7 @@ impl Catalog {
     async fn count_accounts(&self, connection: Uuid, forge_id: &str) -> Result<u64, CatalogError> {
         let sql =
             "SELECT COUNT(*) FROM codesearch_accounts WHERE connection_id = $1 AND forge_id = $2";
-        let count: i64 =
-            self.one("counting who takes part in issues", sql, &[&connection, &forge_id]).await?;
-        Ok(count.unsigned_abs())
+        self.one("counting who takes part in issues", sql, &[&connection, &forge_id]).await
     }
 
     /// Deletes accounts that were not seen since `reading`, the start time of a completed full scan of issues.

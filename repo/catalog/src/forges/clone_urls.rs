@@ -140,9 +140,9 @@ impl Catalog {
         forge_id: &str,
     ) -> Result<Option<RepositoryId>, CatalogError> {
         let sql = "SELECT repository_id FROM codesearch_connected WHERE connection_id = $1 AND forge_id = $2";
-        let row: Option<Option<Uuid>> =
+        let row: Option<Option<RepositoryId>> =
             self.optional("reading a forge's repository", sql, &[&connection, &forge_id]).await?;
-        Ok(row.flatten().map(RepositoryId))
+        Ok(row.flatten())
     }
 
     /// Returns the description that a new repository starts with, unless a forge has reserved its id.

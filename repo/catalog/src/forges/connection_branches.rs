@@ -7,7 +7,7 @@ use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
-use super::descriptions::{list, topics as parsed};
+use super::descriptions::list;
 use super::forge_repositories::PendingRepository;
 use crate::database::sql::Sql;
 use crate::repositories::family::Change;
@@ -36,9 +36,9 @@ impl Catalog {
     /// Returns the patterns of a connection; none if it was removed.
     pub async fn connection_branches(&self, id: Uuid) -> Result<Vec<String>, CatalogError> {
         let sql = "SELECT branches FROM codesearch_connections WHERE id = $1";
-        let row: Option<String> =
+        let row: Option<Vec<String>> =
             self.optional("reading the branches of a connection", sql, &[&id]).await?;
-        Ok(row.map(|patterns| parsed(&patterns)).unwrap_or_default())
+        Ok(row.unwrap_or_default())
     }
 
     /// Replaces the patterns of a connection, and requests a poll. The end of that poll makes its repositories pending.
@@ -82,9 +82,8 @@ impl Catalog {
              FROM codesearch_connected \
              WHERE repository_id = $1 AND wanted OR connection_id = $2 AND forge_id = $3 \
              ORDER BY connection_id, forge_id";
-        let all: Vec<String> =
+        let all: Vec<Vec<String>> =
             tx.all(action, sql, &[&id.0, &connection, &forge_id, &list(patterns)]).await?;
-        let all: Vec<Vec<String>> = all.iter().map(|patterns| parsed(patterns)).collect();
         let globs = globs_for_connections(&all);
         let sql = "UPDATE codesearch_repositories SET branches = $2, given_branches = $2 \
              WHERE id = $1 AND removed_at IS NULL AND branches = given_branches AND branches <> $2";

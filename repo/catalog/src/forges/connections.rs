@@ -4,10 +4,10 @@ use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-use crate::database::sql::{Sql, Values, row};
+use crate::database::sql::{Decoded, Row, Sql, Values, row};
 use crate::database::text::{check_text, shortened};
 use crate::permissions::readings::expiry::is_outdated;
-use crate::{Catalog, CatalogError, now, time_of};
+use crate::{Catalog, CatalogError, now};
 
 /// Time that all nodes need to learn that a forge controls access to its repositories.
 const PROPAGATION_MILLIS: i64 = 2_000;
@@ -26,32 +26,34 @@ pub struct NewConnection {
     pub created_by: String,
 }
 
-#[derive(Clone, Debug, PartialEq)]
-pub struct Connection {
-    pub id: Uuid,
-    pub tenant: String,
-    pub kind: String,
-    pub url: String,
-    pub server_path: String,
-    pub filter: String,
-    pub by_forge: bool,
-    pub has_webhook: bool,
-    /// Whether a webhook reported changed members since the last poll.
-    pub has_new_members: bool,
-    pub created_at: OffsetDateTime,
-    pub created_by: String,
-    pub next_look_at: OffsetDateTime,
-    pub listed_at: Option<OffsetDateTime>,
-    /// Failed attempts since `listed_at`.
-    pub attempts: u32,
-    pub last_error: Option<String>,
-    pub last_error_code: Option<String>,
-    /// Time for which the forge's lists of readers stay valid, in milliseconds. Readers are the users who may find a
-    /// repository.
-    pub readers_last: Option<i64>,
-    /// Whether the lists of readers have expired. Nobody finds a private repository until the forge lists its readers
-    /// again.
-    pub has_outdated_readers: bool,
+row! {
+    #[derive(Clone, Debug, PartialEq)]
+    pub struct Connection {
+        pub id: Uuid,
+        pub tenant: String,
+        pub kind: String,
+        pub url: String,
+        pub server_path: String,
+        pub filter: String,
+        pub by_forge: bool,
+        pub has_webhook: bool,
+        /// Whether a webhook reported changed members since the last poll.
+        pub has_new_members: bool,
+        pub created_at: OffsetDateTime,
+        pub created_by: String,
+        pub next_look_at: OffsetDateTime,
+        pub listed_at: Option<OffsetDateTime>,
+        /// Failed attempts since `listed_at`.
+        pub attempts: u32,
+        pub last_error: Option<String>,
+        pub last_error_code: Option<String>,
+        /// Time for which the forge's lists of readers stay valid, in milliseconds. Readers are the users who may find a
+        /// repository.
+        pub readers_last: Option<i64>,
+        /// Whether the lists of readers have expired. Nobody finds a private repository until the forge lists its readers
+        /// again.
+        pub has_outdated_readers: bool,
+    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -68,52 +70,9 @@ pub struct ConnectedCounts {
     pub issues_error: Option<String>,
 }
 
-row! {
-    struct ConnectionRow {
-        id: Uuid,
-        tenant: String,
-        kind: String,
-        url: String,
-        server_path: String,
-        filter: String,
-        by_forge: bool,
-        has_webhook: bool,
-        has_new_members: bool,
-        created_at: i64,
-        created_by: String,
-        owner: Option<String>,
-        next_look_at: i64,
-        listed_at: Option<i64>,
-        attempts: i64,
-        last_error: Option<String>,
-        last_error_code: Option<String>,
-        readers_last: Option<i64>,
-        has_outdated_readers: bool,
-    }
-}
-
-impl From<ConnectionRow> for Connection {
-    fn from(row: ConnectionRow) -> Self {
-        Self {
-            id: row.id,
-            tenant: row.tenant,
-            kind: row.kind,
-            url: row.url,
-            server_path: row.server_path,
-            filter: row.filter,
-            by_forge: row.by_forge,
-            has_webhook: row.has_webhook,
-            has_new_members: row.has_new_members,
-            created_at: time_of(row.created_at),
-            created_by: row.created_by,
-            next_look_at: time_of(row.next_look_at),
-            listed_at: row.listed_at.map(time_of),
-            attempts: u32::try_from(row.attempts).unwrap_or(u32::MAX),
-            last_error: row.last_error,
-            last_error_code: row.last_error_code,
-            readers_last: row.readers_last,
-            has_outdated_readers: row.has_outdated_readers,
-        }
+impl Decoded for (Connection, Option<String>) {
+    fn decode(row: &Row) -> Result<Self, CatalogError> {
+        Ok((Connection::decode(row)?, row.get("owner")?))
     }
 }
 
@@ -185,9 +144,7 @@ impl Catalog {
 
     pub async fn connections(&self, tenant: Option<&str>) -> Result<Vec<Connection>, CatalogError> {
         let sql = concat!(connection_columns!(), "WHERE $2 = '' OR o.tenant = $2 ORDER BY o.url");
-        let rows: Vec<ConnectionRow> =
-            self.all("listing connections", sql, &[&now(), &tenant.unwrap_or_default()]).await?;
-        Ok(rows.into_iter().map(Connection::from).collect())
+        self.all("listing connections", sql, &[&now(), &tenant.unwrap_or_default()]).await
     }
 
     /// Returns a connection with its owner, which a connection of an earlier version lacks.
@@ -196,12 +153,7 @@ impl Catalog {
         id: Uuid,
     ) -> Result<Option<(Connection, Option<String>)>, CatalogError> {
         let sql = concat!(connection_columns!(), "WHERE o.id = $2");
-        let row: Option<ConnectionRow> =
-            self.optional("reading a connection", sql, &[&now(), &id]).await?;
-        Ok(row.map(|mut row| {
-            let owner = row.owner.take();
-            (row.into(), owner)
-        }))
+        self.optional("reading a connection", sql, &[&now(), &id]).await
     }
 
     pub async fn count_connected(&self, id: Uuid) -> Result<ConnectedCounts, CatalogError> {
@@ -210,23 +162,14 @@ impl Catalog {
              COUNT(CASE WHEN NOT c.public THEN 1 END) \
              FROM codesearch_connected c LEFT JOIN codesearch_repositories r ON r.id = c.repository_id \
              WHERE c.connection_id = $1 AND c.wanted";
-        let (wanted, added, failed, broken, incomplete, private): (i64, i64, i64, i64, i64, i64) =
+        let (wanted, added, failed, broken, incomplete, private): (u64, u64, u64, u64, u64, u64) =
             self.one("counting a forge's repositories", sql, &[&id]).await?;
         let sql = "SELECT j.last_error FROM codesearch_issues i \
              JOIN codesearch_jobs j ON j.repository_id = i.repository_id \
              WHERE i.connection_id = $1 AND j.last_error IS NOT NULL LIMIT 1";
-        let error: Option<String> =
+        let issues_error: Option<String> =
             self.optional("looking for issues that cannot be read", sql, &[&id]).await?;
-        let number = |count| u64::try_from(count).unwrap_or(0);
-        Ok(ConnectedCounts {
-            wanted: number(wanted),
-            added: number(added),
-            failed: number(failed),
-            broken: number(broken),
-            incomplete: number(incomplete),
-            private: number(private),
-            issues_error: error,
-        })
+        Ok(ConnectedCounts { wanted, added, failed, broken, incomplete, private, issues_error })
     }
 
     /// Leases a connection that is due, so that no other node polls it before `until`.
@@ -250,13 +193,13 @@ impl Catalog {
             None
         } else {
             let sql = concat!(connection_columns!(), "WHERE o.id = $2");
-            let row: ConnectionRow = tx.one(action, sql, &[&now, &id]).await?;
+            let connection: Connection = tx.one(action, sql, &[&now, &id]).await?;
             let sql = "UPDATE codesearch_connections SET is_asked = FALSE, has_new_members = FALSE WHERE id = $1";
             tx.execute(action, sql, &[&id]).await?;
-            Some(row)
+            Some(connection)
         };
         tx.commit().await?;
-        Ok(taken.map(Connection::from))
+        Ok(taken)
     }
 
     pub async fn set_readers_ttl(&self, id: Uuid, millis: i64) -> Result<(), CatalogError> {

@@ -4,37 +4,39 @@ use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
-use crate::database::sql::{Sql, Values};
+use crate::database::sql::{Sql, Values, row};
 use crate::{Catalog, CatalogError};
 
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct StoredFeeds {
-    /// In the caller's format.
-    pub state: String,
-    /// Interval of each repository's polls for pushes; `None` leaves them to the usual schedule.
-    pub code_check_seconds: Option<i64>,
-    /// The same for issues, wikis and pull requests.
-    pub ticket_check_seconds: Option<i64>,
+row! {
+    #[derive(Clone, Debug, Default, PartialEq, Eq)]
+    pub struct StoredFeeds {
+        /// In the caller's format.
+        pub state: String,
+        /// Interval of each repository's polls for pushes; `None` leaves them to the usual schedule.
+        pub code_check_seconds: Option<i64>,
+        /// The same for issues, wikis and pull requests.
+        pub ticket_check_seconds: Option<i64>,
+    }
 }
 
-/// A repository that passes its connection's filter.
-#[derive(Clone, Debug)]
-pub struct Followed {
-    pub forge_id: String,
-    pub name: String,
-    pub code: Option<RepositoryId>,
-    pub issues: Option<RepositoryId>,
+row! {
+    /// A repository that passes its connection's filter.
+    #[derive(Clone, Debug)]
+    pub struct Followed {
+        pub forge_id: String,
+        pub name: String,
+        pub code: Option<RepositoryId>,
+        pub issues: Option<RepositoryId>,
+    }
 }
 
 #[boxed]
 impl Catalog {
     pub async fn feeds(&self, connection: Uuid) -> Result<StoredFeeds, CatalogError> {
-        type Row = (String, Option<i64>, Option<i64>);
         let sql = "SELECT state, code_check_seconds, ticket_check_seconds FROM codesearch_forge_feeds WHERE connection_id = $1";
-        let row: Option<Row> =
+        let row: Option<StoredFeeds> =
             self.optional("reading a forge's changes", sql, &[&connection]).await?;
-        let (state, code_check_seconds, ticket_check_seconds) = row.unwrap_or_default();
-        Ok(StoredFeeds { state, code_check_seconds, ticket_check_seconds })
+        Ok(row.unwrap_or_default())
     }
 
     /// Returns the stamps that [`Self::set_feeds`] has stored.
@@ -67,18 +69,9 @@ impl Catalog {
     }
 
     pub async fn followed_by(&self, connection: Uuid) -> Result<Vec<Followed>, CatalogError> {
-        type Row = (String, String, Option<Uuid>, Option<Uuid>);
-        let sql = "SELECT c.forge_id, c.name, c.repository_id, i.repository_id FROM codesearch_connected c \
+        let sql = "SELECT c.forge_id, c.name, c.repository_id AS code, i.repository_id AS issues FROM codesearch_connected c \
              LEFT JOIN codesearch_issues i ON i.connection_id = c.connection_id AND i.forge_id = c.forge_id \
              WHERE c.connection_id = $1 AND c.wanted";
-        let rows: Vec<Row> =
-            self.all("reading a forge's repositories", sql, &[&connection]).await?;
-        let all = rows.into_iter().map(|(forge_id, name, code, issues)| Followed {
-            forge_id,
-            name,
-            code: code.map(RepositoryId),
-            issues: issues.map(RepositoryId),
-        });
-        Ok(all.collect())
+        self.all("reading a forge's repositories", sql, &[&connection]).await
     }
 }

@@ -12,32 +12,34 @@ use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
-use super::descriptions::{list, topics};
-use crate::database::sql::{Sql, Values, row};
+use super::descriptions::list;
+use crate::database::sql::{Decoded, Row, Sql, Values, row};
 use crate::database::text::shortened;
 use crate::permissions::readings::{ListRow, Write};
 use crate::{Catalog, CatalogError};
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ForgeRepository {
-    pub forge_id: String,
-    pub name: String,
-    pub url: String,
-    pub public: bool,
-    pub fork: bool,
-    pub archived: bool,
-    /// In lower case and sorted.
-    pub topics: Vec<String>,
-    pub description: String,
-    /// Opaque marker that changes with each push.
-    pub pushed: String,
-    /// Whether the repository exists and passes the connection's filter.
-    pub wanted: bool,
-    /// Sorted JSON list of the login names that may find the repository; `None` if the forge does not control access.
-    /// It lacks teams and long lists, which the catalog stores apart.
-    pub readers: Option<String>,
-    /// Like `readers`, for issues, pull requests and the wiki.
-    pub issue_readers: Option<String>,
+row! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    pub struct ForgeRepository {
+        pub forge_id: String,
+        pub name: String,
+        pub url: String,
+        pub public: bool,
+        pub fork: bool,
+        pub archived: bool,
+        /// In lower case and sorted.
+        pub topics: Vec<String>,
+        pub description: String,
+        /// Opaque marker that changes with each push.
+        pub pushed: String,
+        /// Whether the repository exists and passes the connection's filter.
+        pub wanted: bool,
+        /// Sorted JSON list of the login names that may find the repository; `None` if the forge does not control access.
+        /// It lacks teams and long lists, which the catalog stores apart.
+        pub readers: Option<String>,
+        /// Like `readers`, for issues, pull requests and the wiki.
+        pub issue_readers: Option<String>,
+    }
 }
 
 impl ForgeRepository {
@@ -81,59 +83,33 @@ pub struct PendingRepository {
     pub is_own: bool,
 }
 
-row! {
-    struct ConnectedRow {
-        connection_id: Uuid,
-        tenant: String,
-        filter: String,
-        forge_id: String,
-        name: String,
-        url: String,
-        public: bool,
-        fork: bool,
-        archived: bool,
-        topics: String,
-        description: String,
-        pushed: String,
-        wanted: bool,
-        readers: Option<String>,
-        issue_readers: Option<String>,
-        repository_id: Option<Uuid>,
-        issues_id: Option<Uuid>,
-        is_added: bool,
-        is_own: bool,
-        is_described: bool,
-        problem: Option<String>,
-        missing_since: Option<i64>,
-        request: i64,
+impl Decoded for TrackedRepository {
+    fn decode(row: &Row) -> Result<Self, CatalogError> {
+        let reason: Option<String> = row.get("problem")?;
+        let missing_since: Option<i64> = row.get("missing_since")?;
+        Ok(Self {
+            connected: ForgeRepository::decode(row)?,
+            repository: row.get("repository_id")?,
+            issues: row.get("issues_id")?,
+            is_described: row.get("is_described")?,
+            problem: reason.map(|reason| ForgeProblem { reason, missing_since }),
+        })
     }
 }
 
-impl From<ConnectedRow> for PendingRepository {
-    fn from(row: ConnectedRow) -> Self {
-        Self {
-            connection: row.connection_id,
-            tenant: row.tenant,
-            filter: row.filter,
-            connected: ForgeRepository {
-                forge_id: row.forge_id,
-                name: row.name,
-                url: row.url,
-                public: row.public,
-                fork: row.fork,
-                archived: row.archived,
-                topics: topics(&row.topics),
-                description: row.description,
-                pushed: row.pushed,
-                wanted: row.wanted,
-                readers: row.readers,
-                issue_readers: row.issue_readers,
-            },
-            repository: row.repository_id.map(RepositoryId),
-            issues: row.issues_id.map(RepositoryId),
-            is_added: row.is_added,
-            is_own: row.is_own,
-        }
+impl Decoded for (i64, PendingRepository) {
+    fn decode(row: &Row) -> Result<Self, CatalogError> {
+        let pending = PendingRepository {
+            connection: row.get("connection_id")?,
+            tenant: row.get("tenant")?,
+            filter: row.get("filter")?,
+            connected: ForgeRepository::decode(row)?,
+            repository: row.get("repository_id")?,
+            issues: row.get("issues_id")?,
+            is_added: row.get("is_added")?,
+            is_own: row.get("is_own")?,
+        };
+        Ok((row.get("request")?, pending))
     }
 }
 
@@ -160,17 +136,9 @@ impl Catalog {
         id: Uuid,
     ) -> Result<HashMap<String, TrackedRepository>, CatalogError> {
         let sql = concat!(connected_columns!(), "WHERE c.connection_id = $1");
-        let rows: Vec<ConnectedRow> =
+        let all: Vec<TrackedRepository> =
             self.all("listing a forge's repositories", sql, &[&id]).await?;
-        let known = rows.into_iter().map(|row| {
-            let is_described = row.is_described;
-            let missing_since = row.missing_since;
-            let problem = row.problem.clone().map(|reason| ForgeProblem { reason, missing_since });
-            let PendingRepository { connected, repository, issues, .. } = row.into();
-            let id = connected.forge_id.clone();
-            (id, TrackedRepository { connected, repository, issues, is_described, problem })
-        });
-        Ok(known.collect())
+        Ok(all.into_iter().map(|one| (one.connected.forge_id.clone(), one)).collect())
     }
 
     pub async fn repository_of(
@@ -184,9 +152,9 @@ impl Catalog {
         }
         let sql = "SELECT repository_id FROM codesearch_connected WHERE connection_id = $1 AND forge_id = $2 \
              AND wanted AND is_added";
-        let row: Option<Option<Uuid>> =
+        let row: Option<Option<RepositoryId>> =
             self.optional("reading a forge's repository", sql, &[&connection, &forge_id]).await?;
-        Ok(row.flatten().map(RepositoryId))
+        Ok(row.flatten())
     }
 
     /// Records a forge's description of repositories. With `is_changed`, the local repositories are marked for an
@@ -255,9 +223,7 @@ impl Catalog {
             "WHERE c.pending AND (c.connection_id > $1 OR c.connection_id = $1 AND c.forge_id > $2) \
              ORDER BY c.connection_id, c.forge_id LIMIT $3"
         );
-        let rows: Vec<ConnectedRow> =
-            self.all(action, sql, &[&connection, &forge_id, &i64::from(limit)]).await?;
-        Ok(rows.into_iter().map(|row| (row.request, row.into())).collect())
+        self.all(action, sql, &[&connection, &forge_id, &i64::from(limit)]).await
     }
 
     /// Records that a repository was updated to match `done`, or why the update failed. The repository stays pending if
@@ -390,16 +356,12 @@ impl Catalog {
             return Ok(None);
         }
         let sql = "SELECT repository_id FROM codesearch_issues WHERE connection_id = $1 AND forge_id = $2";
-        let row: Option<Uuid> =
-            self.optional("reading a forge's repository", sql, &[&connection, &forge_id]).await?;
-        Ok(row.map(RepositoryId))
+        self.optional("reading a forge's repository", sql, &[&connection, &forge_id]).await
     }
 
     pub async fn all_issues_of(&self, connection: Uuid) -> Result<Vec<RepositoryId>, CatalogError> {
         let sql = "SELECT repository_id FROM codesearch_issues WHERE connection_id = $1";
-        let rows: Vec<Uuid> =
-            self.all("reading the issues of a connection", sql, &[&connection]).await?;
-        Ok(rows.into_iter().map(RepositoryId).collect())
+        self.all("reading the issues of a connection", sql, &[&connection]).await
     }
 
     pub async fn set_issues(

@@ -35,9 +35,9 @@ impl Catalog {
         let action = "reading what a forge tells of issues";
         let sql = "SELECT number, told FROM codesearch_told_issues WHERE connection_id = $1 AND forge_id = $2 \
              ORDER BY number LIMIT $3";
-        let rows: Vec<(i64, Uuid)> =
+        let rows: Vec<(u64, Uuid)> =
             self.all(action, sql, &[&connection, &forge_id, &MAX_READ]).await?;
-        Ok(rows.into_iter().map(|(number, message)| (number.unsigned_abs(), message)).collect())
+        Ok(BTreeMap::from_iter(rows))
     }
 
     /// Deletes the notifications in `read`. Newer ones for the same issues stay.

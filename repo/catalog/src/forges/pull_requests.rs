@@ -74,9 +74,7 @@ impl Catalog {
              JOIN codesearch_repositories p ON p.tenant = $2 AND p.name = r.name AND p.removed_at IS NULL AND p.part = 0 \
              LEFT JOIN codesearch_jobs j ON j.repository_id = p.id AND j.last_error_code <> 'postponed' \
              WHERE c.connection_id = $1 ORDER BY r.name";
-        let rows: Vec<(Uuid, Option<String>)> =
-            self.all(action, sql, &[&connection.id, &tenant]).await?;
-        Ok(rows.into_iter().map(|(id, error)| (RepositoryId(id), error)).collect())
+        self.all(action, sql, &[&connection.id, &tenant]).await
     }
 
     /// Makes a connection's repositories pending if their companions are missing. This waits while

@@ -12,11 +12,11 @@ use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-use crate::database::sql::{Sql, Transaction, Values, row};
+use crate::database::sql::{Column, Sql, Transaction, Values, row};
 use crate::database::text::check_text;
 use crate::forges::connections::Connection;
 use crate::permissions::restrictions::forge_at;
-use crate::{Catalog, CatalogError, Names, millis, time_of};
+use crate::{Catalog, CatalogError, Names, millis};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -39,12 +39,6 @@ impl LinkSource {
         }
     }
 
-    /// A source of a later release counts as the strongest.
-    fn from_stored(text: &str) -> Self {
-        let mut known = [Self::Person, Self::Claim, Self::SignIn].into_iter();
-        known.find(|source| source.as_str() == text).unwrap_or(Self::Administrator)
-    }
-
     /// People cannot undo what others have set, since a person without a link is matched by name.
     pub fn replaces(self, stored: Self) -> bool {
         match self {
@@ -55,21 +49,33 @@ impl LinkSource {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct AccountLink {
-    pub tenant: String,
-    /// Stored in lower case, because links ignore the case of names.
-    pub principal: String,
-    /// See [`forge_name`].
-    pub forge: String,
-    /// `None` until the forge lists the login name that a claim gave. The link grants nothing until then.
-    pub account_id: Option<String>,
-    /// The account's name when it was linked, in lower case.
-    pub login: String,
-    pub source: LinkSource,
-    pub created_at: OffsetDateTime,
-    pub created_by: String,
+impl Column for LinkSource {
+    type Stored = String;
+
+    /// A source of a later release counts as the strongest.
+    fn from_stored(text: String) -> Result<Self, CatalogError> {
+        let mut known = [Self::Person, Self::Claim, Self::SignIn].into_iter();
+        Ok(known.find(|source| source.as_str() == text).unwrap_or(Self::Administrator))
+    }
+}
+
+row! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[non_exhaustive]
+    pub struct AccountLink {
+        pub tenant: String,
+        /// Stored in lower case, because links ignore the case of names.
+        pub principal: String,
+        /// See [`forge_name`].
+        pub forge: String,
+        /// `None` until the forge lists the login name that a claim gave. The link grants nothing until then.
+        pub account_id: Option<String>,
+        /// The account's name when it was linked, in lower case.
+        pub login: String,
+        pub source: LinkSource,
+        pub created_at: OffsetDateTime,
+        pub created_by: String,
+    }
 }
 
 impl AccountLink {
@@ -138,34 +144,6 @@ impl Connection {
     }
 }
 
-row! {
-    struct LinkRow {
-        tenant: String,
-        principal: String,
-        forge: String,
-        account_id: Option<String>,
-        login: String,
-        source: String,
-        created_at: i64,
-        created_by: String,
-    }
-}
-
-impl From<LinkRow> for AccountLink {
-    fn from(row: LinkRow) -> Self {
-        Self {
-            tenant: row.tenant,
-            principal: row.principal,
-            forge: row.forge,
-            account_id: row.account_id,
-            login: row.login,
-            source: LinkSource::from_stored(&row.source),
-            created_at: time_of(row.created_at),
-            created_by: row.created_by,
-        }
-    }
-}
-
 macro_rules! link_columns {
     () => {
         "SELECT tenant, principal, forge, account_id, login, source, created_at, created_by \
@@ -195,8 +173,7 @@ impl Catalog {
         check_text("the principal", principal)?;
         let action = "reading a person's linked accounts";
         let sql = concat!(link_columns!(), "WHERE tenant = $1 AND principal = $2 ORDER BY forge");
-        let rows: Vec<LinkRow> = self.all(action, sql, &[&tenant, &folded(principal)]).await?;
-        Ok(rows.into_iter().map(AccountLink::from).collect())
+        self.all(action, sql, &[&tenant, &folded(principal)]).await
     }
 
     /// Returns the links of the first `people` principals whose names follow `after`.
@@ -213,10 +190,7 @@ impl Catalog {
             "WHERE tenant = $1 AND principal IN (SELECT DISTINCT principal FROM codesearch_account_links \
              WHERE tenant = $1 AND principal > $2 ORDER BY principal LIMIT $3) ORDER BY principal, forge"
         );
-        let rows: Vec<LinkRow> = self
-            .all("listing linked accounts", sql, &[&tenant, &after, &i64::from(people)])
-            .await?;
-        Ok(rows.into_iter().map(AccountLink::from).collect())
+        self.all("listing linked accounts", sql, &[&tenant, &after, &i64::from(people)]).await
     }
 
     /// Stores a link, after its record in the audit log. Returns false if the person has a link that the new one cannot

@@ -6,77 +6,42 @@ use aeterna_access::audit::{
     AuditEvent, AuditRecord, BrokenChain, BrokenLog, Chain, Digest, Link, verify,
 };
 use aeterna_repo_boxed::boxed;
-use sqlx::{FromRow, Row};
 use time::OffsetDateTime;
 
 use super::tokens::MAX_CLOCK_SKEW;
 use crate::database::partitions::AUDIT;
-use crate::database::sql::{Sql, Values, row};
+use crate::database::sql::{Decoded, Row, Sql, Values, row};
 use crate::repositories::usage::day_of;
-use crate::{Catalog, CatalogError, millis, time_of};
+use crate::{Catalog, CatalogError, millis};
 
 /// Number of records deleted per transaction. Appends wait for that transaction.
 const EXPIRY_BATCH: i64 = 2_000;
 const VERIFY_BATCH: u32 = 500;
 
-row! {
-    struct AuditRow {
-        tenant: String,
-        sequence: i64,
-        at: i64,
-        principal: String,
-        sign_in: String,
-        action: String,
-        resource: String,
-        allowed: bool,
-        request_id: String,
-        detail: String,
-        previous: String,
-        hash: String,
-    }
-}
-
-impl AuditRow {
-    fn into_record(self) -> Result<AuditRecord, BrokenChain> {
-        let link = link(self.sequence, self.hash)?;
+impl Decoded for AuditRecord {
+    fn decode(row: &Row) -> Result<Self, CatalogError> {
+        let sequence: u64 = row.get("sequence")?;
         let event = AuditEvent {
-            tenant: self.tenant,
-            at: time_of(self.at),
-            principal: self.principal,
-            sign_in: self.sign_in,
-            action: self.action,
-            resource: self.resource,
-            allowed: self.allowed,
-            request_id: self.request_id,
-            detail: self.detail,
+            tenant: row.get("tenant")?,
+            at: row.get("at")?,
+            principal: row.get("principal")?,
+            sign_in: row.get("sign_in")?,
+            action: row.get("action")?,
+            resource: row.get("resource")?,
+            allowed: row.get("allowed")?,
+            request_id: row.get("request_id")?,
+            detail: row.get("detail")?,
         };
-        let previous = Digest::try_from(self.previous)
-            .map_err(|_| BrokenChain::Changed { sequence: link.sequence })?;
-        Ok(AuditRecord { sequence: link.sequence, event, previous, hash: link.hash })
+        let (previous, hash): (String, String) = (row.get("previous")?, row.get("hash")?);
+        match (Digest::try_from(previous), Digest::try_from(hash)) {
+            (Ok(previous), Ok(hash)) => Ok(Self { sequence, event, previous, hash }),
+            _ => Err(BrokenChain::Changed { sequence }.into()),
+        }
     }
-}
-
-fn link(sequence: i64, hash: String) -> Result<Link, BrokenChain> {
-    let sequence = u64::try_from(sequence).unwrap_or(0);
-    let hash = Digest::try_from(hash).map_err(|_| BrokenChain::Changed { sequence })?;
-    Ok(Link { sequence, hash })
 }
 
 fn stored(sequence: u64) -> i64 {
     i64::try_from(sequence).unwrap_or(i64::MAX)
-}
-
-row! {
-    struct PositionRow {
-        sequence: i64,
-        at: i64,
-    }
-}
-
-row! {
-    struct NumberRow {
-        sequence: i64,
-    }
 }
 
 /// A record that is unreadable because its row was tampered with.
@@ -97,36 +62,36 @@ struct BrokenRow {
 
 /// A row whose columns may have been tampered with.
 struct SuspectRow {
-    record: Result<AuditRow, sqlx::Error>,
-    place: Option<PositionRow>,
-    number: Option<NumberRow>,
+    record: Result<AuditRecord, CatalogError>,
+    sequence: Option<u64>,
+    at: Option<OffsetDateTime>,
 }
 
-impl<'r, R: Row> FromRow<'r, R> for SuspectRow
-where
-    AuditRow: FromRow<'r, R>,
-    PositionRow: FromRow<'r, R>,
-    NumberRow: FromRow<'r, R>,
-{
-    fn from_row(row: &'r R) -> Result<Self, sqlx::Error> {
-        let (place, number) = (PositionRow::from_row(row).ok(), NumberRow::from_row(row).ok());
-        Ok(Self { record: AuditRow::from_row(row), place, number })
+impl Decoded for SuspectRow {
+    fn decode(row: &Row) -> Result<Self, CatalogError> {
+        let (sequence, at) = (row.get::<u64>("sequence"), row.get::<OffsetDateTime>("at"));
+        Ok(Self { record: AuditRecord::decode(row), sequence: sequence.ok(), at: at.ok() })
     }
 }
 
 /// Parses a row; `sequence` is its expected sequence number.
 fn read_row(row: SuspectRow, sequence: u64) -> Result<AuditRecord, BrokenRow> {
-    let found = row.place.map(|row| (u64::try_from(row.sequence).unwrap_or(0), time_of(row.at)));
-    let record = row.record.map_err(|error| BrokenChain::Unreadable {
-        sequence: row.number.map_or(sequence, |row| u64::try_from(row.sequence).unwrap_or(0)),
-        value: unreadable_column(&error).unwrap_or_default(),
-    });
-    record.and_then(AuditRow::into_record).map_err(|reason| BrokenRow { reason, found })
+    let reason = match row.record {
+        Ok(record) => return Ok(record),
+        Err(CatalogError::BrokenAudit(reason)) => reason,
+        Err(error) => BrokenChain::Unreadable {
+            sequence: row.sequence.unwrap_or(sequence),
+            value: unreadable_column(&error).unwrap_or_default(),
+        },
+    };
+    Err(BrokenRow { reason, found: row.sequence.zip(row.at) })
 }
 
-fn unreadable_column(error: &sqlx::Error) -> Option<String> {
+fn unreadable_column(error: &CatalogError) -> Option<String> {
     match error {
-        sqlx::Error::ColumnDecode { index, .. } => Some(index.trim_matches('"').to_owned()),
+        CatalogError::Database { source: sqlx::Error::ColumnDecode { index, .. }, .. } => {
+            Some(index.trim_matches('"').to_owned())
+        }
         _ => None,
     }
 }
@@ -134,9 +99,9 @@ fn unreadable_column(error: &sqlx::Error) -> Option<String> {
 row! {
     struct ChainRow {
         tenant: String,
-        last_sequence: i64,
+        last_sequence: u64,
         last_hash: String,
-        expired_sequence: i64,
+        expired_sequence: u64,
         expired_hash: String,
     }
 }
@@ -152,18 +117,13 @@ impl ChainRow {
     }
 }
 
-fn end(sequence: i64, hash: String) -> Result<Link, BrokenChain> {
-    link(sequence, hash).map_err(|_| BrokenChain::Ends)
+fn end(sequence: u64, hash: String) -> Result<Link, BrokenChain> {
+    Ok(Link { sequence, hash: Digest::try_from(hash).map_err(|_| BrokenChain::Ends)? })
 }
 
 /// Reports an unreadable row in the table of chains as a broken chain, and other errors as database failures.
 fn ends_error(error: CatalogError) -> CatalogError {
-    match &error {
-        CatalogError::Database { source, .. } if unreadable_column(source).is_some() => {
-            BrokenChain::Ends.into()
-        }
-        _ => error,
-    }
+    if unreadable_column(&error).is_some() { BrokenChain::Ends.into() } else { error }
 }
 
 #[boxed]
@@ -189,7 +149,7 @@ impl Catalog {
                  DO UPDATE SET last_sequence = codesearch_audit_chains.last_sequence \
                  RETURNING last_sequence, last_hash";
             let values: Values = &[&tenant, &Link::START.hash.to_string()];
-            let (sequence, hash): (i64, String) =
+            let (sequence, hash): (u64, String) =
                 tx.one(action, sql, values).await.map_err(ends_error)?;
             let mut last = end(sequence, hash)?;
             for event in events {

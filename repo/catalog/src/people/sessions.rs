@@ -5,15 +5,9 @@ use aeterna_access::session::{Recheck, StoredSession};
 use aeterna_repo_boxed::boxed;
 use serde_json::json;
 
-use crate::database::sql::{Sql, Values, row};
+use crate::database::sql::{Sql, Values};
 use crate::repositories::rows::unreadable;
 use crate::{Catalog, CatalogError, millis, now};
-
-row! {
-    struct SessionRow {
-        session: String,
-    }
-}
 
 /// Sessions have no column for their principal, but in every release their JSON starts with this text.
 pub(crate) fn session_start(tenant: &str, principal: &str) -> String {
@@ -23,6 +17,10 @@ pub(crate) fn session_start(tenant: &str, principal: &str) -> String {
 /// Returns the end of the JSON of the sessions that a person at the proxy uses.
 pub(crate) fn proxied_end(tenant: &str, principal: &str) -> String {
     format!(r#","proxied":{}}}"#, json!([tenant, principal]))
+}
+
+fn parse_session(text: &str) -> Result<StoredSession, CatalogError> {
+    serde_json::from_str(text).map_err(|_| unreadable("a session", "its JSON"))
 }
 
 #[boxed]
@@ -49,12 +47,9 @@ impl Catalog {
         hash: Digest,
     ) -> Result<Option<StoredSession>, CatalogError> {
         let sql = "SELECT session FROM codesearch_sessions WHERE hash = $1 AND expires_at > $2";
-        let row: Option<SessionRow> =
+        let text: Option<String> =
             self.optional("reading a session", sql, &[&hash.to_string(), &now()]).await?;
-        let read = |row: SessionRow| {
-            serde_json::from_str(&row.session).map_err(|_| unreadable("a session", "its JSON"))
-        };
-        row.map(read).transpose()
+        text.map(|text| parse_session(&text)).transpose()
     }
 
     /// Changes the state of a session's check, if it still is `old`. Returns whether it was.
@@ -92,8 +87,7 @@ impl Catalog {
         let before: Option<String> =
             self.optional("reading a session", sql, &[&hash.to_string()]).await?;
         let Some(before) = before else { return Ok(false) };
-        let mut session: StoredSession =
-            serde_json::from_str(&before).map_err(|_| unreadable("a session", "its JSON"))?;
+        let mut session = parse_session(&before)?;
         if !change(&mut session) {
             return Ok(false);
         }

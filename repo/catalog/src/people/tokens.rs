@@ -1,18 +1,15 @@
 //! API tokens, stored without their secrets.
 
-use std::collections::BTreeSet;
-
-use aeterna_access::Scope;
 use aeterna_access::audit::Digest;
 use aeterna_access::token::{Origin, TokenRecord};
 use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-use crate::database::sql::{Sql, Values, row};
+use crate::database::sql::{Decoded, Row, Sql, Values};
 use crate::database::text::{check_text, json_list};
-use crate::repositories::rows::unreadable;
-use crate::{Catalog, CatalogError, millis, now, time_of};
+use crate::repositories::rows::{parse_json, unreadable};
+use crate::{Catalog, CatalogError, millis, now};
 
 /// Minimum interval between updates of a token's last use, in milliseconds.
 const USE_PRECISION: i64 = 60_000;
@@ -50,58 +47,40 @@ macro_rules! revoke_with_descendants {
 }
 pub(crate) use revoke_with_descendants;
 
-row! {
-    struct TokenRow {
-        id: Uuid,
-        tenant: String,
-        principal: String,
-        description: String,
-        roles: String,
-        groups: String,
-        scopes: Option<String>,
-        hash: String,
-        created_at: i64,
-        created_by: String,
-        expires_at: Option<i64>,
-        last_used_at: Option<i64>,
-        revoked_at: Option<i64>,
-        made_with: Option<Uuid>,
-        ownership: Option<String>,
+impl Decoded for TokenRecord {
+    fn decode(row: &Row) -> Result<Self, CatalogError> {
+        let id: Uuid = row.get("id")?;
+        let hash = Digest::try_from(row.get::<String>("hash")?)
+            .map_err(|_| unreadable("the hash of the token", &id.to_string()))?;
+        let scopes: Option<String> = row.get("scopes")?;
+        Ok(Self {
+            id,
+            tenant: row.get("tenant")?,
+            principal: row.get("principal")?,
+            description: row.get("description")?,
+            roles: parse_json("the roles or groups", &row.get::<String>("roles")?)?,
+            groups: parse_json("the roles or groups", &row.get::<String>("groups")?)?,
+            scopes: scopes.map(|text| parse_json("the scopes", &text)).transpose()?,
+            hash: hash.0,
+            created_at: row.get("created_at")?,
+            created_by: row.get("created_by")?,
+            expires_at: row.get("expires_at")?,
+            last_used_at: row.get("last_used_at")?,
+            revoked_at: row.get("revoked_at")?,
+        })
     }
 }
 
-impl TokenRow {
-    fn origin(&self) -> Result<Option<Origin>, CatalogError> {
-        let Some(text) = &self.ownership else { return Ok(None) };
-        let ownership =
-            serde_json::from_str(text).map_err(|_| unreadable("the owner of the token", text))?;
-        Ok(Some(Origin { made_with: self.made_with, ownership }))
-    }
-
-    fn into_record(self) -> Result<TokenRecord, CatalogError> {
-        let names = |text: &str| -> Result<BTreeSet<String>, CatalogError> {
-            serde_json::from_str(text).map_err(|_| unreadable("the roles or groups", text))
+impl Decoded for (TokenRecord, Option<Origin>) {
+    fn decode(row: &Row) -> Result<Self, CatalogError> {
+        let origin = match row.get::<Option<String>>("ownership")? {
+            Some(text) => Some(Origin {
+                made_with: row.get("made_with")?,
+                ownership: parse_json("the owner of the token", &text)?,
+            }),
+            None => None,
         };
-        let scopes = |text: String| -> Result<BTreeSet<Scope>, CatalogError> {
-            serde_json::from_str(&text).map_err(|_| unreadable("the scopes", &text))
-        };
-        let hash = Digest::try_from(self.hash)
-            .map_err(|_| unreadable("the hash of the token", &self.id.to_string()))?;
-        Ok(TokenRecord {
-            id: self.id,
-            tenant: self.tenant,
-            principal: self.principal,
-            description: self.description,
-            roles: names(&self.roles)?,
-            groups: names(&self.groups)?,
-            scopes: self.scopes.map(scopes).transpose()?,
-            hash: hash.0,
-            created_at: time_of(self.created_at),
-            created_by: self.created_by,
-            expires_at: self.expires_at.map(time_of),
-            last_used_at: self.last_used_at.map(time_of),
-            revoked_at: self.revoked_at.map(time_of),
-        })
+        Ok((TokenRecord::decode(row)?, origin))
     }
 }
 
@@ -162,10 +141,7 @@ impl Catalog {
         id: Uuid,
     ) -> Result<Option<(TokenRecord, Option<Origin>)>, CatalogError> {
         let sql = concat!("SELECT ", token_columns!(), " FROM codesearch_tokens WHERE id = $1");
-        let row: Option<TokenRow> = self.optional("reading a token", sql, &[&id]).await?;
-        let Some(row) = row else { return Ok(None) };
-        let origin = row.origin()?;
-        Ok(Some((row.into_record()?, origin)))
+        self.optional("reading a token", sql, &[&id]).await
     }
 
     /// Returns the tokens that match the filter, by descending id: newest first, if the ids are
@@ -185,8 +161,7 @@ impl Catalog {
             &filter.after.unwrap_or(Uuid::max()),
             &i64::from(filter.limit),
         ];
-        let rows: Vec<TokenRow> = self.all("listing tokens", sql, values).await?;
-        rows.into_iter().map(TokenRow::into_record).collect()
+        self.all("listing tokens", sql, values).await
     }
 
     /// Revokes a token and those that descend from it. Returns the token, or `None` if the tenant has no such token.
@@ -205,9 +180,11 @@ impl Catalog {
             token_columns!(),
             " FROM codesearch_tokens WHERE id = $1 AND tenant = $2"
         );
-        let row: Option<TokenRow> = tx.optional(action, sql, &[&id, &tenant]).await?;
+        // An unreadable token is revoked too.
+        let token: Option<Result<TokenRecord, CatalogError>> =
+            tx.optional(action, sql, &[&id, &tenant]).await?;
         tx.commit().await?;
-        row.map(TokenRow::into_record).transpose()
+        token.transpose()
     }
 
     /// Records a token's use, at most once a minute across all nodes. `token` is the record that the caller read

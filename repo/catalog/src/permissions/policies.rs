@@ -6,18 +6,20 @@ use aeterna_repo_boxed::boxed;
 use serde_json::Value;
 use time::OffsetDateTime;
 
-use crate::database::sql::{Sql, Values, row};
+use crate::database::sql::{Decoded, Row, Sql, Values, row};
 use crate::database::text::check_text;
-use crate::repositories::rows::unreadable;
-use crate::{Catalog, CatalogError, now, time_of};
+use crate::repositories::rows::parse_json;
+use crate::{Catalog, CatalogError, now};
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PolicyVersion {
-    /// Counts from 1.
-    pub version: u64,
-    pub created_at: OffsetDateTime,
-    pub created_by: String,
-    pub comment: String,
+row! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    pub struct PolicyVersion {
+        /// Counts from 1.
+        pub version: u64,
+        pub created_at: OffsetDateTime,
+        pub created_by: String,
+        pub comment: String,
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,48 +29,11 @@ pub struct PolicySet {
     pub documents: BTreeMap<String, String>,
 }
 
-row! {
-    struct VersionRow {
-        version: i64,
-        created_at: i64,
-        created_by: String,
-        comment: String,
+impl Decoded for PolicySet {
+    fn decode(row: &Row) -> Result<Self, CatalogError> {
+        let documents = parse_json("the policies", &row.get::<String>("documents")?)?;
+        Ok(Self { version: PolicyVersion::decode(row)?, documents })
     }
-}
-
-impl From<VersionRow> for PolicyVersion {
-    fn from(row: VersionRow) -> Self {
-        Self {
-            version: number(row.version),
-            created_at: time_of(row.created_at),
-            created_by: row.created_by,
-            comment: row.comment,
-        }
-    }
-}
-
-row! {
-    struct PolicyRow {
-        version: i64,
-        documents: String,
-        created_at: i64,
-        created_by: String,
-        comment: String,
-    }
-}
-
-impl PolicyRow {
-    fn into_set(self) -> Result<PolicySet, CatalogError> {
-        let Self { version, documents, created_at, created_by, comment } = self;
-        let documents =
-            serde_json::from_str(&documents).map_err(|_| unreadable("the policies", &documents))?;
-        let version = VersionRow { version, created_at, created_by, comment }.into();
-        Ok(PolicySet { version, documents })
-    }
-}
-
-fn number(version: i64) -> u64 {
-    u64::try_from(version).unwrap_or(0)
 }
 
 fn stored(version: u64) -> i64 {
@@ -80,17 +45,15 @@ impl Catalog {
     pub async fn policies(&self, version: Option<u64>) -> Result<Option<PolicySet>, CatalogError> {
         let sql = "SELECT version, documents, created_at, created_by, comment FROM codesearch_policies \
              WHERE version = COALESCE($1, (SELECT MAX(version) FROM codesearch_policies))";
-        let row: Option<PolicyRow> =
-            self.optional("reading the policies", sql, &[&version.map(stored)]).await?;
-        row.map(PolicyRow::into_set).transpose()
+        self.optional("reading the policies", sql, &[&version.map(stored)]).await
     }
 
     /// Returns the newest version, or 0 before the first one. This is cheap, as it reads only the
     /// end of an index.
     pub async fn newest_policy_version(&self) -> Result<u64, CatalogError> {
         let sql = "SELECT MAX(version) FROM codesearch_policies";
-        let newest: Option<i64> = self.one("reading the policies' version", sql, &[]).await?;
-        Ok(newest.map_or(0, number))
+        let newest: Option<u64> = self.one("reading the policies' version", sql, &[]).await?;
+        Ok(newest.unwrap_or(0))
     }
 
     /// Returns versions without their documents, newest first. `before` is the last version of the previous page.
@@ -102,9 +65,7 @@ impl Catalog {
         let action = "listing versions of the policies";
         let sql = "SELECT version, created_at, created_by, comment FROM codesearch_policies \
              WHERE version < $1 ORDER BY version DESC LIMIT $2";
-        let rows: Vec<VersionRow> =
-            self.all(action, sql, &[&before.map_or(i64::MAX, stored), &i64::from(limit)]).await?;
-        Ok(rows.into_iter().map(PolicyVersion::from).collect())
+        self.all(action, sql, &[&before.map_or(i64::MAX, stored), &i64::from(limit)]).await
     }
 
     /// Stores policies as the successor of version `expected`, which is 0 if there is none, and

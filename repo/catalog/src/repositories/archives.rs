@@ -8,16 +8,14 @@ use aeterna_repo_model::repository::State;
 use aeterna_repo_model::stage::{ArchivePhase, Stage};
 use sqlx::AssertSqlSafe;
 use time::OffsetDateTime;
-use uuid::Uuid;
 
 use super::family::Change;
 use super::memory::Details;
 use super::rows::unreadable;
 use crate::compat::ARCHIVE_COLUMNS;
-use crate::database::sql::{Sql, Transaction, Values, each};
+use crate::database::sql::{Column, Decoded, Row, Sql, Transaction, Values, each};
 use crate::database::text::{MAX_IDS_PER_STATEMENT, placeholders};
-use crate::forges::descriptions::topics as parsed;
-use crate::{Catalog, CatalogError, Job, JobKind, StageColumns, now, time_of};
+use crate::{Catalog, CatalogError, Job, JobKind, StageColumns, now};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Archive {
@@ -54,28 +52,37 @@ impl ArchiveStatus {
     }
 }
 
-pub(crate) fn parse_phase(word: &str) -> Result<ArchivePhase, CatalogError> {
-    [
-        ArchivePhase::Archiving,
-        ArchivePhase::Archived,
-        ArchivePhase::Restoring,
-        ArchivePhase::Restored,
-    ]
-    .into_iter()
-    .find(|phase| phase.as_str() == word)
-    .ok_or_else(|| unreadable("the phase of an archive", word))
+impl Column for ArchivePhase {
+    type Stored = String;
+
+    fn from_stored(word: String) -> Result<Self, CatalogError> {
+        [Self::Archiving, Self::Archived, Self::Restoring, Self::Restored]
+            .into_iter()
+            .find(|phase| phase.as_str() == word)
+            .ok_or_else(|| unreadable("the phase of an archive", &word))
+    }
 }
 
-type ArchiveRow = (String, String, i64, i64, bool);
+impl Decoded for Archive {
+    fn decode(row: &Row) -> Result<Self, CatalogError> {
+        Ok(Self {
+            phase: row.get("phase")?,
+            bundle: Some(row.get::<String>("bundle")?).filter(|key| !key.is_empty()),
+            bytes: row.get("bytes")?,
+            since: row.get("changed_at")?,
+            is_cleared: row.get("is_cleared")?,
+        })
+    }
+}
 
-fn archive((phase, bundle, bytes, since, is_cleared): ArchiveRow) -> Result<Archive, CatalogError> {
-    Ok(Archive {
-        phase: parse_phase(&phase)?,
-        bundle: Some(bundle).filter(|key| !key.is_empty()),
-        bytes: u64::try_from(bytes).unwrap_or(0),
-        since: time_of(since),
-        is_cleared,
-    })
+impl Decoded for (RepositoryId, Details) {
+    fn decode(row: &Row) -> Result<Self, CatalogError> {
+        let phase: Option<ArchivePhase> = row.get("phase")?;
+        let archive = phase.map(|_| Archive::decode(row)).transpose()?;
+        let status = ArchiveStatus { archive, is_pinned: row.get("is_pinned")? };
+        let exclusions = row.get::<Option<Vec<String>>>("patterns")?.unwrap_or_default();
+        Ok((row.get("id")?, Details { status, exclusions }))
+    }
 }
 
 impl Transaction<'_> {
@@ -97,9 +104,7 @@ impl Catalog {
     pub async fn archive(&self, id: RepositoryId) -> Result<Option<Archive>, CatalogError> {
         let sql =
             format!("SELECT {ARCHIVE_COLUMNS} FROM codesearch_archives WHERE repository_id = $1");
-        let row: Option<ArchiveRow> =
-            self.optional("reading an archive", AssertSqlSafe(sql), &[&id.0]).await?;
-        row.map(archive).transpose()
+        self.optional("reading an archive", AssertSqlSafe(sql), &[&id.0]).await
     }
 
     /// Repositories with neither an archive nor a pin are left out.
@@ -119,33 +124,19 @@ impl Catalog {
         &self,
         ids: &[RepositoryId],
     ) -> Result<Vec<(RepositoryId, Details)>, CatalogError> {
-        type Row = (
-            Uuid,
-            Option<String>,
-            Option<String>,
-            Option<i64>,
-            Option<i64>,
-            Option<bool>,
-            bool,
-            Option<String>,
-        );
         let mut all = Vec::new();
         for some in ids.chunks(MAX_IDS_PER_STATEMENT) {
             let sql = AssertSqlSafe(format!(
-                "SELECT r.id, {ARCHIVE_COLUMNS}, p.repository_id IS NOT NULL, e.patterns FROM codesearch_repositories r \
+                "SELECT r.id, {ARCHIVE_COLUMNS}, p.repository_id IS NOT NULL AS is_pinned, e.patterns \
+                 FROM codesearch_repositories r \
                  LEFT JOIN codesearch_archives a ON a.repository_id = r.id \
                  LEFT JOIN codesearch_pins p ON p.repository_id = r.id \
                  LEFT JOIN codesearch_exclusions e ON e.owner_id = r.id WHERE r.id IN ({})",
                 placeholders(some.len())
             ));
-            let rows: Vec<Row> =
+            let rows: Vec<(RepositoryId, Details)> =
                 self.all("reading archives", sql, &[&each(some.iter().map(|id| id.0))]).await?;
-            for (id, phase, bundle, bytes, since, cleared, is_pinned, patterns) in rows {
-                let row = || Some((phase?, bundle?, bytes?, since?, cleared?));
-                let status = ArchiveStatus { archive: row().map(archive).transpose()?, is_pinned };
-                let exclusions = patterns.as_deref().map(parsed).unwrap_or_default();
-                all.push((RepositoryId(id), Details { status, exclusions }));
-            }
+            all.extend(rows);
         }
         Ok(all)
     }

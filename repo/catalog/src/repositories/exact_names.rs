@@ -2,7 +2,7 @@
 
 use aeterna_repo_boxed::boxed;
 
-use super::rows::{Record, into_records, select_without_revisions};
+use super::rows::{Record, select_without_revisions};
 use crate::database::sql::{Sql, each};
 use crate::database::text::MAX_IDS_PER_STATEMENT;
 use crate::{Catalog, CatalogError};
@@ -25,9 +25,9 @@ impl Catalog {
                 "WHERE r.tenant = $1 AND LOWER(r.name) IN ({}) AND r.removed_at IS NULL AND r.part = 0",
                 places.collect::<Vec<_>>().join(", ")
             ));
-            let rows =
+            let rows: Vec<Record> =
                 self.all("looking up named repositories", sql, &[&tenant, &each(some)]).await?;
-            records.extend(into_records(rows)?);
+            records.extend(rows);
         }
         self.with_parts(records).await
     }

@@ -10,7 +10,7 @@ use uuid::Uuid;
 use super::memory::Memory;
 use crate::database::sql::{Sql, Values, each};
 use crate::database::text::{MAX_IDS_PER_STATEMENT, placeholders};
-use crate::forges::descriptions::{list, topics as parsed};
+use crate::forges::descriptions::list;
 use crate::{Catalog, CatalogError, JobKind};
 
 #[boxed]
@@ -44,9 +44,9 @@ impl Catalog {
                 "SELECT owner_id, patterns FROM codesearch_exclusions WHERE owner_id IN ({})",
                 placeholders(some.len())
             );
-            let rows: Vec<(Uuid, String)> =
+            let rows: Vec<(Uuid, Vec<String>)> =
                 self.all("reading excluded paths", AssertSqlSafe(sql), &[&each(some)]).await?;
-            all.extend(rows.into_iter().map(|(owner, patterns)| (owner, parsed(&patterns))));
+            all.extend(rows);
         }
         Ok(all)
     }
@@ -77,10 +77,10 @@ impl Catalog {
                  ORDER BY owner_id = id, owner_id"
             );
             let values: Values = &[&each(some.iter().map(|id| id.0))];
-            let rows: Vec<(Uuid, String)> =
+            let rows: Vec<(RepositoryId, Vec<String>)> =
                 self.all("reading excluded paths", AssertSqlSafe(sql), values).await?;
             for (id, patterns) in rows {
-                all.entry(RepositoryId(id)).or_default().extend(parsed(&patterns));
+                all.entry(id).or_default().extend(patterns);
             }
         }
         Ok(all)

@@ -4,9 +4,8 @@ use std::collections::HashSet;
 
 use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
-use uuid::Uuid;
 
-use crate::database::sql::{Sql, Values};
+use crate::database::sql::{Sql, Values, row};
 use crate::{Catalog, CatalogError, now};
 
 /// The failures that began first are read, up to this number.
@@ -29,7 +28,7 @@ const FAILURES: &str = "WITH f AS MATERIALIZED ( \
        AND d.tenant = p.tenant || k.column1 AND d.name = p.name AND d.removed_at IS NULL AND d.part = 0 \
        AND NOT EXISTS (SELECT 1 FROM codesearch_connected e JOIN codesearch_connections w ON w.id = e.connection_id \
          WHERE e.repository_id = p.id AND e.wanted AND (w.last_error_code IS NULL OR w.listed_at > $1))) \
-     SELECT r.id, n.id, r.tenant, f.since, (f.of_connection = 1) FROM f \
+     SELECT r.id, n.id AS code, r.tenant, f.since, (f.of_connection = 1) AS is_of_connection FROM f \
      CROSS JOIN codesearch_repositories r CROSS JOIN codesearch_repositories n \
      WHERE r.id = f.id AND r.removed_at IS NULL AND r.indexed_at = f.indexed_at \
      AND n.tenant = REPLACE(REPLACE(r.tenant, '\u{1f}issues', ''), '\u{1f}pull-requests', '') \
@@ -41,21 +40,21 @@ const FAILURES: &str = "WITH f AS MATERIALIZED ( \
 pub(crate) const KEEP_FAILURE: &str = "UPDATE codesearch_failures \
      SET indexed_at = (SELECT r.indexed_at FROM codesearch_repositories r WHERE r.id = $1) WHERE repository_id = $1";
 
-/// An indexed and followed repository whose updates fail.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Failure {
-    pub id: RepositoryId,
-    /// The repository that the issues, the pull requests or the part belong to; otherwise `id`.
-    pub code: RepositoryId,
-    pub tenant: String,
-    /// Milliseconds since 1970.
-    pub since: i64,
-    /// Whether its connections fail, rather than its own updates.
-    pub is_of_connection: bool,
+row! {
+    /// An indexed and followed repository whose updates fail.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[non_exhaustive]
+    pub struct Failure {
+        pub id: RepositoryId,
+        /// The repository that the issues, the pull requests or the part belong to; otherwise `id`.
+        pub code: RepositoryId,
+        pub tenant: String,
+        /// Milliseconds since 1970.
+        pub since: i64,
+        /// Whether its connections fail, rather than its own updates.
+        pub is_of_connection: bool,
+    }
 }
-
-type FailureRow = (Uuid, Uuid, String, i64, bool);
 
 #[boxed]
 impl Catalog {
@@ -66,18 +65,7 @@ impl Catalog {
         connections_until: i64,
     ) -> Result<Vec<Failure>, CatalogError> {
         let action = "listing the failing repositories";
-        let rows: Vec<FailureRow> =
-            self.all(action, FAILURES, &[&connections_until, &MAX_FAILURES]).await?;
-        let rows = rows.into_iter();
-        Ok(rows
-            .map(|(id, code, tenant, since, is_of_connection)| Failure {
-                id: RepositoryId(id),
-                code: RepositoryId(code),
-                tenant,
-                since,
-                is_of_connection,
-            })
-            .collect())
+        self.all(action, FAILURES, &[&connections_until, &MAX_FAILURES]).await
     }
 
     /// Records a failed update of an indexed repository, unless an earlier failure still lasts.
@@ -130,9 +118,9 @@ impl Catalog {
     #[doc(hidden)]
     pub async fn unfollowed(&self) -> Result<HashSet<RepositoryId>, CatalogError> {
         let sql = "SELECT repository_id FROM codesearch_unfollowed";
-        let ids: Vec<Uuid> =
+        let ids: Vec<RepositoryId> =
             self.all("listing the repositories that are not followed", sql, &[]).await?;
-        Ok(ids.into_iter().map(RepositoryId).collect())
+        Ok(HashSet::from_iter(ids))
     }
 
     /// Returns the names of all repositories in a tenant or a collection.

@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
-use sqlx::{AssertSqlSafe, ColumnIndex, Decode, FromRow, Row, Type};
+use sqlx::AssertSqlSafe;
 use uuid::Uuid;
 
 use super::fair_order::{FairOrder, JobSource};
 use super::rows::unreadable;
-use crate::database::sql::{Sql, Transaction, Values};
+use crate::database::sql::{Decoded, Row, Sql, Transaction, Values};
 use crate::{Catalog, CatalogError, now};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -67,31 +67,24 @@ pub struct QuietRepository {
     pub since: Duration,
 }
 
-type JobRow = (Uuid, String, i64, i64, Option<i64>);
-
-/// A planned job. Its tenant and URL are hashed while the row is read, to save memory with thousands of jobs.
-struct PlannedRow(JobSource, JobRow);
-
-impl<'r, R: Row> FromRow<'r, R> for PlannedRow
-where
-    JobRow: FromRow<'r, R>,
-    usize: ColumnIndex<R>,
-    &'r str: Type<R::Database> + Decode<'r, R::Database>,
-{
-    fn from_row(row: &'r R) -> Result<Self, sqlx::Error> {
-        Ok(Self(JobSource::new(row.try_get(5)?, row.try_get(6)?), JobRow::from_row(row)?))
+impl Decoded for Job {
+    fn decode(row: &Row) -> Result<Self, CatalogError> {
+        Ok(Self {
+            repository: row.get(0)?,
+            kind: JobKind::parse(&row.get::<String>(1)?)?,
+            request: row.get(2)?,
+            attempts: row.get(3)?,
+            next_attempt_at: row.get(4)?,
+        })
     }
 }
 
-fn job(row: JobRow) -> Result<Job, CatalogError> {
-    let (id, kind, request, attempts, next_attempt_at) = row;
-    Ok(Job {
-        repository: RepositoryId(id),
-        kind: JobKind::parse(&kind)?,
-        request,
-        attempts: u32::try_from(attempts).unwrap_or(u32::MAX),
-        next_attempt_at,
-    })
+/// The tenant and URL are hashed while the row is read, to save memory with thousands of jobs.
+impl Decoded for (JobSource, Job) {
+    fn decode(row: &Row) -> Result<Self, CatalogError> {
+        let (tenant, url): (String, String) = (row.get(5)?, row.get(6)?);
+        Ok((JobSource::new(&tenant, &url), Job::decode(row)?))
+    }
 }
 
 /// Returns the SQL that restricts the repositories `r` to shards, or `None` if it would match nothing. It is safe to
@@ -165,9 +158,7 @@ impl Catalog {
              WHERE (j.next_attempt_at < $1 OR j.next_attempt_at >= $2) {of_shards} \
              ORDER BY +j.next_attempt_at, j.repository_id",
         );
-        let rows: Vec<PlannedRow> =
-            self.all("listing jobs", AssertSqlSafe(sql), &[&later.start, &later.end]).await?;
-        rows.into_iter().map(|PlannedRow(source, row)| Ok((source, job(row)?))).collect()
+        self.all("listing jobs", AssertSqlSafe(sql), &[&later.start, &later.end]).await
     }
 
     pub async fn count_jobs(&self) -> Result<usize, CatalogError> {
@@ -180,8 +171,7 @@ impl Catalog {
     pub async fn job(&self, id: RepositoryId) -> Result<Option<Job>, CatalogError> {
         let sql = "SELECT repository_id, kind, request, attempts, next_attempt_at FROM codesearch_jobs \
              WHERE repository_id = $1";
-        let row: Option<JobRow> = self.optional("reading a job", sql, &[&id.0]).await?;
-        row.map(job).transpose()
+        self.optional("reading a job", sql, &[&id.0]).await
     }
 
     /// Records a failed attempt and the time of the next one, unless the job was requested again

@@ -8,7 +8,7 @@ use aeterna_repo_model::git::Location;
 use sqlx::AssertSqlSafe;
 use uuid::Uuid;
 
-use super::rows::{Record, into_records, select_without_revisions};
+use super::rows::{Record, select_without_revisions};
 use crate::database::sql::{Sql, Values, each};
 use crate::database::text::{MAX_IDS_PER_STATEMENT, placeholders};
 use crate::{Catalog, CatalogError};
@@ -73,11 +73,12 @@ impl Catalog {
             origins.extend(rows);
         }
         let ids: Vec<Uuid> = origins.keys().copied().collect();
-        let mut records = Vec::new();
+        let mut records: Vec<Record> = Vec::new();
         for some in ids.chunks(MAX_IDS_PER_STATEMENT) {
             let clauses = format!("WHERE r.id IN ({}) AND r.part = 0", placeholders(some.len()));
-            let rows = self.all(action, select_without_revisions(&clauses), &[&each(some)]).await?;
-            records.extend(into_records(rows)?);
+            let rows: Vec<Record> =
+                self.all(action, select_without_revisions(&clauses), &[&each(some)]).await?;
+            records.extend(rows);
         }
         // With these conditions in a statement, SQLite may choose an index of all the tenant's repositories.
         records.retain(|record| !record.removed && record.repository.tenant == tenant);

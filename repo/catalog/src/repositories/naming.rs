@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 use super::family::Change;
 use super::rows::Record;
-use crate::database::sql::{Sql, Transaction, Values};
+use crate::database::sql::{Sql, Transaction, Values, row};
 use crate::{Catalog, CatalogError};
 
 /// `None` keeps the current value.
@@ -25,14 +25,16 @@ pub enum UpdateOutcome {
     NameTaken,
 }
 
-/// A repository whose name has the same last part as that of another.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Namesake {
-    pub id: RepositoryId,
-    pub url: String,
-    /// Whether a connection lists it, and not as a fork.
-    pub is_original: bool,
+row! {
+    /// A repository whose name has the same last part as that of another.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[non_exhaustive]
+    pub struct Namesake {
+        pub id: RepositoryId,
+        pub url: String,
+        /// Whether a connection lists it, and not as a fork.
+        pub is_original: bool,
+    }
 }
 
 /// The last part of `name` in lower case, spelled as in the indexes of the migration `namesakes`.
@@ -145,19 +147,12 @@ impl Catalog {
         let action = "finding repositories of the same name";
         let sql = concat!(
             "SELECT r.id, r.url, \
-             (SELECT COUNT(*) FROM codesearch_connected c WHERE c.repository_id = r.id AND NOT c.fork) \
+             (SELECT COUNT(*) FROM codesearch_connected c WHERE c.repository_id = r.id AND NOT c.fork) > 0 AS is_original \
              FROM codesearch_repositories r WHERE r.tenant = $1 AND ",
             last_part!(),
             " = lower($2) AND r.removed_at IS NULL AND r.part = 0 ORDER BY r.created_at, r.id LIMIT $3"
         );
-        let rows: Vec<(Uuid, String, i64)> =
-            self.all(action, sql, &[&tenant, &last, &i64::from(limit)]).await?;
-        let namesakes = rows.into_iter().map(|(id, url, listings)| Namesake {
-            id: RepositoryId(id),
-            url,
-            is_original: listings > 0,
-        });
-        Ok(namesakes.collect())
+        self.all(action, sql, &[&tenant, &last, &i64::from(limit)]).await
     }
 
     /// Returns whether a connection follows a fork whose name ends with the part `last`, even if it is not added yet.

@@ -3,7 +3,7 @@
 use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
-use super::rows::{Record, into_records};
+use super::rows::Record;
 use crate::database::sql::{Sql, Values, each};
 use crate::{Catalog, CatalogError};
 
@@ -43,7 +43,7 @@ impl Pages<'_> {
         let clauses = format!("WHERE r.id > $1 {condition} {of_shard} ORDER BY r.id LIMIT $2");
         let sql = self.catalog.select_records(&clauses);
         let values: Values = &[&self.after, &PAGE_SIZE, &each(self.shard.map(i64::from))];
-        let records = into_records(self.catalog.all("listing repositories", sql, values).await?)?;
+        let records: Vec<Record> = self.catalog.all("listing repositories", sql, values).await?;
         let Some(last) = records.last() else { return Ok(None) };
         self.after = last.repository.id.0;
         Ok(Some(records))

@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use aeterna_index::RepositoryId;
 use uuid::Uuid;
 
-use super::rows::{Record, into_records};
+use super::rows::Record;
 use crate::database::sql::{Sql, Transaction, Values, each};
 use crate::database::text::{MAX_IDS_PER_STATEMENT, placeholders};
 use crate::{Catalog, CatalogError, JobKind};
@@ -81,9 +81,9 @@ impl Catalog {
             let sql = self.select_records(&format!(
                 "WHERE r.removed_at IS NULL AND r.part_of IN ({wholes}) ORDER BY r.part"
             ));
-            let rows =
+            let rows: Vec<Record> =
                 self.replica().all("reading parts of repositories", sql, &[&each(some)]).await?;
-            for record in into_records(rows)? {
+            for record in rows {
                 if let Some(part) = record.repository.part {
                     others.entry(part.whole.0).or_default().push(record);
                 }

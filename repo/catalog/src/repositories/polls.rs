@@ -5,11 +5,10 @@ use std::time::Duration;
 use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
 use sqlx::AssertSqlSafe;
-use uuid::Uuid;
 
 use super::jobs::shard_condition;
-use super::rows::unreadable;
-use crate::database::sql::{Sql, Statement, each, row};
+use super::rows::parse_json;
+use crate::database::sql::{Decoded, Row, Sql, Statement, each};
 use crate::database::text::MAX_IDS_PER_STATEMENT;
 use crate::{Catalog, CatalogError, now};
 
@@ -32,20 +31,6 @@ pub struct PollTarget {
     pub check_interval: Option<Duration>,
 }
 
-row! {
-    struct TargetRow {
-        id: Uuid,
-        tenant: String,
-        url: String,
-        branches: String,
-        updated_at: i64,
-        has_failed: bool,
-        last_error_code: Option<String>,
-        needs_polls: bool,
-        check_seconds: Option<i64>,
-    }
-}
-
 const TARGETS: &str = "SELECT r.id, r.tenant, r.url, r.branches, r.updated_at, (r.state = 'error') AS has_failed, \
      j.last_error_code, (j.next_attempt_at IS NULL AND (r.state = 'error' OR NOT EXISTS \
        (SELECT 1 FROM codesearch_connected c WHERE c.repository_id = r.id AND c.wanted AND c.pushed <> '')) \
@@ -65,27 +50,24 @@ const TARGETS: &str = "SELECT r.id, r.tenant, r.url, r.branches, r.updated_at, (
      FROM codesearch_repositories r LEFT JOIN codesearch_jobs j ON j.repository_id = r.id \
      WHERE r.removed_at IS NULL AND r.part = 0 AND r.state IN ('ready', 'error')";
 
-fn targets(rows: Vec<TargetRow>) -> Result<Vec<PollTarget>, CatalogError> {
-    let now = now();
-    let target = |row: TargetRow| {
-        let branches = serde_json::from_str(&row.branches);
-        Ok(PollTarget {
-            id: RepositoryId(row.id),
-            branches: branches.map_err(|_| unreadable("the branches", &row.branches))?,
-            tenant: row.tenant,
-            url: row.url,
-            has_failed: row.has_failed,
-            error_code: row.last_error_code.filter(|_| row.has_failed),
+impl Decoded for PollTarget {
+    fn decode(row: &Row) -> Result<Self, CatalogError> {
+        let has_failed: bool = row.get("has_failed")?;
+        let updated_at: i64 = row.get("updated_at")?;
+        let check_seconds: Option<u64> = row.get("check_seconds")?;
+        Ok(Self {
+            id: row.get("id")?,
+            tenant: row.get("tenant")?,
+            url: row.get("url")?,
+            branches: parse_json("the branches", &row.get::<String>("branches")?)?,
+            has_failed,
+            error_code: row.get::<Option<String>>("last_error_code")?.filter(|_| has_failed),
             // A time in the future comes from a wrong clock.
-            quiet_for: Duration::from_millis(u64::try_from(now - row.updated_at).unwrap_or(0)),
-            needs_polls: row.needs_polls,
-            check_interval: row
-                .check_seconds
-                .filter(|_| !row.has_failed)
-                .map(|seconds| Duration::from_secs(seconds.unsigned_abs())),
+            quiet_for: Duration::from_millis(u64::try_from(now() - updated_at).unwrap_or(0)),
+            needs_polls: row.get("needs_polls")?,
+            check_interval: check_seconds.filter(|_| !has_failed).map(Duration::from_secs),
         })
-    };
-    rows.into_iter().map(target).collect()
+    }
 }
 
 #[boxed]
@@ -98,7 +80,7 @@ impl Catalog {
     ) -> Result<Vec<PollTarget>, CatalogError> {
         let Some(of_shards) = shard_condition(shards) else { return Ok(Vec::new()) };
         let sql = format!("{TARGETS} {of_shards}");
-        targets(self.all("listing the repositories to poll", AssertSqlSafe(sql), &[]).await?)
+        self.all("listing the repositories to poll", AssertSqlSafe(sql), &[]).await
     }
 
     /// Returns the targets among these repositories.
@@ -113,7 +95,9 @@ impl Catalog {
             let sql = format!("{TARGETS} AND r.id IN ({})", places.join(", "));
             // The text differs with the number of ids, and would push other statements out of the cache.
             let (sql, ids) = (Statement::unprepared(sql), each(part.iter().map(|id| id.0)));
-            all.extend(targets(self.all("listing the repositories to poll", sql, &[&ids]).await?)?);
+            let targets: Vec<PollTarget> =
+                self.all("listing the repositories to poll", sql, &[&ids]).await?;
+            all.extend(targets);
         }
         Ok(all)
     }

@@ -8,10 +8,9 @@ use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::repository::State;
 use aeterna_repo_model::stage::{ArchivePhase, Stage};
 use sqlx::AssertSqlSafe;
-use uuid::Uuid;
 
 use super::parts::PartLayout;
-use super::rows::{Record, into_records, known_state};
+use super::rows::Record;
 use super::stages::archive_condition;
 use crate::database::sql::{Sql, Statement, Values, each};
 use crate::database::text::{MAX_IDS_PER_STATEMENT, escape_like, placeholders};
@@ -195,7 +194,7 @@ impl Catalog {
         values: Values<'_>,
     ) -> Result<Option<Record>, CatalogError> {
         let rows = self.all("reading a repository", self.select_records(clauses), values).await?;
-        Ok(self.with_parts(into_records(rows)?).await?.pop())
+        Ok(self.with_parts(rows).await?.pop())
     }
 
     pub async fn list(&self, filter: &ListFilter) -> Result<Vec<Record>, CatalogError> {
@@ -249,7 +248,7 @@ impl Catalog {
         let (after, limit) = (filter.after.as_deref().unwrap_or_default(), i64::from(filter.limit));
         let values: Values = &[&filter.tenant, &after, &each(pattern), &each(state), &limit];
         let rows = self.replica().all("listing repositories", sql, values).await?;
-        self.with_parts(into_records(rows)?).await
+        self.with_parts(rows).await
     }
 
     /// Counts the repositories of all tenants by state. A split repository counts once, with the state of its first
@@ -257,18 +256,13 @@ impl Catalog {
     pub async fn count_by_state(&self) -> Result<Vec<(State, u64)>, CatalogError> {
         let sql = "SELECT state, COUNT(*) FROM codesearch_repositories \
              WHERE removed_at IS NULL AND part = 0 GROUP BY state";
-        let rows: Vec<(String, i64)> =
-            self.replica().all("counting repositories", sql, &[]).await?;
-        let known = |(state, count): (String, i64)| {
-            Ok((known_state(&state)?, u64::try_from(count).unwrap_or(0)))
-        };
-        rows.into_iter().map(known).collect()
+        self.replica().all("counting repositories", sql, &[]).await
     }
 
     /// Returns every repository of every tenant, including removed ones.
     pub async fn all_records(&self) -> Result<Vec<Record>, CatalogError> {
         let sql = self.select_records("ORDER BY r.tenant, r.name");
-        into_records(self.all("listing repositories", sql, &[]).await?)
+        self.all("listing repositories", sql, &[]).await
     }
 
     /// Returns the states of the repositories that are in the catalog, including removed ones.
@@ -284,11 +278,9 @@ impl Catalog {
                 format!("SELECT id, state FROM codesearch_repositories WHERE id IN ({places})");
             let action = "looking for repositories";
             let sql = AssertSqlSafe(sql);
-            let rows: Vec<(Uuid, String)> =
+            let rows: Vec<(RepositoryId, State)> =
                 self.all(action, sql, &[&each(some.iter().map(|id| id.0))]).await?;
-            for (id, state) in rows {
-                known.insert(RepositoryId(id), known_state(&state)?);
-            }
+            known.extend(rows);
         }
         Ok(known)
     }

@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-use super::rows::unreadable;
-use crate::database::sql::{Sql, Values, row};
+use super::rows::{parse_json, unreadable};
+use crate::database::sql::{Decoded, Row, Sql, Values};
 use crate::database::text::{check_text, json_list, shortened};
-use crate::{Catalog, CatalogError, now, time_of};
+use crate::{Catalog, CatalogError, now};
 
 pub const MAX_PENDING_REQUESTS: u32 = 100;
 
@@ -130,45 +130,24 @@ macro_rules! request_columns {
     };
 }
 
-row! {
-    struct RequestRow {
-        id: Uuid,
-        tenant: String,
-        url: String,
-        name: Option<String>,
-        branches: String,
-        reason: String,
-        state: String,
-        requested_at: i64,
-        requested_by: String,
-        decided_at: Option<i64>,
-        decided_by: Option<String>,
-        comment: Option<String>,
-        repository_id: Option<Uuid>,
-        failure: Option<String>,
-    }
-}
-
-impl RequestRow {
-    fn into_request(self) -> Result<RepositoryRequest, CatalogError> {
-        let state = self.state.parse().map_err(|_| unreadable("the state", &self.state))?;
-        let branches = serde_json::from_str(&self.branches)
-            .map_err(|_| unreadable("the branches", &self.branches))?;
-        Ok(RepositoryRequest {
-            id: self.id,
-            tenant: self.tenant,
-            url: self.url,
-            name: self.name,
-            branches,
-            reason: self.reason,
-            state,
-            requested_at: time_of(self.requested_at),
-            requested_by: self.requested_by,
-            decided_at: self.decided_at.map(time_of),
-            decided_by: self.decided_by,
-            comment: self.comment,
-            repository: self.repository_id.map(RepositoryId),
-            failure: self.failure,
+impl Decoded for RepositoryRequest {
+    fn decode(row: &Row) -> Result<Self, CatalogError> {
+        let state: String = row.get("state")?;
+        Ok(Self {
+            id: row.get("id")?,
+            tenant: row.get("tenant")?,
+            url: row.get("url")?,
+            name: row.get("name")?,
+            branches: parse_json("the branches", &row.get::<String>("branches")?)?,
+            reason: row.get("reason")?,
+            state: state.parse().map_err(|_| unreadable("the state", &state))?,
+            requested_at: row.get("requested_at")?,
+            requested_by: row.get("requested_by")?,
+            decided_at: row.get("decided_at")?,
+            decided_by: row.get("decided_by")?,
+            comment: row.get("comment")?,
+            repository: row.get("repository_id")?,
+            failure: row.get("failure")?,
         })
     }
 }
@@ -222,10 +201,9 @@ impl Catalog {
             &at,
             &new.requested_by,
         ];
-        let row: RequestRow = // The update changes nothing, but makes the statement return the existing request.
-            tx.one(action, sql, values).await?;
+        // The update changes nothing, but makes the statement return the existing request.
+        let request: RepositoryRequest = tx.one(action, sql, values).await?;
         tx.commit().await?;
-        let request = row.into_request()?;
         Ok(RequestOutcome { created: request.id == id, request })
     }
 
@@ -239,9 +217,7 @@ impl Catalog {
             request_columns!(),
             " FROM codesearch_requests WHERE id = $1 AND tenant = $2"
         );
-        let row: Option<RequestRow> =
-            self.optional("reading a request", sql, &[&id, &tenant]).await?;
-        row.map(RequestRow::into_request).transpose()
+        self.optional("reading a request", sql, &[&id, &tenant]).await
     }
 
     /// Returns the tenant's requests that match the filter, newest first.
@@ -264,8 +240,7 @@ impl Catalog {
             &filter.after.unwrap_or(Uuid::max()),
             &i64::from(filter.limit),
         ];
-        let rows: Vec<RequestRow> = self.replica().all("listing requests", sql, values).await?;
-        rows.into_iter().map(RequestRow::into_request).collect()
+        self.replica().all("listing requests", sql, values).await
     }
 
     /// Decides on a pending request and returns it. Repeating the same decision is a no-op, even for another principal;
@@ -342,8 +317,6 @@ impl Catalog {
              WHERE state = 'approved' AND repository_id IS NULL AND failure IS NULL \
              ORDER BY id LIMIT $1"
         );
-        let rows: Vec<RequestRow> =
-            self.all("listing approved requests", sql, &[&i64::from(limit)]).await?;
-        rows.into_iter().map(RequestRow::into_request).collect()
+        self.all("listing approved requests", sql, &[&i64::from(limit)]).await
     }
 }

@@ -10,7 +10,7 @@ use aeterna_repo_boxed::boxed;
 use sqlx::AssertSqlSafe;
 use uuid::Uuid;
 
-use super::rows::unreadable;
+use super::rows::parse_json;
 use crate::database::sql::{Sql, Transaction};
 use crate::{Catalog, CatalogError, Pool};
 
@@ -41,12 +41,7 @@ impl Catalog {
     ) -> Result<BTreeMap<String, Vec<String>>, CatalogError> {
         let sql = "SELECT ancestors FROM codesearch_ancestors WHERE repository_id = $1";
         let row: Option<String> = self.optional("reading ancestors", sql, &[&id.0]).await?;
-        match row {
-            Some(text) => {
-                serde_json::from_str(&text).map_err(|_| unreadable("the ancestors", &text))
-            }
-            None => Ok(BTreeMap::new()),
-        }
+        row.map_or(Ok(BTreeMap::new()), |text| parse_json("the ancestors", &text))
     }
 
     #[doc(hidden)]
@@ -64,7 +59,7 @@ impl Catalog {
 
 pub(crate) fn parse_revisions(text: Option<String>) -> Result<Revisions, CatalogError> {
     let Some(text) = text else { return Ok(Revisions::new()) };
-    serde_json::from_str(&text).map_err(|_| unreadable("the revisions", &text))
+    parse_json("the revisions", &text)
 }
 
 impl Transaction<'_> {

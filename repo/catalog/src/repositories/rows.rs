@@ -2,15 +2,14 @@
 
 use aeterna_index::{ForgeTexts, Part, RepositoryId, RepositoryInfo};
 use aeterna_repo_model::repository::{Readiness, Repository, Revision, State};
+use serde::de::DeserializeOwned;
 use sqlx::AssertSqlSafe;
-use uuid::Uuid;
 
 use super::revisions::parse_revisions;
-use crate::database::sql::row;
-use crate::forges::descriptions::topics;
-use crate::{Catalog, CatalogError, time_of};
+use crate::database::sql::{Column, Decoded, Row};
+use crate::{Catalog, CatalogError};
 
-/// Returns the query for [`RepositoryRow`] with these clauses. The table of repositories is called `r`.
+/// Returns the query for [`Record`] with these clauses. The table of repositories is called `r`.
 fn select(revisions: &str, clauses: &str) -> AssertSqlSafe<String> {
     AssertSqlSafe(format!(
         "SELECT r.id, r.tenant, r.name, r.url, r.branches, r.state, r.default_branch, r.fork, \
@@ -28,42 +27,6 @@ pub(crate) fn select_without_revisions(clauses: &str) -> AssertSqlSafe<String> {
 impl Catalog {
     pub(crate) fn select_records(&self, clauses: &str) -> AssertSqlSafe<String> {
         select(&self.select_revisions("r.id"), clauses)
-    }
-}
-
-pub(crate) fn into_records(rows: Vec<RepositoryRow>) -> Result<Vec<Record>, CatalogError> {
-    rows.into_iter().map(RepositoryRow::into_record).collect()
-}
-
-row! {
-    pub(crate) struct RepositoryRow {
-        id: Uuid,
-        tenant: String,
-        name: String,
-        url: String,
-        branches: String,
-        state: String,
-        default_branch: Option<String>,
-        fork: bool,
-        archived: bool,
-        public: bool,
-        license: Option<String>,
-        topics: String,
-        description: String,
-        created_at: i64,
-        updated_at: i64,
-        indexed_at: Option<i64>,
-        size_bytes: i64,
-        document_count: i64,
-        removed_at: Option<i64>,
-        part_of: Option<Uuid>,
-        part: i64,
-        parts: i64,
-        attempts: Option<i64>,
-        last_error: Option<String>,
-        last_error_code: Option<String>,
-        next_attempt_at: Option<i64>,
-        revisions: Option<String>,
     }
 }
 
@@ -100,63 +63,71 @@ impl Record {
     }
 }
 
-impl RepositoryRow {
-    fn into_record(self) -> Result<Record, CatalogError> {
-        let revisions = parse_revisions(self.revisions)?.into_iter();
+impl Decoded for Record {
+    fn decode(row: &Row) -> Result<Self, CatalogError> {
+        let revisions = parse_revisions(row.get("revisions")?)?.into_iter();
         let mut revisions: Vec<_> =
             revisions.map(|(name, commit)| Revision { name, commit }).collect();
-        let state = known_state(&self.state)?;
-        let branches: Vec<String> = serde_json::from_str(&self.branches)
-            .map_err(|_| unreadable("the branches", &self.branches))?;
-        let default = self.default_branch.as_deref();
+        let default_branch: Option<String> = row.get("default_branch")?;
+        let default = default_branch.as_deref();
         revisions.sort_by(|a, b| {
             let is_default = |revision: &Revision| Some(revision.name.as_str()) == default;
             is_default(b).cmp(&is_default(a)).then_with(|| a.name.cmp(&b.name))
         });
-        let part = (self.parts > 1).then(|| Part {
-            whole: RepositoryId(self.part_of.unwrap_or(self.id)),
-            number: u32::try_from(self.part).unwrap_or(0),
-            of: u32::try_from(self.parts).unwrap_or(1),
-        });
+        let id: RepositoryId = row.get("id")?;
+        let whole = row.get::<Option<RepositoryId>>("part_of")?.unwrap_or(id);
+        let part = Some(Part { whole, number: row.get("part")?, of: row.get("parts")? });
         let repository = Repository {
-            id: RepositoryId(self.id),
-            part,
+            id,
+            part: part.filter(|part| part.of > 1),
             parts: Vec::new(),
-            tenant: self.tenant,
-            name: self.name,
-            url: self.url,
-            branches,
-            state,
+            tenant: row.get("tenant")?,
+            name: row.get("name")?,
+            url: row.get("url")?,
+            branches: parse_json("the branches", &row.get::<String>("branches")?)?,
+            state: row.get("state")?,
             progress: None,
             revisions,
-            default_branch: self.default_branch,
+            default_branch,
             symbols: Readiness::Pending,
             last_changes: Readiness::Pending,
             // The caller computes the shard from the id and the number of shards.
             shard: 0,
-            attempts: u32::try_from(self.attempts.unwrap_or(0)).unwrap_or(u32::MAX),
-            last_error: self.last_error,
-            last_error_code: self.last_error_code,
-            next_attempt_at: self.next_attempt_at.map(time_of),
+            attempts: row.get::<Option<u32>>("attempts")?.unwrap_or(0),
+            last_error: row.get("last_error")?,
+            last_error_code: row.get("last_error_code")?,
+            next_attempt_at: row.get("next_attempt_at")?,
             queue_position: None,
-            fork: self.fork,
-            archived: self.archived,
-            public: self.public,
-            license: self.license,
-            topics: topics(&self.topics),
-            description: self.description,
-            created_at: time_of(self.created_at),
-            updated_at: time_of(self.updated_at),
-            indexed_at: self.indexed_at.map(time_of),
-            size_bytes: u64::try_from(self.size_bytes).unwrap_or(0),
-            document_count: u64::try_from(self.document_count).unwrap_or(0),
+            fork: row.get("fork")?,
+            archived: row.get("archived")?,
+            public: row.get("public")?,
+            license: row.get("license")?,
+            topics: row.get("topics")?,
+            description: row.get("description")?,
+            created_at: row.get("created_at")?,
+            updated_at: row.get("updated_at")?,
+            indexed_at: row.get("indexed_at")?,
+            size_bytes: row.get("size_bytes")?,
+            document_count: row.get("document_count")?,
         };
-        Ok(Record { repository, removed: self.removed_at.is_some(), others: Vec::new() })
+        let removed = row.get::<Option<i64>>("removed_at")?.is_some();
+        Ok(Self { repository, removed, others: Vec::new() })
     }
 }
 
-pub(crate) fn known_state(word: &str) -> Result<State, CatalogError> {
-    word.parse().map_err(|_| unreadable("the state", word))
+impl Column for State {
+    type Stored = String;
+
+    fn from_stored(word: String) -> Result<Self, CatalogError> {
+        word.parse().map_err(|_| unreadable("the state", &word))
+    }
+}
+
+pub(crate) fn parse_json<T: DeserializeOwned>(
+    what: &'static str,
+    text: &str,
+) -> Result<T, CatalogError> {
+    serde_json::from_str(text).map_err(|_| unreadable(what, text))
 }
 
 pub(crate) fn unreadable(what: &'static str, value: &str) -> CatalogError {

@@ -8,10 +8,9 @@ use sqlx::AssertSqlSafe;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-use super::archives::parse_phase;
 use super::rows::unreadable;
-use crate::database::sql::{Sql, Transaction, Values};
-use crate::{Catalog, CatalogError, now, time_of};
+use crate::database::sql::{Decoded, Row, Sql, Transaction, Values, row};
+use crate::{Catalog, CatalogError, now};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transition {
@@ -23,22 +22,30 @@ pub struct Transition {
     pub reason: String,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct StageColumns {
-    pub(crate) state: State,
-    pub(crate) phase: Option<ArchivePhase>,
-    pub(crate) is_indexed: bool,
+impl Decoded for Transition {
+    fn decode(row: &Row) -> Result<Self, CatalogError> {
+        let stage =
+            |word: String| word.parse::<Stage>().map_err(|_| unreadable("the state", &word));
+        Ok(Self {
+            at: row.get("at")?,
+            from: stage(row.get("from_stage")?)?,
+            to: stage(row.get("to_stage")?)?,
+            principal: Some(row.get::<String>("principal")?).filter(|name| !name.is_empty()),
+            reason: row.get("reason")?,
+        })
+    }
+}
+
+row! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub(crate) struct StageColumns {
+        pub(crate) state: State,
+        pub(crate) phase: Option<ArchivePhase>,
+        pub(crate) is_indexed: bool,
+    }
 }
 
 impl StageColumns {
-    pub(crate) fn parse(
-        (state, phase, indexed_at): (String, Option<String>, Option<i64>),
-    ) -> Result<Self, CatalogError> {
-        let phase = phase.map(|phase| parse_phase(&phase)).transpose()?;
-        let state = state.parse().map_err(|_| unreadable("the state", &state))?;
-        Ok(Self { state, phase, is_indexed: indexed_at.is_some() })
-    }
-
     pub(crate) fn stage(self) -> Stage {
         Stage::of(self.state, self.phase)
     }
@@ -64,12 +71,10 @@ impl Transaction<'_> {
     /// Reads the columns that determine a repository's stage. Returns `None` if the repository does not
     /// exist or was removed.
     pub(crate) async fn staged(&mut self, id: Uuid) -> Result<Option<StageColumns>, CatalogError> {
-        let sql = "SELECT r.state, a.phase, r.indexed_at FROM codesearch_repositories r \
+        let sql = "SELECT r.state, a.phase, r.indexed_at IS NOT NULL AS is_indexed FROM codesearch_repositories r \
              LEFT JOIN codesearch_archives a ON a.repository_id = r.id \
              WHERE r.id = $1 AND r.removed_at IS NULL";
-        let row: Option<(String, Option<String>, Option<i64>)> =
-            self.optional("reading a state", sql, &[&id]).await?;
-        row.map(StageColumns::parse).transpose()
+        self.optional("reading a state", sql, &[&id]).await
     }
 
     /// Records a change of a repository's stage, in the transaction that causes it. Does nothing if the
@@ -103,24 +108,8 @@ impl Catalog {
         id: RepositoryId,
         limit: u32,
     ) -> Result<Vec<Transition>, CatalogError> {
-        type Row = (i64, String, String, String, String);
         let sql = "SELECT at, from_stage, to_stage, principal, reason FROM codesearch_transitions \
              WHERE repository_id = $1 ORDER BY id DESC LIMIT $2";
-        let rows: Vec<Row> = self
-            .replica()
-            .all("reading changes of state", sql, &[&id.0, &i64::from(limit)])
-            .await?;
-        let stage = |word: String| word.parse().map_err(|_| unreadable("the state", &word));
-        let all = rows.into_iter().map(|(at, from, to, principal, reason)| {
-            let principal = Some(principal).filter(|name| !name.is_empty());
-            Ok(Transition {
-                at: time_of(at),
-                from: stage(from)?,
-                to: stage(to)?,
-                principal,
-                reason,
-            })
-        });
-        all.collect()
+        self.replica().all("reading changes of state", sql, &[&id.0, &i64::from(limit)]).await
     }
 }

@@ -7,7 +7,6 @@ use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::StoredUrl;
 use sqlx::AssertSqlSafe;
 use time::OffsetDateTime;
-use uuid::Uuid;
 
 use crate::compat::{USAGE_OF_NODES, usage_key};
 use crate::database::sql::{Sql, Values, each};
@@ -51,11 +50,6 @@ pub(crate) fn day_of(millis: i64) -> i64 {
 
 fn count(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
-}
-
-fn used(searches: i64, reads: i64) -> UsageCounts {
-    let number = |number| u64::try_from(number).unwrap_or(0);
-    UsageCounts { searches: number(searches), reads: number(reads) }
 }
 
 #[boxed]
@@ -114,7 +108,7 @@ impl Catalog {
         since: i64,
         (after, limit): (RepositoryId, u32),
     ) -> Result<Vec<IdleRepository>, CatalogError> {
-        type Row = (Uuid, String, i64, Option<i64>);
+        type Row = (RepositoryId, String, i64, Option<i64>);
         let sql = "SELECT r.id, r.tenant, r.created_at, \
              (SELECT MAX(u.day) FROM codesearch_usage u WHERE u.repository_id = r.id) \
              FROM codesearch_repositories r \
@@ -136,7 +130,7 @@ impl Catalog {
         ];
         let rows: Vec<Row> = self.all("listing unused repositories", sql, values).await?;
         let idle = rows.into_iter().map(|(id, tenant, created_at, last)| IdleRepository {
-            id: RepositoryId(id),
+            id,
             tenant,
             last: last.unwrap_or(i64::MIN).max(day_of(created_at)),
         });
@@ -159,7 +153,7 @@ impl Catalog {
         days: u32,
         limit: u32,
     ) -> Result<Vec<RepositoryUsage>, CatalogError> {
-        type Row = (Uuid, Option<String>, i64, i64, i64);
+        type Row = (RepositoryId, Option<String>, u64, u64, i64);
         let sql = "SELECT u.repository_id, r.name, CAST(SUM(u.searches) AS BIGINT), \
              CAST(SUM(u.reads) AS BIGINT), MAX(u.day) \
              FROM codesearch_usage u LEFT JOIN codesearch_repositories r \
@@ -170,9 +164,9 @@ impl Catalog {
             &[&tenant, &(today() - i64::from(days)), &usage_key(None), &i64::from(limit)];
         let rows: Vec<Row> = self.replica().all("reading usage", sql, values).await?;
         let usage = rows.into_iter().map(|(id, name, searches, reads, day)| RepositoryUsage {
-            id: RepositoryId(id),
+            id,
             name,
-            used: used(searches, reads),
+            used: UsageCounts { searches, reads },
             last: time_of(day.saturating_mul(DAY_MILLIS)),
         });
         Ok(usage.collect())
@@ -190,9 +184,9 @@ impl Catalog {
              WHERE tenant = $1 AND day > $2 AND repository_id = $3 AND searches + reads > 0 \
              ORDER BY day DESC";
         let values: Values = &[&tenant, &(today() - i64::from(days)), &usage_key(repository)];
-        let rows: Vec<(i64, i64, i64)> = self.replica().all("reading usage", sql, values).await?;
-        let day = |(day, searches, reads): (i64, i64, i64)| {
-            (time_of(day.saturating_mul(DAY_MILLIS)), used(searches, reads))
+        let rows: Vec<(i64, u64, u64)> = self.replica().all("reading usage", sql, values).await?;
+        let day = |(day, searches, reads): (i64, u64, u64)| {
+            (time_of(day.saturating_mul(DAY_MILLIS)), UsageCounts { searches, reads })
         };
         Ok(rows.into_iter().map(day).collect())
     }
@@ -214,11 +208,10 @@ impl Catalog {
             );
             let values: Values =
                 &[&each(some.iter().map(|id| id.0)), &tenant, &(today() - i64::from(days))];
-            let rows: Vec<(i64, i64)> =
+            let rows: Vec<(i64, u64)> =
                 self.replica().all("reading usage", AssertSqlSafe(sql), values).await?;
             for (day, count) in rows {
-                *reads.entry(time_of(day.saturating_mul(DAY_MILLIS))).or_default() +=
-                    used(0, count).reads;
+                *reads.entry(time_of(day.saturating_mul(DAY_MILLIS))).or_default() += count;
             }
         }
         Ok(reads)

@@ -200,8 +200,7 @@ impl Catalog {
     #[doc(hidden)]
     pub async fn repositories_with_pushes(&self) -> Result<Vec<RepositoryId>, CatalogError> {
         let sql = "SELECT repository_id FROM codesearch_pushes GROUP BY repository_id ORDER BY MIN(indexed_at)";
-        let ids: Vec<Uuid> = self.all("listing pushes", sql, &[]).await?;
-        Ok(ids.into_iter().map(RepositoryId).collect())
+        self.all("listing pushes", sql, &[]).await
     }
 
     pub async fn oldest_push(

@@ -4,9 +4,9 @@ use aeterna_repo_boxed::boxed;
 use sqlx::AssertSqlSafe;
 use time::OffsetDateTime;
 
-use crate::database::sql::{Sql, Statement, Values, each};
+use crate::database::sql::{Sql, Values, each, row};
 use crate::database::text::placeholders;
-use crate::{Catalog, CatalogError, millis, time_of};
+use crate::{Catalog, CatalogError, millis};
 
 /// Maximum number of items of one kind that a person owns.
 pub const MAX_PER_OWNER: i64 = 100;
@@ -28,16 +28,18 @@ impl SavedKind {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SavedItem {
-    pub tenant: String,
-    pub owner: String,
-    pub name: String,
-    pub description: String,
-    pub definition: String,
-    /// Empty if the item is private.
-    pub sharing: String,
-    pub updated_at: OffsetDateTime,
+row! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    pub struct SavedItem {
+        pub tenant: String,
+        pub owner: String,
+        pub name: String,
+        pub description: String,
+        pub definition: String,
+        /// Empty if the item is private.
+        pub sharing: String,
+        pub updated_at: OffsetDateTime,
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,7 +52,7 @@ pub enum SaveOutcome {
     TenantFull,
 }
 
-type Row = (String, String, String, String, String, String, i64);
+const READING: &str = "reading sets and saved searches";
 
 macro_rules! select {
     ($condition:literal) => {
@@ -60,24 +62,6 @@ macro_rules! select {
             $condition
         )
     };
-}
-
-async fn items(
-    catalog: &Catalog,
-    sql: Statement,
-    values: Values<'_>,
-) -> Result<Vec<SavedItem>, CatalogError> {
-    let item = |(tenant, owner, name, description, definition, sharing, at): Row| SavedItem {
-        tenant,
-        owner,
-        name,
-        description,
-        definition,
-        sharing,
-        updated_at: time_of(at),
-    };
-    let rows: Vec<Row> = catalog.all("reading sets and saved searches", sql, values).await?;
-    Ok(rows.into_iter().map(item).collect())
 }
 
 #[boxed]
@@ -92,7 +76,7 @@ impl Catalog {
         let sql = select!(
             "kind = $1 AND tenant = $2 AND (owner = $3 OR sharing <> '') ORDER BY name, owner"
         );
-        items(self, sql.into(), &[&kind.as_str(), &tenant, &owner]).await
+        self.all(READING, sql, &[&kind.as_str(), &tenant, &owner]).await
     }
 
     /// Returns the items that have one of the given names, across all owners and tenants.
@@ -110,7 +94,7 @@ impl Catalog {
             placeholders(names.len()),
             names.len() + 1
         );
-        items(self, AssertSqlSafe(statement).into(), &[&each(names), &kind.as_str()]).await
+        self.all(READING, AssertSqlSafe(statement), &[&each(names), &kind.as_str()]).await
     }
 
     pub async fn save_item(

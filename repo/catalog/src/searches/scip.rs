@@ -5,29 +5,29 @@ use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-use crate::database::sql::{Sql, Values};
-use crate::{Catalog, CatalogError, millis, time_of};
+use crate::database::sql::{Sql, Values, row};
+use crate::{Catalog, CatalogError, millis};
 
 /// Maximum number of uploads of a repository.
 pub const MAX_UPLOADS: i64 = 100;
 /// Number of commits whose uploads are kept, for each root and indexer.
 const KEPT_COMMITS: i64 = 5;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Upload {
-    pub id: Uuid,
-    pub commit: String,
-    /// The folder in which the indexer ran; empty for the repository's root.
-    pub root: String,
-    pub indexer: String,
-    pub files: u64,
-    /// Total size of the described source files.
-    pub text_bytes: u64,
-    pub stored_bytes: u64,
-    pub created_at: OffsetDateTime,
+row! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    pub struct Upload {
+        pub id: Uuid,
+        pub commit: String,
+        /// The folder in which the indexer ran; empty for the repository's root.
+        pub root: String,
+        pub indexer: String,
+        pub files: u64,
+        /// Total size of the described source files.
+        pub text_bytes: u64,
+        pub stored_bytes: u64,
+        pub created_at: OffsetDateTime,
+    }
 }
-
-type Row = (Uuid, String, String, String, i64, i64, i64, i64);
 
 #[boxed]
 impl Catalog {
@@ -108,21 +108,10 @@ impl Catalog {
         &self,
         repository: RepositoryId,
     ) -> Result<Vec<Upload>, CatalogError> {
-        let sql = "SELECT id, commit_id, root, indexer, files, text_bytes, stored_bytes, created_at \
+        let sql = "SELECT id, commit_id AS \"commit\", root, indexer, files, text_bytes, stored_bytes, created_at \
              FROM codesearch_scip_uploads WHERE repository_id = $1 \
              ORDER BY created_at DESC, id DESC";
-        let rows: Vec<Row> = self.all("listing SCIP indexes", sql, &[&repository.0]).await?;
-        let upload = |(id, commit, root, indexer, files, text, stored, at): Row| Upload {
-            id,
-            commit,
-            root,
-            indexer,
-            files: files.unsigned_abs(),
-            text_bytes: text.unsigned_abs(),
-            stored_bytes: stored.unsigned_abs(),
-            created_at: time_of(at),
-        };
-        Ok(rows.into_iter().map(upload).collect())
+        self.all("listing SCIP indexes", sql, &[&repository.0]).await
     }
 
     pub async fn scip_block(
@@ -131,8 +120,6 @@ impl Catalog {
         number: u32,
     ) -> Result<Option<Vec<u8>>, CatalogError> {
         let sql = "SELECT data FROM codesearch_scip_blocks WHERE upload_id = $1 AND number = $2";
-        let row: Option<Vec<u8>> =
-            self.optional("reading a SCIP index", sql, &[&upload, &i64::from(number)]).await?;
-        Ok(row)
+        self.optional("reading a SCIP index", sql, &[&upload, &i64::from(number)]).await
     }
 }

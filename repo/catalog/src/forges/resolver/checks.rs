@@ -35,13 +35,15 @@ row! {
     }
 }
 
-/// A repository whose URL needs a check, or redirects.
-#[derive(Clone, Debug)]
-pub struct DueCheck {
-    pub id: RepositoryId,
-    pub tenant: String,
-    pub url: String,
-    pub is_due: bool,
+row! {
+    /// A repository whose URL needs a check, or redirects.
+    #[derive(Clone, Debug)]
+    pub struct DueCheck {
+        pub id: RepositoryId,
+        pub tenant: String,
+        pub url: String,
+        pub is_due: bool,
+    }
 }
 
 row! {
@@ -215,7 +217,7 @@ impl Catalog {
     /// the most overdue first.
     #[doc(hidden)]
     pub async fn due_url_checks(&self, hosts: &ForgeHosts) -> Result<Vec<DueCheck>, CatalogError> {
-        let sql = "SELECT r.id, r.tenant, r.url, COALESCE(u.due_at, 0) <= $1 FROM codesearch_repositories r \
+        let sql = "SELECT r.id, r.tenant, r.url, COALESCE(u.due_at, 0) <= $1 AS is_due FROM codesearch_repositories r \
              LEFT JOIN codesearch_url_checks u ON u.tenant = r.tenant AND u.url_key = r.url_key \
              WHERE r.tenant IN (SELECT tenant FROM codesearch_connections WHERE kind <> 'list') \
              AND r.removed_at IS NULL AND r.part = 0 AND r.url NOT LIKE '/%' \
@@ -223,15 +225,8 @@ impl Catalog {
              AND NOT EXISTS (SELECT 1 FROM codesearch_connected c JOIN codesearch_connections o \
                ON o.id = c.connection_id WHERE c.repository_id = r.id AND c.wanted AND o.kind <> 'list') \
              ORDER BY COALESCE(u.due_at, 0), r.id";
-        let rows: Vec<(Uuid, String, String, bool)> = self.all(ACTION, sql, &[&now()]).await?;
-        let rows = rows.into_iter();
-        let due = rows.map(|(id, tenant, url, is_due)| DueCheck {
-            id: RepositoryId(id),
-            tenant,
-            url,
-            is_due,
-        });
-        Ok(due.filter(|one| hosts.serving(&one.tenant, &one.url).is_some()).collect())
+        let due: Vec<DueCheck> = self.all(ACTION, sql, &[&now()]).await?;
+        Ok(due.into_iter().filter(|one| hosts.serving(&one.tenant, &one.url).is_some()).collect())
     }
 
     /// Deletes the due records whose URL no repository has, except for the newest redirects.

@@ -4,7 +4,6 @@ use std::collections::HashSet;
 
 use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
-use uuid::Uuid;
 
 use crate::database::sql::Sql;
 use crate::{Catalog, CatalogError};
@@ -40,8 +39,8 @@ impl Catalog {
              AND NOT EXISTS (SELECT 1 FROM codesearch_connected c \
                JOIN codesearch_connections o ON o.id = c.connection_id \
                WHERE c.repository_id = w.id AND NOT c.public AND o.kind <> 'list')";
-        let rows: Vec<Uuid> =
+        let rows: Vec<RepositoryId> =
             self.all("reading which repositories are open", sql, &[&tenant]).await?;
-        Ok(rows.into_iter().map(RepositoryId).collect())
+        Ok(HashSet::from_iter(rows))
     }
 }

@@ -2,7 +2,6 @@
 
 use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
-use uuid::Uuid;
 
 use crate::database::sql::Sql;
 use crate::{Catalog, CatalogError};
@@ -16,20 +15,14 @@ impl Catalog {
     #[doc(hidden)]
     pub async fn unfinished_attempts(&self) -> Result<Vec<AttemptRow>, CatalogError> {
         let sql = "SELECT repository_id, work, unfinished, blamed FROM codesearch_attempts";
-        let rows: Vec<(Uuid, String, i64, i64)> = self.all("reading attempts", sql, &[]).await?;
-        let count = |count: i64| u32::try_from(count).unwrap_or(0);
-        let rows = rows.into_iter().map(|(id, work, unfinished, blamed)| {
-            (RepositoryId(id), work, count(unfinished), count(blamed))
-        });
-        Ok(rows.collect())
+        self.all("reading attempts", sql, &[]).await
     }
 
     /// Lists the work during whose last unfinished attempt the process grew.
     #[doc(hidden)]
     pub async fn grown_attempts(&self) -> Result<Vec<(RepositoryId, String)>, CatalogError> {
         let sql = "SELECT repository_id, work FROM codesearch_attempts WHERE has_grown";
-        let rows: Vec<(Uuid, String)> = self.all("reading attempts", sql, &[]).await?;
-        Ok(rows.into_iter().map(|(id, work)| (RepositoryId(id), work)).collect())
+        self.all("reading attempts", sql, &[]).await
     }
 
     /// Records the unfinished attempts at some work. Does nothing if the repository was deleted.

@@ -11,13 +11,14 @@ use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-use super::events::{AlertEvent, EventRow, event_of};
-use crate::database::sql::{Sql, Values};
+use super::events::AlertEvent;
+use crate::database::sql::Sql;
 use crate::repositories::revisions::Revisions;
 use crate::{Catalog, CatalogError, millis};
 
 /// Number of events that are read or changed at once.
 pub(super) const BATCH: i64 = 500;
+pub(super) const READING_EVENTS: &str = "reading the events of a repository";
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct CheckedCommits {
@@ -41,18 +42,6 @@ fn json(value: &impl Serialize) -> Result<String, CatalogError> {
     serde_json::to_string(value).map_err(|error| failed(sqlx::Error::Encode(error.into())))
 }
 
-impl Catalog {
-    pub(super) async fn events_of_repository(
-        &self,
-        sql: &'static str,
-        values: Values<'_>,
-    ) -> Result<Vec<AlertEvent>, CatalogError> {
-        let rows: Vec<EventRow> =
-            self.all("reading the events of a repository", sql, values).await?;
-        rows.into_iter().map(event_of).collect()
-    }
-}
-
 #[boxed]
 impl Catalog {
     /// Lists the repositories that have unchecked events, or that were indexed since their last check.
@@ -63,8 +52,7 @@ impl Catalog {
              UNION SELECT r.id FROM codesearch_alert_events e \
              JOIN codesearch_repositories r ON r.id = e.repository_id \
              WHERE NOT e.checked AND e.repository_id IS NOT NULL AND r.indexed_at IS NOT NULL";
-        let ids: Vec<Uuid> = self.all("listing unchecked events of alerts", sql, &[]).await?;
-        Ok(ids.into_iter().map(RepositoryId).collect())
+        self.all("listing unchecked events of alerts", sql, &[]).await
     }
 
     /// Returns the last check of a repository, and whether it covers all events.
@@ -95,7 +83,7 @@ impl Catalog {
         let sql = "SELECT id, repository_id, content, created_at FROM codesearch_alert_events \
              WHERE NOT checked AND repository_id IS NOT NULL AND repository_id = $1 \
              ORDER BY id DESC LIMIT $2";
-        self.events_of_repository(sql, &[&repository.0, &BATCH]).await
+        self.all(READING_EVENTS, sql, &[&repository.0, &BATCH]).await
     }
 
     /// Returns the revisions as they were indexed after the last fetch.
@@ -121,7 +109,8 @@ impl Catalog {
         loop {
             let sql = "SELECT id, repository_id, content, created_at FROM codesearch_alert_events \
                  WHERE repository_id = $1 AND id > $2 ORDER BY id LIMIT $3";
-            let events = self.events_of_repository(sql, &[&repository.0, &after, &BATCH]).await?;
+            let events: Vec<AlertEvent> =
+                self.all(READING_EVENTS, sql, &[&repository.0, &after, &BATCH]).await?;
             let Some(last) = events.last() else { return Ok(()) };
             after = last.id;
             let mut changed = Vec::new();

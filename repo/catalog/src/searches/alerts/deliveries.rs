@@ -8,11 +8,11 @@ use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-use super::events::{AlertEvent, event_of};
-use super::{Channel, channel_of};
-use crate::database::sql::{Sql, Values, row};
+use super::Channel;
+use super::events::AlertEvent;
+use crate::database::sql::{Column, Decoded, Row, Sql, Values, row};
 use crate::database::text::shortened;
-use crate::{Catalog, CatalogError, millis, now, time_of};
+use crate::{Catalog, CatalogError, millis, now};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DeliveryState {
@@ -35,28 +35,32 @@ impl DeliveryState {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Delivery {
-    pub id: Uuid,
-    pub event: Uuid,
-    /// The event's repository; `None` for a test message.
-    pub repository: Option<RepositoryId>,
-    pub kind: String,
-    pub target: String,
-    pub state: DeliveryState,
-    pub attempts: u32,
-    pub created_at: OffsetDateTime,
-    pub next_attempt_at: Option<OffsetDateTime>,
-    pub last_attempt_at: Option<OffsetDateTime>,
-    pub last_error: Option<String>,
+row! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    pub struct Delivery {
+        pub id: Uuid,
+        pub event: Uuid,
+        /// The event's repository; `None` for a test message.
+        pub repository: Option<RepositoryId>,
+        pub kind: String,
+        pub target: String,
+        pub state: DeliveryState,
+        pub attempts: u32,
+        pub created_at: OffsetDateTime,
+        pub next_attempt_at: Option<OffsetDateTime>,
+        pub last_attempt_at: Option<OffsetDateTime>,
+        pub last_error: Option<String>,
+    }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DueDelivery {
-    pub id: Uuid,
-    pub attempts: u32,
-    /// The receiving server: the channel's target, or `email` for the mail server.
-    pub receiver: String,
+row! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    pub struct DueDelivery {
+        pub id: Uuid,
+        pub attempts: u32,
+        /// The receiving server: the channel's target, or `email` for the mail server.
+        pub receiver: String,
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,41 +71,19 @@ pub enum DeliveryOutcome {
     Cancelled(String),
 }
 
-row! {
-    struct DeliveryRow {
-        id: Uuid,
-        event_id: Uuid,
-        repository_id: Option<Uuid>,
-        kind: String,
-        target: String,
-        state: String,
-        attempts: i64,
-        created_at: i64,
-        next_attempt_at: Option<i64>,
-        last_attempt_at: Option<i64>,
-        last_error: Option<String>,
+impl Column for DeliveryState {
+    type Stored = String;
+
+    fn from_stored(value: String) -> Result<Self, CatalogError> {
+        let state = Self::ALL.into_iter().find(|state| state.as_str() == value);
+        state.ok_or(CatalogError::Unreadable { what: "the delivery state", value })
     }
 }
 
-impl TryFrom<DeliveryRow> for Delivery {
-    type Error = CatalogError;
-
-    fn try_from(row: DeliveryRow) -> Result<Self, CatalogError> {
-        let state = DeliveryState::ALL.into_iter().find(|state| state.as_str() == row.state);
-        let unreadable = CatalogError::Unreadable { what: "the delivery state", value: row.state };
-        Ok(Self {
-            id: row.id,
-            event: row.event_id,
-            repository: row.repository_id.map(RepositoryId),
-            kind: row.kind,
-            target: row.target,
-            state: state.ok_or(unreadable)?,
-            attempts: u32::try_from(row.attempts).unwrap_or(u32::MAX),
-            created_at: time_of(row.created_at),
-            next_attempt_at: row.next_attempt_at.map(time_of),
-            last_attempt_at: row.last_attempt_at.map(time_of),
-            last_error: row.last_error,
-        })
+/// The channel is read from the first columns, so the name `id` is left to the event.
+impl Decoded for (Channel, AlertEvent) {
+    fn decode(row: &Row) -> Result<Self, CatalogError> {
+        Ok((Channel::decode(row)?, AlertEvent::decode(row)?))
     }
 }
 
@@ -126,14 +108,7 @@ impl Catalog {
                FROM codesearch_alert_deliveries d JOIN codesearch_alert_channels c ON c.id = d.channel_id \
                WHERE d.next_attempt_at <= $1) AS due) AS numbered \
              WHERE place <= $2 ORDER BY place, attempts, id LIMIT $3";
-        let rows: Vec<(Uuid, i64, String)> =
-            self.all(action, sql, &[&now(), &i64::from(per_receiver), &i64::from(limit)]).await?;
-        let due = |(id, attempts, receiver): (Uuid, i64, String)| DueDelivery {
-            id,
-            attempts: u32::try_from(attempts).unwrap_or(u32::MAX),
-            receiver,
-        };
-        Ok(rows.into_iter().map(due).collect())
+        self.all(action, sql, &[&now(), &i64::from(per_receiver), &i64::from(limit)]).await
     }
 
     /// Begins an attempt and leases the delivery for `lease`. Returns false if another node leased it first.
@@ -166,18 +141,11 @@ impl Catalog {
         &self,
         id: Uuid,
     ) -> Result<Option<(Channel, AlertEvent)>, CatalogError> {
-        type Row = (Uuid, Uuid, String, String, Option<String>, Uuid, Option<Uuid>, String, i64);
-        let sql = "SELECT c.id, c.alert_id, c.kind, c.target, c.sealed, \
+        let sql = "SELECT c.id AS channel_id, c.alert_id, c.kind, c.target, c.sealed, \
              e.id, e.repository_id, e.content, e.created_at FROM codesearch_alert_deliveries d \
              JOIN codesearch_alert_channels c ON c.id = d.channel_id \
              JOIN codesearch_alert_events e ON e.id = d.event_id WHERE d.id = $1";
-        let row: Option<Row> = self.optional("reading a delivery", sql, &[&id]).await?;
-        let Some((channel, alert, kind, target, sealed, event, repository, content, at)) = row
-        else {
-            return Ok(None);
-        };
-        let channel = channel_of((channel, alert, kind, target, sealed));
-        Ok(Some((channel, event_of((event, repository, content, at))?)))
+        self.optional("reading a delivery", sql, &[&id]).await
     }
 
     /// Records the outcome of the attempt that was leased for `due`. A failure is ignored if the
@@ -213,13 +181,11 @@ impl Catalog {
         alert: Uuid,
         limit: u32,
     ) -> Result<Vec<Delivery>, CatalogError> {
-        let sql = "SELECT d.id, d.event_id, e.repository_id, c.kind, c.target, d.state, d.attempts, \
+        let sql = "SELECT d.id, d.event_id AS event, e.repository_id AS repository, c.kind, c.target, d.state, d.attempts, \
              e.created_at, d.next_attempt_at, d.last_attempt_at, d.last_error \
              FROM codesearch_alert_events e JOIN codesearch_alert_deliveries d ON d.event_id = e.id \
              JOIN codesearch_alert_channels c ON c.id = d.channel_id \
              WHERE e.alert_id = $1 ORDER BY e.id DESC, d.id LIMIT $2";
-        let rows: Vec<DeliveryRow> =
-            self.all("listing deliveries", sql, &[&alert, &i64::from(limit)]).await?;
-        rows.into_iter().map(Delivery::try_from).collect()
+        self.all("listing deliveries", sql, &[&alert, &i64::from(limit)]).await
     }
 }

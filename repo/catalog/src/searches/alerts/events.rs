@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-use crate::database::sql::{Sql, Transaction, Values};
-use crate::{Catalog, CatalogError, millis, now, time_of};
+use crate::database::sql::{Decoded, Row, Sql, Transaction, Values};
+use crate::{Catalog, CatalogError, millis, now};
 
 /// Number of matches that an event lists. Further ones are only counted.
 pub const MAX_MATCHES: usize = 20;
@@ -133,19 +133,19 @@ impl NewAlertEvent {
     }
 }
 
-pub(super) type EventRow = (Uuid, Option<Uuid>, String, i64);
-
-pub(super) fn event_of(
-    (id, repository, content, created_at): EventRow,
-) -> Result<AlertEvent, CatalogError> {
-    let unreadable =
-        |_| CatalogError::Unreadable { what: "the alert event", value: id.to_string() };
-    Ok(AlertEvent {
-        id,
-        repository: repository.map(RepositoryId),
-        content: serde_json::from_str(&content).map_err(unreadable)?,
-        created_at: time_of(created_at),
-    })
+impl Decoded for AlertEvent {
+    fn decode(row: &Row) -> Result<Self, CatalogError> {
+        let id: Uuid = row.get("id")?;
+        let content = serde_json::from_str(&row.get::<String>("content")?);
+        let unreadable =
+            |_| CatalogError::Unreadable { what: "the alert event", value: id.to_string() };
+        Ok(Self {
+            id,
+            repository: row.get("repository_id")?,
+            content: content.map_err(unreadable)?,
+            created_at: row.get("created_at")?,
+        })
+    }
 }
 
 impl Transaction<'_> {
@@ -222,9 +222,7 @@ impl Catalog {
     ) -> Result<Vec<AlertEvent>, CatalogError> {
         let sql = "SELECT id, repository_id, content, created_at FROM codesearch_alert_events \
              WHERE alert_id = $1 ORDER BY id DESC LIMIT $2";
-        let rows: Vec<EventRow> =
-            self.all("reading an alert's events", sql, &[&alert, &i64::from(limit)]).await?;
-        rows.into_iter().map(event_of).collect()
+        self.all("reading an alert's events", sql, &[&alert, &i64::from(limit)]).await
     }
 
     /// Deletes a batch of events with their deliveries: events older than `before`, and the oldest events of alerts

@@ -17,9 +17,9 @@ pub use self::events::{
     AlertEvent, AlertMatch, EventContent, MAX_MATCHES, MatchKind, NewAlertEvent,
 };
 use crate::compat::{held_by, is_held};
-use crate::database::sql::{Sql, Transaction, Values, row};
+use crate::database::sql::{Decoded, Row, Sql, Transaction, Values};
 use crate::database::text::{check_text, shortened};
-use crate::{Catalog, CatalogError, millis, now, time_of};
+use crate::{Catalog, CatalogError, millis, now};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Alert {
@@ -66,57 +66,30 @@ pub enum AlertRefusal {
     TenantLimit,
 }
 
-row! {
-    struct AlertRow {
-        id: Uuid,
-        tenant: String,
-        owner: String,
-        credential: String,
-        name: String,
-        query: String,
-        pull_request_query: Option<String>,
-        paused: bool,
-        problem: Option<String>,
-        feed_hash: Option<String>,
-        created_at: i64,
-        since: i64,
-        last_event_at: Option<i64>,
+impl Decoded for Alert {
+    fn decode(row: &Row) -> Result<Self, CatalogError> {
+        Ok(Self {
+            id: row.get("id")?,
+            tenant: row.get("tenant")?,
+            owner: row.get("owner")?,
+            credential: row.get("credential")?,
+            name: row.get("name")?,
+            query: query_of(row.get("query")?, row.get("pull_request_query")?),
+            paused: row.get("paused")?,
+            problem: row.get("problem")?,
+            feed_hash: row.get("feed_hash")?,
+            created_at: row.get("created_at")?,
+            since: row.get("since")?,
+            last_event_at: row.get("last_event_at")?,
+        })
     }
 }
 
-impl From<AlertRow> for Alert {
-    fn from(row: AlertRow) -> Self {
-        Self {
-            id: row.id,
-            tenant: row.tenant,
-            owner: row.owner,
-            credential: row.credential,
-            name: row.name,
-            query: query_of(row.query, row.pull_request_query),
-            paused: row.paused,
-            problem: row.problem,
-            feed_hash: row.feed_hash,
-            created_at: time_of(row.created_at),
-            since: time_of(row.since),
-            last_event_at: row.last_event_at.map(time_of),
-        }
-    }
-}
-
-type ChannelRow = (Uuid, Uuid, String, String, Option<String>);
-
-fn channel_of((id, alert, kind, target, sealed): ChannelRow) -> Channel {
-    Channel { id, alert, kind, target, sealed }
-}
-
-impl Catalog {
-    async fn read_alerts(
-        &self,
-        sql: &'static str,
-        values: Values<'_>,
-    ) -> Result<Vec<Alert>, CatalogError> {
-        let rows: Vec<AlertRow> = self.all("reading alerts", sql, values).await?;
-        Ok(rows.into_iter().map(Alert::from).collect())
+impl Decoded for Channel {
+    fn decode(row: &Row) -> Result<Self, CatalogError> {
+        let (id, alert, kind, target, sealed) =
+            <(Uuid, Uuid, String, String, Option<String>)>::decode(row)?;
+        Ok(Self { id, alert, kind, target, sealed })
     }
 }
 
@@ -167,13 +140,13 @@ impl Catalog {
         let sql = "SELECT COUNT(*), COUNT(CASE WHEN owner = $2 THEN 1 END), \
              COUNT(CASE WHEN owner = $2 AND name = $3 THEN 1 END) \
              FROM codesearch_alerts WHERE tenant = $1";
-        let (of_tenant, of_owner, of_name): (i64, i64, i64) =
+        let (of_tenant, of_owner, of_name): (u64, u64, u64) =
             tx.one(action, sql, &[&alert.tenant, &alert.owner, &alert.name]).await?;
         let added = if of_name > 0 {
             Err(AlertRefusal::NameTaken)
-        } else if of_owner.unsigned_abs() >= limits.per_owner {
+        } else if of_owner >= limits.per_owner {
             Err(AlertRefusal::OwnerLimit)
-        } else if of_tenant.unsigned_abs() >= limits.per_tenant {
+        } else if of_tenant >= limits.per_tenant {
             Err(AlertRefusal::TenantLimit)
         } else {
             let sql = "INSERT INTO codesearch_alerts (id, tenant, owner, credential, name, query, \
@@ -243,7 +216,7 @@ impl Catalog {
     }
 
     pub async fn alert(&self, id: Uuid) -> Result<Option<Alert>, CatalogError> {
-        Ok(self.read_alerts(select_alerts!("WHERE id = $1"), &[&id]).await?.pop())
+        self.optional("reading alerts", select_alerts!("WHERE id = $1"), &[&id]).await
     }
 
     /// Lists the alerts of a tenant or of one owner in it, by owner and name.
@@ -253,12 +226,13 @@ impl Catalog {
         owner: Option<&str>,
     ) -> Result<Vec<Alert>, CatalogError> {
         let sql = select_alerts!("WHERE tenant = $1 AND ($2 OR owner = $3) ORDER BY owner, name");
-        self.read_alerts(sql, &[&tenant, &owner.is_none(), &owner.unwrap_or_default()]).await
+        self.all("reading alerts", sql, &[&tenant, &owner.is_none(), &owner.unwrap_or_default()])
+            .await
     }
 
     pub async fn active_alerts(&self, tenant: &str) -> Result<Vec<Alert>, CatalogError> {
         let sql = select_alerts!("WHERE tenant = $1 AND NOT paused");
-        self.read_alerts(sql, &[&tenant]).await
+        self.all("reading alerts", sql, &[&tenant]).await
     }
 
     /// Pauses an alert and cancels its pending deliveries. `problem` is the reason if the server, not a user, pauses
@@ -337,9 +311,7 @@ impl Catalog {
         let sql = "SELECT c.id, c.alert_id, c.kind, c.target, c.sealed FROM codesearch_alert_channels c \
              JOIN codesearch_alerts a ON a.id = c.alert_id \
              WHERE a.tenant = $1 AND ($2 OR a.owner = $3) ORDER BY c.id";
-        let rows: Vec<ChannelRow> =
-            self.all(action, sql, &[&tenant, &owner.is_none(), &owner.unwrap_or_default()]).await?;
-        Ok(rows.into_iter().map(channel_of).collect())
+        self.all(action, sql, &[&tenant, &owner.is_none(), &owner.unwrap_or_default()]).await
     }
 
     pub async fn sealed_alert_channels(&self) -> Result<Vec<(Uuid, String)>, CatalogError> {

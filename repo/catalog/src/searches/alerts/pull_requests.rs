@@ -4,10 +4,20 @@ use aeterna_index::{PullRequest, RepositoryId};
 use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
-use super::commits::BATCH;
-use super::events::{AlertEvent, event_of};
-use crate::database::sql::Sql;
+use super::commits::{BATCH, READING_EVENTS};
+use super::events::AlertEvent;
+use crate::database::sql::{Decoded, Row, Sql};
 use crate::{Catalog, CatalogError};
+
+impl Decoded for (AlertEvent, PullRequest) {
+    fn decode(row: &Row) -> Result<Self, CatalogError> {
+        let number = row.get::<i64>("pull_request_number")?.cast_unsigned();
+        let (title, author, url) =
+            (row.get("title")?, row.get("author")?, row.get("pull_request_url")?);
+        let pull_request = PullRequest { number, title, author, url, ..PullRequest::default() };
+        Ok((AlertEvent::decode(row)?, pull_request))
+    }
+}
 
 #[boxed]
 impl Catalog {
@@ -21,17 +31,10 @@ impl Catalog {
         if !event.content.revision.as_ref().is_some_and(|name| name.starts_with("pull/")) {
             return Ok(None);
         }
-        type Row = (Option<Uuid>, String, i64, i64, String, String, String);
-        let sql = "SELECT repository_id, content, created_at, pull_request_number, pull_request_url, \
-             COALESCE(pull_request_title, ''), COALESCE(pull_request_author, '') \
+        let sql = "SELECT id, repository_id, content, created_at, pull_request_number, pull_request_url, \
+             COALESCE(pull_request_title, '') AS title, COALESCE(pull_request_author, '') AS author \
              FROM codesearch_alert_events WHERE id = $1 AND pull_request_number IS NOT NULL";
-        let row: Option<Row> = self.optional("reading an alert's event", sql, &[&event.id]).await?;
-        let Some((repository, content, at, number, url, title, author)) = row else {
-            return Ok(None);
-        };
-        let number = number.cast_unsigned();
-        let pull_request = PullRequest { number, title, author, url, ..PullRequest::default() };
-        Ok(Some((event_of((event.id, repository, content, at))?, pull_request)))
+        self.optional("reading an alert's event", sql, &[&event.id]).await
     }
 
     /// Lists a batch of the events whose pull requests were open at the last check, by id.
@@ -44,6 +47,6 @@ impl Catalog {
         let sql = "SELECT id, repository_id, content, created_at FROM codesearch_alert_events \
              WHERE repository_id = $1 AND id > $2 AND checked AND pull_request_title IS NOT NULL \
              ORDER BY id LIMIT $3";
-        self.events_of_repository(sql, &[&repository.0, &after, &BATCH]).await
+        self.all(READING_EVENTS, sql, &[&repository.0, &after, &BATCH]).await
     }
 }
