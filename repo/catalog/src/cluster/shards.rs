@@ -226,7 +226,7 @@ impl Catalog {
         // SQLite has no arrays.
         let sql = "SELECT shard, epoch, changes, deletions FROM codesearch_shard_epochs \
              WHERE changes + deletions IS DISTINCT FROM ($1::BIGINT[])[shard::INTEGER + 1]";
-        let rows = sqlx::query_as(sql).bind(sums).fetch_all(connections).await;
+        let rows = connections.fetch_all(sqlx::query_as(sql).bind(sums)).await;
         rows.map(by_shard).map_err(CatalogError::database("counting changes"))
     }
 

@@ -153,7 +153,7 @@ impl Target {
              cold_storage = CASE WHEN i.folder = $1 AND i.stamp IS NULL THEN $2 ELSE i.cold_storage END \
              RETURNING folder, cold_storage, stamp",
         );
-        let begun = begun.bind(folder).bind(cold_storage).fetch_one(&self.connections).await;
+        let begun = self.connections.fetch_one(begun.bind(folder).bind(cold_storage)).await;
         let begun: ImportRecord = begun.map_err(CatalogError::database("recording an import"))?;
         match begun.folder == folder && begun.stamp.is_none() {
             true => Ok(()),

@@ -6,6 +6,8 @@
 //! change the schema, rows expire one by one.
 
 use aeterna_repo_boxed::boxed;
+use sqlx::postgres::PgArguments;
+use sqlx::query::QueryAs;
 use sqlx::{AssertSqlSafe, Error, Executor, Postgres};
 use time::{Date, OffsetDateTime};
 
@@ -85,31 +87,26 @@ async fn apply_changes(
     table: &'static str,
     change: impl Fn(&[Partition]) -> Vec<String>,
 ) -> Result<(), Error> {
-    if change(&partitions(pool, table).await?).is_empty() {
+    if change(&pool.fetch_all(partitions(table)).await?).is_empty() {
         return Ok(());
     }
     let mut work = pool.begin_changes().await?;
     work.execute(LOCK).await?;
     // Another node may have changed the partitions before this one got the lock.
-    for statements in change(&partitions(&mut work, table).await?) {
+    for statements in change(&partitions(table).fetch_all(&mut work).await?) {
         tracing::info!(table, "changing partitions");
         work.execute(sqlx::raw_sql(AssertSqlSafe(statements))).await?;
     }
     work.commit().await
 }
 
-async fn partitions<'c>(
-    database: impl Executor<'c, Database = Postgres>,
-    table: &str,
-) -> Result<Vec<Partition>, Error> {
+fn partitions(table: &str) -> QueryAs<'_, Postgres, Partition, PgArguments> {
     sqlx::query_as(
         "SELECT CAST(CAST(c.oid AS REGCLASS) AS TEXT), \
          CAST(SUBSTRING(PG_GET_EXPR(c.relpartbound, c.oid) FROM 'TO \\(''(-?[0-9]+)''\\)') AS BIGINT) \
          FROM pg_inherits i JOIN pg_class c ON c.oid = i.inhrelid WHERE i.inhparent = TO_REGCLASS($1)",
     )
     .bind(table)
-    .fetch_all(database)
-    .await
 }
 
 /// Returns the months without partitions, each as its first day and the first day of the next month.

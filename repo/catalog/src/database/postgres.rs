@@ -228,30 +228,6 @@ impl LeasedTransaction {
     }
 }
 
-/// A query that is cached as a prepared statement only if the connection keeps its session.
-struct SessionQuery<E> {
-    query: E,
-    session: Session,
-}
-
-impl<'q, E: Execute<'q, Postgres>> Execute<'q, Postgres> for SessionQuery<E> {
-    fn sql(self) -> SqlStr {
-        self.query.sql()
-    }
-
-    fn statement(&self) -> Option<&PgStatement> {
-        self.query.statement()
-    }
-
-    fn take_arguments(&mut self) -> Result<Option<PgArguments>, BoxDynError> {
-        self.query.take_arguments()
-    }
-
-    fn persistent(&self) -> bool {
-        self.session == Session::Connection && self.query.persistent()
-    }
-}
-
 #[derive(Clone)]
 struct RepeatableQuery {
     sql: SqlStr,
@@ -285,30 +261,19 @@ impl Execute<'_, Postgres> for RepeatableQuery {
     }
 }
 
-type Step = Either<PgQueryResult, PgRow>;
+pub(crate) type Step = Either<PgQueryResult, PgRow>;
 
-fn steps<'e, 'q: 'e, E>(
+fn steps<'e>(
     connection: &'e mut PgConnection,
     health: &'e ConnectionHealth,
-    query: E,
-) -> BoxStream<'e, Result<Step, Error>>
-where
-    E: 'q + Execute<'q, Postgres>,
-{
+    query: RepeatableQuery,
+) -> BoxStream<'e, Result<Step, Error>> {
     let steps = connection.fetch_many(query);
     let next = move |mut steps: BoxStream<'e, Result<Step, Error>>| async move {
         let step = health.note(with_timeout(steps.try_next()).await)?;
         Ok(step.map(|step| (step, steps)))
     };
     stream::try_unfold(steps, next).boxed()
-}
-
-fn first_row(
-    steps: BoxStream<'_, Result<Step, Error>>,
-) -> BoxFuture<'_, Result<Option<PgRow>, Error>> {
-    Box::pin(
-        async move { Ok(steps.try_collect::<Vec<_>>().await?.into_iter().find_map(Either::right)) },
-    )
 }
 
 impl<'c> Executor<'c> for &'c mut LeasedTransaction {
@@ -319,10 +284,14 @@ impl<'c> Executor<'c> for &'c mut LeasedTransaction {
         'c: 'e,
         E: 'q + Execute<'q, Postgres>,
     {
-        let query = SessionQuery { query, session: self.lease.session };
-        match self.lease.pooled.start() {
-            Ok((connection, health)) => steps(connection, health, query),
-            Err(error) => stream::iter([Err(error)]).boxed(),
+        let keeps_session = self.lease.session == Session::Connection;
+        match (self.lease.pooled.start(), RepeatableQuery::new(query)) {
+            (Ok((connection, health)), Ok(mut query)) => {
+                // A prepared statement ends with its session.
+                query.is_persistent &= keeps_session;
+                steps(connection, health, query)
+            }
+            (Err(error), _) | (_, Err(error)) => stream::iter([Err(error)]).boxed(),
         }
     }
 
@@ -331,7 +300,8 @@ impl<'c> Executor<'c> for &'c mut LeasedTransaction {
         'c: 'e,
         E: 'q + Execute<'q, Postgres>,
     {
-        first_row(self.fetch_many(query))
+        let rows = self.fetch_all(query);
+        Box::pin(async move { Ok(rows.await?.into_iter().next()) })
     }
 
     fn prepare_with<'e>(
@@ -350,6 +320,34 @@ impl<'c> Executor<'c> for &'c mut LeasedTransaction {
 }
 
 impl Connections {
+    /// Like [`Executor::fetch_many`], outside of a transaction.
+    pub(crate) fn fetch_many<'e, 'q>(
+        &'e self,
+        query: impl Execute<'q, Postgres>,
+    ) -> BoxStream<'e, Result<Step, Error>> {
+        let query = RepeatableQuery::new(query);
+        let all = async move {
+            let all = self.run(query?).await?;
+            Ok::<_, Error>(stream::iter(all.into_iter().map(Ok)))
+        };
+        stream::once(all).try_flatten().boxed()
+    }
+
+    pub(crate) async fn fetch_all<T: for<'r> FromRow<'r, PgRow> + Send>(
+        &self,
+        query: QueryAs<'_, Postgres, T, PgArguments>,
+    ) -> Result<Vec<T>, Error> {
+        let steps: Vec<Step> = self.fetch_many(query).try_collect().await?;
+        steps.into_iter().filter_map(Either::right).map(|row| T::from_row(&row)).collect()
+    }
+
+    pub(crate) async fn fetch_one<T: for<'r> FromRow<'r, PgRow> + Send>(
+        &self,
+        query: QueryAs<'_, Postgres, T, PgArguments>,
+    ) -> Result<T, Error> {
+        self.fetch_all(query).await?.into_iter().next().ok_or(Error::RowNotFound)
+    }
+
     /// Runs a statement on a pooled connection, and retries it once if a read-only server refused it.
     async fn run(&self, query: RepeatableQuery) -> Result<Vec<Step>, Error> {
         let lease = self.lease().await?;
@@ -375,44 +373,5 @@ async fn fetch_steps(mut lease: Lease, query: RepeatableQuery) -> Result<Vec<Ste
             work.commit().await?;
             Ok(all)
         }
-    }
-}
-
-impl<'c> Executor<'c> for &'c Connections {
-    type Database = Postgres;
-
-    fn fetch_many<'e, 'q: 'e, E>(self, query: E) -> BoxStream<'e, Result<Step, Error>>
-    where
-        'c: 'e,
-        E: 'q + Execute<'q, Postgres>,
-    {
-        let query = RepeatableQuery::new(query);
-        let all = async move {
-            let all = self.run(query?).await?;
-            Ok::<_, Error>(stream::iter(all.into_iter().map(Ok)))
-        };
-        stream::once(all).try_flatten().boxed()
-    }
-
-    fn fetch_optional<'e, 'q: 'e, E>(self, query: E) -> BoxFuture<'e, Result<Option<PgRow>, Error>>
-    where
-        'c: 'e,
-        E: 'q + Execute<'q, Postgres>,
-    {
-        first_row(self.fetch_many(query))
-    }
-
-    fn prepare_with<'e>(
-        self,
-        sql: SqlStr,
-        parameters: &'e [PgTypeInfo],
-    ) -> BoxFuture<'e, Result<PgStatement, Error>>
-    where
-        'c: 'e,
-    {
-        Box::pin(async move {
-            let mut lease = self.lease().await?;
-            with_timeout(lease.pooled.start()?.0.prepare_with(sql, parameters)).await
-        })
     }
 }

@@ -53,12 +53,10 @@ pub(crate) async fn run(database: &Connections) {
 
 async fn index_names(database: &Connections) -> Result<(), Error> {
     let exists_query = "SELECT TO_REGCLASS('codesearch_repositories_name_part') IS NOT NULL";
-    match sqlx::query_scalar(exists_query).fetch_one(database).await? {
-        true => Ok(()),
-        false => database.change_tables(INDEX_NAMES).await,
-    }
+    let (exists,): (bool,) = database.fetch_one(sqlx::query_as(exists_query)).await?;
+    if exists { Ok(()) } else { database.change_tables(INDEX_NAMES).await }
 }
 
 async fn collation(database: &Connections) -> Result<Option<(String, String, String)>, Error> {
-    sqlx::query_as(COLLATION).fetch_optional(database).await
+    Ok(database.fetch_all(sqlx::query_as(COLLATION)).await?.pop())
 }

@@ -233,6 +233,6 @@ impl ReadReplica {
 }
 
 async fn position(server: &Connections, statement: &'static str) -> Result<(String, i64), Error> {
-    let position = sqlx::query_as(statement).fetch_one(server);
+    let position = server.fetch_one(sqlx::query_as(statement));
     timeout(POSITION_TIMEOUT, position).await.unwrap_or_else(|_| Err(timeout_error()))
 }

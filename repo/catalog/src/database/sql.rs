@@ -12,6 +12,7 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt, TryStreamExt};
 use sqlx::postgres::{PgArguments, Postgres};
+use sqlx::query::Query;
 use sqlx::sqlite::{Sqlite, SqliteArguments};
 use sqlx::{AssertSqlSafe, Either, Error, Executor, SqlSafeStr, SqlStr};
 
@@ -21,6 +22,7 @@ pub(crate) use self::values::{Values, each};
 
 use self::rows::DriverRow;
 use self::transaction::Open;
+use super::postgres::Step;
 use crate::{Catalog, CatalogError, Pool};
 
 type Answer<'a, T> = BoxFuture<'a, Result<T, CatalogError>>;
@@ -159,12 +161,15 @@ impl<'a> Target<'a> {
             Self::Transaction(Open::Sqlite { work, .. }) => {
                 return statement.in_sqlite(&mut **work, values);
             }
-            Self::Transaction(Open::Postgres(work)) => return statement.in_postgres(work, values),
+            Self::Transaction(Open::Postgres(work)) => {
+                return Ok(postgres_steps(work.fetch_many(statement.for_postgres(values)?)));
+            }
         };
         if let Some(replicas) = replicas
             && let Some(replica) = replicas.current().await
         {
-            let steps = statement.in_postgres(replica.connections(), values)?;
+            let steps =
+                postgres_steps(replica.connections().fetch_many(statement.for_postgres(values)?));
             match steps.try_collect::<Vec<_>>().await {
                 Ok(steps) => return Ok(stream::iter(steps).map(Ok).boxed()),
                 Err(error) => replica.failed(&error),
@@ -172,7 +177,9 @@ impl<'a> Target<'a> {
         }
         match &catalog.pool {
             Pool::Sqlite(pool) => statement.in_sqlite(pool, values),
-            Pool::Postgres(connections) => statement.in_postgres(connections, values),
+            Pool::Postgres(connections) => {
+                Ok(postgres_steps(connections.fetch_many(statement.for_postgres(values)?)))
+            }
         }
     }
 }
@@ -194,19 +201,18 @@ impl Statement {
             .boxed())
     }
 
-    fn in_postgres<'a>(
+    fn for_postgres(
         &self,
-        database: impl Executor<'a, Database = Postgres>,
         values: Values<'_>,
-    ) -> Result<Steps<'a>, Error> {
+    ) -> Result<Query<'static, Postgres, PgArguments>, Error> {
         let mut arguments = PgArguments::default();
         for value in values {
             value.add_for_postgres(&mut arguments).map_err(Error::Encode)?;
         }
-        let query = sqlx::query_with(self.text.clone(), arguments).persistent(self.is_prepared);
-        let steps = database.fetch_many(query);
-        Ok(steps
-            .map_ok(|step| step.map_either(|done| done.rows_affected(), DriverRow::Postgres))
-            .boxed())
+        Ok(sqlx::query_with(self.text.clone(), arguments).persistent(self.is_prepared))
     }
+}
+
+fn postgres_steps(steps: BoxStream<'_, Result<Step, Error>>) -> Steps<'_> {
+    steps.map_ok(|step| step.map_either(|done| done.rows_affected(), DriverRow::Postgres)).boxed()
 }
