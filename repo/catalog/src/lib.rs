@@ -198,7 +198,7 @@ impl Catalog {
         let (writer, recent_activity, memory, leases) = Default::default();
         let rewinds = match &pool {
             Pool::Sqlite(_) => Arc::default(),
-            Pool::Postgres(connections) => Arc::clone(connections.rewinds()),
+            Pool::Postgres(connections) => Arc::clone(&connections.pool.rewinds),
         };
         let catalog = Self {
             pool,
@@ -265,7 +265,7 @@ impl Catalog {
         }
         match &self.pool {
             Pool::Sqlite(pool) => pool.close().await,
-            Pool::Postgres(connections) => connections.close().await,
+            Pool::Postgres(connections) => connections.pool.close().await,
         }
     }
 }

@@ -38,17 +38,13 @@ pub(crate) fn is_in_read() -> bool {
     IN_READ.try_with(|()| ()).is_ok()
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Availability {
     is_down: watch::Sender<bool>,
     answers: AtomicU64,
 }
 
 impl Availability {
-    pub(crate) fn new() -> Self {
-        Self { is_down: watch::Sender::new(false), answers: AtomicU64::new(0) }
-    }
-
     fn is_down(&self) -> bool {
         *self.is_down.borrow()
     }
@@ -134,7 +130,7 @@ impl Catalog {
     pub fn lacks_connections(&self) -> bool {
         match &self.pool {
             Pool::Sqlite(_) => false,
-            Pool::Postgres(connections) => connections.lacks_slots(),
+            Pool::Postgres(connections) => connections.pool.lacks_slots(),
         }
     }
 
@@ -143,7 +139,9 @@ impl Catalog {
     pub fn awaits_password(&self) -> bool {
         match &self.pool {
             Pool::Sqlite(_) => false,
-            Pool::Postgres(connections) => connections.awaits_password() && !self.is_available(),
+            Pool::Postgres(connections) => {
+                connections.pool.login.awaits_password() && !self.is_available()
+            }
         }
     }
 
@@ -163,7 +161,7 @@ impl Catalog {
 }
 
 async fn probe_regularly(connections: &Connections) {
-    while !connections.is_closed() {
+    while !connections.pool.is_closed() {
         connections.availability.check(connections.probe()).await;
     }
 }
@@ -176,7 +174,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_failed_probe_is_no_outage_while_other_statements_are_answered() {
-        let availability = Availability::new();
+        let availability = Availability::default();
         let answered = async |is_silent: bool| {
             availability.note_answer();
             if is_silent { pending().await } else { Err(timeout_error()) }

@@ -28,7 +28,7 @@ use tokio::time::{sleep, timeout};
 use super::availability::Availability;
 use super::failover::{self, ConnectionHealth};
 use super::pool::{ConnectionPool, PING_TIMEOUT, Pooled, Role};
-use super::rewinds::{INCARNATION, Rewinds};
+use super::rewinds::INCARNATION;
 
 /// Timeout for each part of an answer. It exceeds the time for which a paused node's transaction can hold locks,
 /// because a statement may have to wait for those locks.
@@ -46,7 +46,7 @@ const STATEMENTS: &str = "statement-cache-capacity";
 
 #[derive(Clone, Debug)]
 pub(crate) struct Connections {
-    pool: Arc<ConnectionPool>,
+    pub(crate) pool: Arc<ConnectionPool>,
     session: Session,
     /// Time at which a connection was last acquired, which proves that the server was reachable.
     taken: Arc<Mutex<Option<Instant>>>,
@@ -96,12 +96,7 @@ impl Connections {
             Some("0") => Session::Transaction,
             _ => Session::Connection,
         };
-        let availability = Arc::new(Availability::new());
-        Ok(Self { pool, session, taken: Arc::default(), availability })
-    }
-
-    pub(crate) fn hosts(&self) -> String {
-        self.pool.login.hosts()
+        Ok(Self { pool, session, taken: Arc::default(), availability: Arc::default() })
     }
 
     pub(crate) async fn lease(&self) -> Result<Lease, Error> {
@@ -125,22 +120,6 @@ impl Connections {
         select(pooled, direct).await.factor_first().0
     }
 
-    pub(crate) fn rewinds(&self) -> &Arc<Rewinds> {
-        &self.pool.rewinds
-    }
-
-    pub(crate) fn lacks_slots(&self) -> bool {
-        self.pool.lacks_slots()
-    }
-
-    pub(crate) fn awaits_password(&self) -> bool {
-        self.pool.login.awaits_password()
-    }
-
-    pub(crate) fn is_closed(&self) -> bool {
-        self.pool.is_closed()
-    }
-
     /// Takes an idle connection that keeps its session, without a check that it works and accepts changes.
     pub(crate) fn lease_unchecked(&self) -> Option<Lease> {
         let pooled = (self.session == Session::Connection).then(|| self.pool.try_acquire())??;
@@ -150,7 +129,7 @@ impl Connections {
     /// Runs a short query for one text as a part of the check of an idle connection. Returns `None` if that fails.
     pub(crate) async fn fetch_with_check(&self, query: &str) -> Option<Option<String>> {
         // As for a new connection, only a server that refuses the functions is not asked.
-        let mut lease = self.rewinds().is_read_due(true).then(|| self.lease_unchecked())??;
+        let mut lease = self.pool.rewinds.is_read_due(true).then(|| self.lease_unchecked())??;
         let sql = format!(
             "{INCARNATION}, ({query}) WHERE current_setting('transaction_read_only') = 'off'"
         );
@@ -158,7 +137,7 @@ impl Connections {
         let row: (bool, Option<String>, Option<String>) =
             lease.fetch_or_close(sqlx::query_as(AssertSqlSafe(sql))).await?;
         let (_, incarnation, text) = row;
-        self.rewinds().note_incarnation(incarnation);
+        self.pool.rewinds.note_incarnation(incarnation);
         lease.pooled.note_check(began.into());
         self.note_answer();
         Some(text)
@@ -183,10 +162,6 @@ impl Connections {
     pub(crate) fn have_answered_since(&self, time: Instant) -> bool {
         let taken = *self.taken.lock();
         taken.is_some_and(|taken| taken > time)
-    }
-
-    pub(crate) async fn close(&self) {
-        self.pool.close().await;
     }
 }
 

@@ -49,7 +49,7 @@ pub(crate) struct ReadReplicas {
 pub(crate) struct ReadReplica {
     /// Host and port, without credentials.
     address: String,
-    connections: Connections,
+    pub(super) connections: Connections,
     pause: Backoff,
     /// The number of rewinds at which it was last seen to follow the primary.
     rewinds: AtomicU64,
@@ -89,7 +89,7 @@ impl ReadReplicas {
         let replica = |address: &DatabaseUrl| {
             let connections = Connections::to(address, most, Role::Replica)?;
             Ok(ReadReplica {
-                address: connections.hosts(),
+                address: connections.pool.login.hosts(),
                 connections,
                 pause: Backoff::default(),
                 rewinds: AtomicU64::new(0),
@@ -139,7 +139,7 @@ impl ReadReplicas {
 
     /// Returns false for a replica that is ahead of the primary after a rewind, as it has the commits that were lost.
     async fn is_followed_by(&self, replica: &ReadReplica) -> bool {
-        let rewinds = self.database.rewinds().count();
+        let rewinds = self.database.pool.rewinds.count();
         if replica.rewinds.load(Ordering::Relaxed) == rewinds {
             return true;
         }
@@ -181,16 +181,12 @@ impl ReadReplicas {
 
     pub(crate) async fn close(&self) {
         for replica in &self.all {
-            replica.connections.close().await;
+            replica.connections.pool.close().await;
         }
     }
 }
 
 impl ReadReplica {
-    pub(crate) fn connections(&self) -> &Connections {
-        &self.connections
-    }
-
     /// Records a failed read on this replica. The caller retries the read on the primary.
     pub(crate) fn failed(&self, error: &Error) {
         // A replica cancels statements that delay replay for too long. Such errors start no backoff, as the next

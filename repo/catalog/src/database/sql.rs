@@ -169,7 +169,7 @@ impl<'a> Target<'a> {
             && let Some(replica) = replicas.current().await
         {
             let steps =
-                postgres_steps(replica.connections().fetch_many(statement.for_postgres(values)?));
+                postgres_steps(replica.connections.fetch_many(statement.for_postgres(values)?));
             match steps.try_collect::<Vec<_>>().await {
                 Ok(steps) => return Ok(stream::iter(steps).map(Ok).boxed()),
                 Err(error) => replica.failed(&error),

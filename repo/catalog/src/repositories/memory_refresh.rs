@@ -30,7 +30,7 @@ impl Catalog {
     pub(crate) async fn refresh_memory(&self, connections: &Connections, shard_of: ShardOf<'_>) {
         self.memory.turn_on();
         let (mut last, mut is_logged) = (None, false);
-        while !connections.is_closed() {
+        while !connections.pool.is_closed() {
             let refreshed = self.refresh_once(&mut last, shard_of).await;
             // The probe logs an outage.
             let error = refreshed.err().filter(|error| !error.is_unavailable());
