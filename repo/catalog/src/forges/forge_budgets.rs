@@ -13,7 +13,6 @@ use serde::{Deserialize, Serialize};
 use sqlx::AssertSqlSafe;
 
 use crate::database::sql::{Sql, Values};
-use crate::repositories::jobs::shard_condition;
 use crate::{Catalog, CatalogError, now};
 
 /// The error code of a job that waits for a rate limit.
@@ -273,8 +272,7 @@ impl Catalog {
         like: RepositoryId,
         until: i64,
     ) -> Result<u64, CatalogError> {
-        let shard = self.fence.map(|fence| [fence.shard]);
-        let of_shard = shard_condition(shard.as_ref().map(|shard| &shard[..])).unwrap_or_default();
+        let of_shard = self.fenced_shard_condition();
         let sql = format!(
             "UPDATE codesearch_jobs SET next_attempt_at = $2, last_error_code = $4, last_error = $5 \
              WHERE kind = 'sync' AND next_attempt_at <= $3 AND EXISTS (SELECT 1 FROM codesearch_repositories r \

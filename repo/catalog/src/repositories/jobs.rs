@@ -121,6 +121,11 @@ impl Transaction<'_> {
 
 #[boxed]
 impl Catalog {
+    /// Returns the SQL that restricts the repositories `r` to the shard of the fence, if there is one.
+    pub(crate) fn fenced_shard_condition(&self) -> String {
+        self.fence.map_or(String::new(), |fence| format!("AND r.shard IN ({})", fence.shard))
+    }
+
     /// Requests a job and resets its attempts. If a job exists, the stronger kind wins: remove, then reindex, then
     /// sync.
     pub async fn request_job(&self, id: RepositoryId, kind: JobKind) -> Result<(), CatalogError> {
@@ -129,20 +134,12 @@ impl Catalog {
 
     /// Returns the planned jobs in the order in which they would start.
     pub async fn jobs(&self) -> Result<Vec<Job>, CatalogError> {
-        let jobs = FairOrder::default().order(self.jobs_by_source(None).await?, &HashSet::new());
+        let jobs = FairOrder::default().order(self.jobs_except(None, 0..0).await?, &HashSet::new());
         Ok(jobs.into_iter().map(|(_, job)| job).collect())
     }
 
-    /// Returns the planned jobs of the given shards, or of all shards, ordered by due time.
-    #[doc(hidden)]
-    pub async fn jobs_by_source(
-        &self,
-        shards: Option<&[u32]>,
-    ) -> Result<Vec<(JobSource, Job)>, CatalogError> {
-        self.jobs_except(shards, 0..0).await
-    }
-
-    /// Like [`Self::jobs_by_source`], without the jobs that become due in a range of time.
+    /// Returns the planned jobs of the given shards, or of all shards, ordered by due time. Leaves out those that become
+    /// due in a range of time.
     #[doc(hidden)]
     pub async fn jobs_except(
         &self,
@@ -211,25 +208,14 @@ impl Catalog {
         &self,
         before: i64,
     ) -> Result<Vec<QuietRepository>, CatalogError> {
-        let shard = self.fence.map(|fence| [fence.shard]);
-        self.quiet_repositories_in(shard.as_ref().map(|shard| &shard[..]), before).await
-    }
-
-    /// Like [`Catalog::quiet_repositories`], for the given shards, or for all shards.
-    #[doc(hidden)]
-    pub async fn quiet_repositories_in(
-        &self,
-        shards: Option<&[u32]>,
-        before: i64,
-    ) -> Result<Vec<QuietRepository>, CatalogError> {
-        let Some(of_shards) = shard_condition(shards) else { return Ok(Vec::new()) };
+        let of_shard = self.fenced_shard_condition();
         let now = now();
         let after = now.saturating_add(now.saturating_sub(before));
         let sql = format!(
             "SELECT r.id, r.url, r.updated_at FROM codesearch_repositories r \
              LEFT JOIN codesearch_jobs j ON j.repository_id = r.id \
              WHERE r.removed_at IS NULL AND r.part = 0 AND r.state IN ('ready', 'error') \
-             AND (r.updated_at < $1 OR r.updated_at > $2) AND j.next_attempt_at IS NULL {of_shards} \
+             AND (r.updated_at < $1 OR r.updated_at > $2) AND j.next_attempt_at IS NULL {of_shard} \
              AND (r.state = 'error' OR NOT EXISTS (SELECT 1 FROM codesearch_connected c \
                WHERE c.repository_id = r.id AND c.wanted AND c.pushed <> ''))",
         );
