@@ -1,6 +1,6 @@
 //! Validation of strings for both databases, and helpers for building SQL statements.
 
-use serde_json::Value;
+use serde::Serialize;
 
 use crate::CatalogError;
 
@@ -25,8 +25,9 @@ pub(crate) fn shortened(text: &str) -> String {
     text.replace('\0', "\u{fffd}").chars().take(MAX_TEXT).collect()
 }
 
-pub(crate) fn json_list<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
-    names.into_iter().collect::<Value>().to_string()
+/// Serialisation cannot fail, because the keys of all stored maps are strings or numbers.
+pub(crate) fn json(value: &(impl Serialize + ?Sized)) -> String {
+    serde_json::to_string(value).unwrap_or_default()
 }
 
 pub(crate) fn placeholders(count: usize) -> String {

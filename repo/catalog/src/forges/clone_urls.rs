@@ -9,9 +9,9 @@ use sqlx::AssertSqlSafe;
 use uuid::Uuid;
 
 use super::connections::Connection;
-use super::descriptions::{list, topics as parsed};
+use super::descriptions::topics as parsed;
 use crate::database::sql::{Sql, Transaction, Values, each};
-use crate::database::text::{MAX_IDS_PER_STATEMENT, placeholders};
+use crate::database::text::{MAX_IDS_PER_STATEMENT, json, placeholders};
 use crate::permissions::restrictions::places::family;
 use crate::permissions::restrictions::{forge_at, place_and_identity};
 use crate::{Catalog, CatalogError};
@@ -94,7 +94,7 @@ impl Catalog {
             let rows: Vec<(String, String)> = self.all(action, AssertSqlSafe(sql), values).await?;
             let stored: HashMap<String, String> = rows.into_iter().collect();
             let mut changed: Vec<(&str, String)> =
-                some.iter().map(|(id, urls)| (id.as_str(), list(urls))).collect();
+                some.iter().map(|(id, urls)| (id.as_str(), json(urls))).collect();
             changed.retain(|(id, urls)| stored.get(*id).is_some_and(|stored| stored != urls));
             if changed.is_empty() {
                 continue;
@@ -177,7 +177,7 @@ mod tests {
             "https://clone.example.com/hr/pay",
             "no URL",
         ];
-        let others = list(&others.map(str::to_owned));
+        let others = json(&others.map(str::to_owned));
         let places = other_places("https://git.example.com/scm/hr/pay.git", Some(&others));
         assert_eq!(places, ["clone.example.com:ssh/hr/pay"]);
     }

@@ -7,9 +7,9 @@ use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
-use super::descriptions::list;
 use super::forge_repositories::PendingRepository;
 use crate::database::sql::Sql;
+use crate::database::text::json;
 use crate::repositories::family::Change;
 use crate::{Catalog, CatalogError};
 
@@ -48,7 +48,7 @@ impl Catalog {
         patterns: &[String],
     ) -> Result<(), CatalogError> {
         let sql = "UPDATE codesearch_connections SET branches = $2, is_asked = TRUE WHERE id = $1 AND branches <> $2";
-        self.execute("storing the branches of a connection", sql, &[&id, &list(patterns)]).await?;
+        self.execute("storing the branches of a connection", sql, &[&id, &json(patterns)]).await?;
         Ok(())
     }
 
@@ -83,17 +83,17 @@ impl Catalog {
              WHERE repository_id = $1 AND wanted OR connection_id = $2 AND forge_id = $3 \
              ORDER BY connection_id, forge_id";
         let all: Vec<Vec<String>> =
-            tx.all(action, sql, &[&id.0, &connection, &forge_id, &list(patterns)]).await?;
+            tx.all(action, sql, &[&id.0, &connection, &forge_id, &json(patterns)]).await?;
         let globs = globs_for_connections(&all);
         let sql = "UPDATE codesearch_repositories SET branches = $2, given_branches = $2 \
              WHERE id = $1 AND removed_at IS NULL AND branches = given_branches AND branches <> $2";
-        let updated = tx.execute(action, sql, &[&id.0, &list(&globs)]).await?;
+        let updated = tx.execute(action, sql, &[&id.0, &json(&globs)]).await?;
         let is_changed = updated > 0;
         if is_changed {
             tx.change_family(&family, Change::Moved).await?;
         }
         let sql = "UPDATE codesearch_connected SET branches = $3 WHERE connection_id = $1 AND forge_id = $2";
-        tx.execute(action, sql, &[&connection, &forge_id, &list(patterns)]).await?;
+        tx.execute(action, sql, &[&connection, &forge_id, &json(patterns)]).await?;
         let changed = is_changed.then_some(globs);
         tx.commit().await?;
         Ok(changed)

@@ -4,6 +4,7 @@ use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
 
 use crate::database::sql::{Sql, Values};
+use crate::database::text::json;
 use crate::repositories::family::Change;
 use crate::{Catalog, CatalogError, now};
 
@@ -32,7 +33,7 @@ impl Catalog {
         to: &ForgeDescription,
     ) -> Result<bool, CatalogError> {
         let action = "describing a repository";
-        let topics = list(&to.topics);
+        let topics = json(&to.topics);
         let (mut tx, family) = self.begin_in_family(action, id).await?;
         tx.record_former_name(id.0, &to.name).await?;
         let sql = "UPDATE codesearch_repositories SET updated_at = $5, \
@@ -62,10 +63,6 @@ impl Catalog {
         tx.commit().await?;
         Ok(is_new)
     }
-}
-
-pub(crate) fn list(texts: &[String]) -> String {
-    serde_json::to_string(texts).unwrap_or_else(|_| "[]".to_owned())
 }
 
 pub(crate) fn topics(list: &str) -> Vec<String> {

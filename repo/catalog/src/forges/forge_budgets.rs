@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use sqlx::AssertSqlSafe;
 
 use crate::database::sql::{Sql, Values};
+use crate::database::text::json;
 use crate::{Catalog, CatalogError, now};
 
 /// The error code of a job that waits for a rate limit.
@@ -254,8 +255,7 @@ impl Catalog {
         let mut all: Spending = serde_json::from_str(&state).unwrap_or_default();
         all.add(spent, now());
         let sql = "UPDATE codesearch_forge_budgets SET state = $2 WHERE account = $1";
-        let values: Values = &[&account, &serde_json::to_string(&all).unwrap_or_default()];
-        tx.execute(action, sql, values).await?;
+        tx.execute(action, sql, &[&account, &json(&all)]).await?;
         if state.is_empty() {
             let sql =
                 self.timed("DELETE FROM codesearch_forge_budgets WHERE updated_at < $now - $1");

@@ -12,9 +12,8 @@ use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
-use super::descriptions::list;
 use crate::database::sql::{Decoded, Row, Sql, Values, row};
-use crate::database::text::shortened;
+use crate::database::text::{json, shortened};
 use crate::permissions::readings::{ListRow, Write};
 use crate::{Catalog, CatalogError};
 
@@ -256,7 +255,7 @@ impl Catalog {
             &fork,
             &archived,
             &wanted,
-            &list(topics),
+            &json(topics),
             &description,
             &request,
         ];
@@ -291,7 +290,7 @@ impl Catalog {
             &refused.map(|id| id.0),
             &public,
             &wanted,
-            &list(topics),
+            &json(topics),
             &request,
         ];
         self.execute("recording a forge's change", sql, values).await.map(drop)

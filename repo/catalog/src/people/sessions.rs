@@ -3,20 +3,20 @@
 use aeterna_access::audit::Digest;
 use aeterna_access::session::{Recheck, StoredSession};
 use aeterna_repo_boxed::boxed;
-use serde_json::json;
 
 use crate::database::sql::{Sql, Values};
+use crate::database::text::json;
 use crate::repositories::rows::unreadable;
 use crate::{Catalog, CatalogError, millis, now};
 
 /// Sessions have no column for their principal, but in every release their JSON starts with this text.
 pub(crate) fn session_start(tenant: &str, principal: &str) -> String {
-    format!(r#"{{"caller":{{"principal":{},"tenant":{},"#, json!(principal), json!(tenant))
+    format!(r#"{{"caller":{{"principal":{},"tenant":{},"#, json(principal), json(tenant))
 }
 
 /// Returns the end of the JSON of the sessions that a person at the proxy uses.
 pub(crate) fn proxied_end(tenant: &str, principal: &str) -> String {
-    format!(r#","proxied":{}}}"#, json!([tenant, principal]))
+    format!(r#","proxied":{}}}"#, json(&[tenant, principal]))
 }
 
 fn parse_session(text: &str) -> Result<StoredSession, CatalogError> {
@@ -33,8 +33,7 @@ impl Catalog {
     ) -> Result<(), CatalogError> {
         let sql = self.timed("DELETE FROM codesearch_sessions WHERE expires_at <= $now");
         self.execute("deleting expired sessions", sql, &[]).await?;
-        // All map keys are strings, so JSON serialisation cannot fail.
-        let text = serde_json::to_string(session).unwrap_or_default();
+        let text = json(session);
         let action = "adding a session";
         let sql = "INSERT INTO codesearch_sessions (hash, session, expires_at) VALUES ($1, $2, $3)";
         self.execute(action, sql, &[&hash.to_string(), &text, &millis(session.expires_at)]).await?;
@@ -91,10 +90,8 @@ impl Catalog {
         if !change(&mut session) {
             return Ok(false);
         }
-        // All map keys are strings, so JSON serialisation cannot fail.
-        let after = serde_json::to_string(&session).unwrap_or_default();
         let sql = "UPDATE codesearch_sessions SET session = $1 WHERE hash = $2 AND session = $3";
-        let values: Values = &[&after, &hash.to_string(), &before];
+        let values: Values = &[&json(&session), &hash.to_string(), &before];
         Ok(self.execute("changing a session", sql, values).await? > 0)
     }
 

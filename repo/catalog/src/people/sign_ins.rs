@@ -13,7 +13,7 @@ use time::OffsetDateTime;
 use super::sessions::{proxied_end, session_start};
 use super::tokens::revoke_with_descendants;
 use crate::database::sql::{Sql, Values};
-use crate::database::text::{check_text, shortened};
+use crate::database::text::{check_text, json, shortened};
 use crate::repositories::rows::unreadable;
 use crate::{Catalog, CatalogError, millis, now, time_of};
 
@@ -50,8 +50,7 @@ struct StoredCaller {
 }
 
 fn caller_text(caller: &Actor, unknown: MissingClaims) -> String {
-    // All map keys are strings, so JSON serialisation cannot fail.
-    serde_json::to_string(&StoredCaller { caller: caller.clone(), unknown }).unwrap_or_default()
+    json(&StoredCaller { caller: caller.clone(), unknown })
 }
 
 #[boxed]

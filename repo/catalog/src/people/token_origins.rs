@@ -6,8 +6,9 @@ use aeterna_access::{Action, Memberships, SignInMethod};
 use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
-use super::tokens::{MAX_CLOCK_SKEW, ownership_text};
+use super::tokens::MAX_CLOCK_SKEW;
 use crate::database::sql::{Sql, Values};
+use crate::database::text::json;
 use crate::{Catalog, CatalogError, TokenFilter, millis};
 
 /// The principal of the administrator token.
@@ -42,7 +43,7 @@ impl Catalog {
         };
         let sql = "UPDATE codesearch_tokens SET made_with = $2, ownership = $3 \
              WHERE id = $1 AND ownership IS NULL";
-        let values: Values = &[&token.id, &origin.made_with, &ownership_text(&origin)];
+        let values: Values = &[&token.id, &origin.made_with, &json(&origin.ownership)];
         self.execute("storing the origin of a token", sql, values).await?;
         Ok(origin)
     }

@@ -7,7 +7,7 @@ use time::OffsetDateTime;
 use uuid::Uuid;
 
 use crate::database::sql::{Decoded, Row, Sql, Values};
-use crate::database::text::{check_text, json_list};
+use crate::database::text::{check_text, json};
 use crate::repositories::rows::{parse_json, unreadable};
 use crate::{Catalog, CatalogError, millis, now};
 
@@ -84,11 +84,6 @@ impl Decoded for (TokenRecord, Option<Origin>) {
     }
 }
 
-pub(crate) fn ownership_text(origin: &Origin) -> String {
-    // All map keys are strings, so JSON serialisation cannot fail.
-    serde_json::to_string(&origin.ownership).unwrap_or_default()
-}
-
 #[boxed]
 impl Catalog {
     /// Adds a token whose origin is inferred when it is first used.
@@ -116,9 +111,9 @@ impl Catalog {
             &token.tenant,
             &token.principal,
             &token.description,
-            &json_list(token.roles.iter().map(String::as_str)),
-            &json_list(token.groups.iter().map(String::as_str)),
-            &scopes.map(|scopes| json_list(scopes.iter().map(|scope| scope.as_str()))),
+            &json(&token.roles),
+            &json(&token.groups),
+            &scopes.map(|scopes| json(&Vec::from_iter(scopes.iter().map(|scope| scope.as_str())))),
             &Digest(token.hash).to_string(),
             &millis(token.created_at),
             &token.created_by,
@@ -126,7 +121,7 @@ impl Catalog {
             &token.last_used_at.map(millis),
             &token.revoked_at.map(millis),
             &origin.and_then(|origin| origin.made_with),
-            &origin.map(ownership_text),
+            &origin.map(|origin| json(&origin.ownership)),
         ];
         self.execute("adding a token", sql, values).await.map(drop)
     }

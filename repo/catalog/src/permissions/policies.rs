@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 
 use aeterna_repo_boxed::boxed;
-use serde_json::Value;
 use time::OffsetDateTime;
 
 use crate::database::sql::{Decoded, Row, Sql, Values, row};
-use crate::database::text::check_text;
+use crate::database::text::{check_text, json};
 use crate::repositories::rows::parse_json;
 use crate::{Catalog, CatalogError, now};
 
@@ -82,8 +81,6 @@ impl Catalog {
     ) -> Result<u64, CatalogError> {
         check_text("the principal", by)?;
         check_text("the comment", comment)?;
-        let documents: Value =
-            documents.iter().map(|(id, text)| (id.as_str(), text.as_str())).collect();
         let version = expected.saturating_add(1);
         // If two callers replace the same version at once, the second finds its number taken.
         let sql = "INSERT INTO codesearch_policies (version, documents, created_at, created_by, comment) \
@@ -91,7 +88,7 @@ impl Catalog {
              WHERE (SELECT COALESCE(MAX(version), 0) FROM codesearch_policies) = $6 \
              ON CONFLICT DO NOTHING";
         let values: Values =
-            &[&stored(version), &documents.to_string(), &now(), &by, &comment, &stored(expected)];
+            &[&stored(version), &json(documents), &now(), &by, &comment, &stored(expected)];
         let inserted = self.execute("replacing the policies", sql, values).await?;
         match inserted {
             0 => {

@@ -93,11 +93,6 @@ impl Transaction<'_> {
     }
 }
 
-/// Serialisation cannot fail for strings and numbers.
-fn json(value: &impl serde::Serialize) -> String {
-    serde_json::to_string(value).unwrap_or_default()
-}
-
 #[boxed]
 impl Catalog {
     /// Returns the time in milliseconds since 1970, but later than any that a node has got for this connection.

@@ -9,8 +9,7 @@ use uuid::Uuid;
 
 use super::memory::Memory;
 use crate::database::sql::{Sql, Values, each};
-use crate::database::text::{MAX_IDS_PER_STATEMENT, placeholders};
-use crate::forges::descriptions::list;
+use crate::database::text::{MAX_IDS_PER_STATEMENT, json, placeholders};
 use crate::{Catalog, CatalogError, JobKind};
 
 #[boxed]
@@ -102,7 +101,7 @@ impl Catalog {
             let sql = "INSERT INTO codesearch_exclusions (owner_id, patterns) VALUES ($1, $2) \
                  ON CONFLICT (owner_id) DO UPDATE SET patterns = excluded.patterns \
                  WHERE codesearch_exclusions.patterns <> excluded.patterns";
-            tx.execute(action, sql, &[&owner, &list(patterns)]).await?
+            tx.execute(action, sql, &[&owner, &json(patterns)]).await?
         };
         if changed > 0 {
             let sql = "SELECT id FROM codesearch_repositories WHERE removed_at IS NULL \

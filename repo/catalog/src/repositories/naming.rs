@@ -8,6 +8,7 @@ use uuid::Uuid;
 use super::family::Change;
 use super::rows::Record;
 use crate::database::sql::{Sql, Transaction, Values, row};
+use crate::database::text::json;
 use crate::{Catalog, CatalogError};
 
 /// `None` keeps the current value.
@@ -70,7 +71,7 @@ impl Catalog {
         to: &RepositoryChanges,
     ) -> Result<UpdateOutcome, CatalogError> {
         let action = "changing a repository";
-        let branches = to.branches.as_ref().map(|globs| crate::forges::descriptions::list(globs));
+        let branches = to.branches.as_ref().map(json);
         let (mut tx, family) = self.begin_in_family(action, id).await?;
         if let Some(name) = &to.name {
             let sql = "SELECT COUNT(*) FROM codesearch_repositories r, codesearch_repositories o \

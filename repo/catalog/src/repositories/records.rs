@@ -13,7 +13,7 @@ use super::parts::PartLayout;
 use super::rows::Record;
 use super::stages::archive_condition;
 use crate::database::sql::{Sql, Statement, Values, each};
-use crate::database::text::{MAX_IDS_PER_STATEMENT, escape_like, placeholders};
+use crate::database::text::{MAX_IDS_PER_STATEMENT, escape_like, json, placeholders};
 use crate::searches::pushes::UnindexedPullRequests;
 use crate::{Catalog, CatalogError, JobKind, StageColumns, now};
 
@@ -87,7 +87,6 @@ impl Catalog {
 
     /// Adds a repository and its indexing job, unless the tenant already has a repository with the same URL or name.
     pub async fn insert(&self, new: &NewRepository) -> Result<InsertOutcome, CatalogError> {
-        let branches = serde_json::to_string(&new.branches).unwrap_or_else(|_| "[]".to_owned());
         // Policies read these attributes, so a copy must not start without those of its original.
         let listing = self.listing_for_new(new.id, &new.tenant, &new.url).await?;
         let listing = listing.as_ref();
@@ -111,13 +110,13 @@ impl Catalog {
             &new.name,
             &new.url,
             &new.url_key,
-            &branches,
+            &json(&new.branches),
             &new.state.as_str(),
             &at,
             &self.fence.map(|fence| i64::from(fence.shard)),
             &listing.is_some_and(|listing| listing.fork),
             &listing.is_some_and(|listing| listing.archived),
-            &listing.map(|listing| crate::forges::descriptions::list(&listing.topics)),
+            &listing.map(|listing| json(&listing.topics)),
             &listing.map(|listing| listing.description.as_str()),
         ];
         let inserted = tx.execute(action, sql, values).await? == 1;

@@ -12,7 +12,7 @@ use uuid::Uuid;
 
 use super::rows::{parse_json, unreadable};
 use crate::database::sql::{Decoded, Row, Sql, Values};
-use crate::database::text::{check_text, json_list, shortened};
+use crate::database::text::{check_text, json, shortened};
 use crate::{Catalog, CatalogError, now};
 
 pub const MAX_PENDING_REQUESTS: u32 = 100;
@@ -196,7 +196,7 @@ impl Catalog {
             &new.url.to_string(),
             &key,
             &new.name,
-            &json_list(new.branches.iter().map(String::as_str)),
+            &json(&new.branches),
             &new.reason,
             &at,
             &new.requested_by,

@@ -12,6 +12,7 @@ use uuid::Uuid;
 
 use super::rows::parse_json;
 use crate::database::sql::{Sql, Transaction};
+use crate::database::text::json;
 use crate::{Catalog, CatalogError, Pool};
 
 /// Maps revision names to commit ids.
@@ -50,10 +51,9 @@ impl Catalog {
         id: RepositoryId,
         ancestors: &BTreeMap<String, Vec<String>>,
     ) -> Result<(), CatalogError> {
-        let text = serde_json::json!(ancestors).to_string();
         let sql = "INSERT INTO codesearch_ancestors (repository_id, ancestors) SELECT $1, $2 WHERE $1 IS NOT NULL \
              ON CONFLICT (repository_id) DO UPDATE SET ancestors = excluded.ancestors";
-        self.change("recording ancestors", &[sql], &[&id.0, &text]).await
+        self.change("recording ancestors", &[sql], &[&id.0, &json(ancestors)]).await
     }
 }
 

@@ -13,6 +13,7 @@ use uuid::Uuid;
 
 use super::alerts::NewAlertEvent;
 use crate::database::sql::{Sql, Transaction, Values};
+use crate::database::text::json;
 use crate::repositories::revisions::Revisions;
 use crate::{Catalog, CatalogError, Fence, millis, time_of};
 
@@ -162,9 +163,7 @@ impl Transaction<'_> {
              VALUES ($1, $2, $3, $4) ON CONFLICT (repository_id) DO UPDATE SET \
              revisions = excluded.revisions, branches = excluded.branches, \
              indexed_at = excluded.indexed_at";
-        // JSON serialisation of a map of strings cannot fail.
-        let revisions = serde_json::to_string(&revisions).unwrap_or_default();
-        self.execute(action, sql, &[&id, &revisions, &branches, &indexed_at]).await.map(drop)
+        self.execute(action, sql, &[&id, &json(&revisions), &branches, &indexed_at]).await.map(drop)
     }
 }
 

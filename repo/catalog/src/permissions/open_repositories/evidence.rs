@@ -10,7 +10,7 @@ use aeterna_repo_model::git::RemoteUrl;
 
 use super::in_millis;
 use crate::database::sql::{Sql, Statement, Transaction, Values, each, row};
-use crate::database::text::{MAX_IDS_PER_STATEMENT, json_list};
+use crate::database::text::{MAX_IDS_PER_STATEMENT, json};
 use crate::{Catalog, CatalogError, Connection, now};
 
 /// PostgreSQL cannot index much longer keys, so no repository has one.
@@ -141,14 +141,13 @@ impl Catalog {
         origins: &[String],
         are_known: bool,
     ) -> Result<(), CatalogError> {
-        let origins = json_list(origins.iter().map(String::as_str));
         let source = if are_known { Source::Clone } else { Source::Disk };
         let sql = "INSERT INTO codesearch_public_evidence AS e (tenant, url_key, url, source, seen_at, origins) \
              VALUES ($1, $2, $2, $3, $4, $5) ON CONFLICT (tenant, url_key) \
              DO UPDATE SET source = excluded.source, seen_at = excluded.seen_at, origins = excluded.origins \
              WHERE e.origins <> excluded.origins OR e.source = 'disk' AND excluded.source = 'clone'";
         let mut tx = self.begin(ACTION).await?;
-        let values: Values = &[&tenant, &path, &source.as_str(), &now(), &origins];
+        let values: Values = &[&tenant, &path, &source.as_str(), &now(), &json(origins)];
         let changed = tx.execute(ACTION, sql, values).await?;
         tx.commit_evidence(changed).await
     }

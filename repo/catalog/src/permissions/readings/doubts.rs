@@ -6,8 +6,8 @@ use aeterna_repo_boxed::boxed;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::json;
 use crate::database::sql::{Sql, Values};
+use crate::database::text::json;
 use crate::permissions::restrictions::ACTION;
 use crate::{Catalog, CatalogError};
 

@@ -7,8 +7,9 @@
 use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
-use super::{Doubt, json};
+use super::Doubt;
 use crate::database::sql::Sql;
+use crate::database::text::json;
 use crate::permissions::restrictions::ACTION;
 use crate::{Catalog, CatalogError, now};
 

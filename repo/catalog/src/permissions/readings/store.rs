@@ -6,10 +6,10 @@ use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
 use super::responses::UNUSED_MILLIS;
-use super::{Members, Observation, Reading, SetReading, json};
+use super::{Members, Observation, Reading, SetReading};
 use crate::compat::READERS_ELSEWHERE;
 use crate::database::sql::{Sql, Transaction, Values};
-use crate::forges::descriptions::list;
+use crate::database::text::json;
 use crate::permissions::readers::lists::digest;
 use crate::permissions::restrictions::{ACTION, forge_at, place_and_identity};
 use crate::{Catalog, CatalogError, ForgeRepository, now};
@@ -109,7 +109,7 @@ impl Transaction<'_> {
             &one.wanted,
             &is_pending,
             &readers.unwrap_or(Some("[]")),
-            &list(&one.topics),
+            &json(&one.topics),
             &one.description,
             &readers.is_none(),
         ];

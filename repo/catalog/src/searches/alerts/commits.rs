@@ -13,6 +13,7 @@ use uuid::Uuid;
 
 use super::events::AlertEvent;
 use crate::database::sql::Sql;
+use crate::database::text::json;
 use crate::repositories::revisions::Revisions;
 use crate::{Catalog, CatalogError, millis};
 
@@ -35,11 +36,6 @@ impl CheckedCommits {
             *newest = millis(event.created_at).max(*newest);
         }
     }
-}
-
-fn json(value: &impl Serialize) -> Result<String, CatalogError> {
-    let failed = CatalogError::database("checking the commits of alerts");
-    serde_json::to_string(value).map_err(|error| failed(sqlx::Error::Encode(error.into())))
 }
 
 #[boxed]
@@ -138,7 +134,7 @@ impl Catalog {
             let sql = "UPDATE codesearch_alert_events SET content = $2, \
                  pull_request_title = CASE WHEN $3 THEN NULL ELSE pull_request_title END, \
                  pull_request_author = CASE WHEN $3 THEN NULL ELSE pull_request_author END WHERE id = $1";
-            tx.execute(action, sql, &[&event.id, &json(&event.content)?, is_closed]).await?;
+            tx.execute(action, sql, &[&event.id, &json(&event.content), is_closed]).await?;
         }
         tx.commit().await
     }
@@ -156,7 +152,7 @@ impl Catalog {
         let sql = "SELECT MIN(created_at) FROM codesearch_alert_events WHERE repository_id = $1";
         let oldest: Option<i64> = self.one(action, sql, &[&repository.0]).await?;
         commits.readable.retain(|_, newest| oldest.is_some_and(|oldest| *newest >= oldest));
-        let commits = json(&commits)?;
+        let commits = json(&commits);
         let mut tx = self.begin(action).await?;
         let sql = "INSERT INTO codesearch_alert_commits (repository_id, indexed_at, commits) \
              VALUES ($1, $2, $3) ON CONFLICT (repository_id) DO UPDATE SET \

@@ -7,6 +7,7 @@ use time::OffsetDateTime;
 use uuid::Uuid;
 
 use crate::database::sql::{Decoded, Row, Sql, Transaction, Values};
+use crate::database::text::json;
 use crate::{Catalog, CatalogError, millis, now};
 
 /// Number of matches that an event lists. Further ones are only counted.
@@ -119,7 +120,7 @@ pub struct AlertEvent {
 
 impl NewAlertEvent {
     /// Returns the content as JSON, within the limits for matches and texts.
-    pub(crate) fn stored_content(&self) -> Result<String, CatalogError> {
+    pub(crate) fn stored_content(&self) -> String {
         let cut = |text: &str| text.chars().take(MAX_TEXT_CHARS).collect::<String>();
         let matches = self.content.matches.iter().take(MAX_MATCHES).map(|one| AlertMatch {
             text: cut(&one.text),
@@ -127,9 +128,7 @@ impl NewAlertEvent {
             author: one.author.as_deref().map(cut),
             ..one.clone()
         });
-        let content = EventContent { matches: matches.collect(), ..self.content.clone() };
-        let failed = CatalogError::database("recording an alert's event");
-        serde_json::to_string(&content).map_err(|error| failed(sqlx::Error::Encode(error.into())))
+        json(&EventContent { matches: matches.collect(), ..self.content.clone() })
     }
 }
 
@@ -180,7 +179,7 @@ impl Transaction<'_> {
                 &event.alert,
                 &event.repository.map(|repository| repository.0),
                 &event.key,
-                &event.stored_content()?,
+                &event.stored_content(),
                 &now,
             ];
             let inserted = self.execute(action, sql, values).await?;
