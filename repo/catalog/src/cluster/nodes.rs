@@ -2,7 +2,7 @@
 
 use aeterna_repo_boxed::boxed;
 
-use crate::database::sql::{Sql, Values, sqlx_row};
+use crate::database::sql::{Sql, Values, signed, sqlx_row};
 use crate::{Catalog, CatalogError, now};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -57,10 +57,6 @@ sqlx_row! {
     }
 }
 
-fn number(value: u64) -> i64 {
-    i64::try_from(value).unwrap_or(i64::MAX)
-}
-
 #[boxed]
 impl Catalog {
     /// Writes the row of a node, unless the stored row has a later generation, or has the same generation and is marked
@@ -80,15 +76,15 @@ impl Catalog {
              AND code_search_indexer_shards.status <> 'stopped'";
         let values: Values = &[
             &node.name,
-            &number(node.generation),
+            &signed(node.generation),
             &node.http,
             &node.grpc,
             &node.version,
             &node.status.as_str(),
-            &number(node.shards_serving),
-            &number(node.index_bytes),
-            &number(node.disk_total),
-            &number(node.disk_free),
+            &signed(node.shards_serving),
+            &signed(node.index_bytes),
+            &signed(node.disk_total),
+            &signed(node.disk_free),
             &node.started_at,
             &now(),
         ];
@@ -99,7 +95,7 @@ impl Catalog {
     pub async fn write_dead_node(&self, name: &str, generation: u64) -> Result<(), CatalogError> {
         let sql = "UPDATE code_search_indexer_shards SET status = 'dead' \
              WHERE shard_id = $1 AND generation <= $2 AND status NOT IN ('dead', 'stopped')";
-        self.execute("recording a dead node", sql, &[&name, &number(generation)]).await.map(drop)
+        self.execute("recording a dead node", sql, &[&name, &signed(generation)]).await.map(drop)
     }
 
     /// Records that the cluster goes on without a node.

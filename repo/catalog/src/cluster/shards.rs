@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use crate::database::rewinds::Counter;
-use crate::database::sql::Sql;
+use crate::database::sql::{Sql, signed};
 use crate::repositories::rows::Record;
 use crate::{Catalog, CatalogError, Pool};
 
@@ -65,12 +65,6 @@ impl ShardRows {
     }
 }
 
-impl Fence {
-    pub(crate) fn epoch_number(self) -> i64 {
-        i64::try_from(self.epoch).unwrap_or(i64::MAX)
-    }
-}
-
 #[boxed]
 impl Catalog {
     /// Returns a catalog whose changes are refused once the shard is owned under another epoch.
@@ -88,7 +82,7 @@ impl Catalog {
              ON CONFLICT (shard) DO UPDATE SET epoch = excluded.epoch \
              WHERE codesearch_shard_epochs.epoch <= excluded.epoch";
         let raised =
-            self.execute(action, sql, &[&i64::from(fence.shard), &fence.epoch_number()]).await?;
+            self.execute(action, sql, &[&i64::from(fence.shard), &signed(fence.epoch)]).await?;
         match raised {
             0 => Err(CatalogError::Fenced { shard: fence.shard, epoch: fence.epoch }),
             _ => {

@@ -18,7 +18,7 @@ use sqlx::{AssertSqlSafe, Either, Error, Executor, SqlSafeStr, SqlStr};
 
 pub(crate) use self::rows::{Column, Decoded, Row, Timestamp, row, sqlx_row};
 pub(crate) use self::transaction::Transaction;
-pub(crate) use self::values::{Values, each};
+pub(crate) use self::values::{Values, each, signed};
 
 use self::rows::DriverRow;
 use self::transaction::Open;

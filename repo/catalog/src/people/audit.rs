@@ -10,7 +10,7 @@ use time::OffsetDateTime;
 
 use super::tokens::MAX_CLOCK_SKEW;
 use crate::database::partitions::AUDIT;
-use crate::database::sql::{Decoded, Row, Sql, Values, row};
+use crate::database::sql::{Decoded, Row, Sql, Values, row, signed};
 use crate::repositories::usage::day_of;
 use crate::{Catalog, CatalogError, millis};
 
@@ -38,10 +38,6 @@ impl Decoded for AuditRecord {
             _ => Err(BrokenChain::Changed { sequence }.into()),
         }
     }
-}
-
-fn stored(sequence: u64) -> i64 {
-    i64::try_from(sequence).unwrap_or(i64::MAX)
 }
 
 /// A record that is unreadable because its row was tampered with.
@@ -160,7 +156,7 @@ impl Catalog {
                      VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12)";
                 let values: Values = &[
                     &record.event.tenant,
-                    &stored(record.sequence),
+                    &signed(record.sequence),
                     &millis(record.event.at),
                     &record.event.principal,
                     &record.event.sign_in,
@@ -177,7 +173,7 @@ impl Catalog {
             }
             let sql = "UPDATE codesearch_audit_chains SET last_sequence = $2, last_hash = $3 \
                  WHERE tenant = $1";
-            let values: Values = &[&tenant, &stored(last.sequence), &last.hash.to_string()];
+            let values: Values = &[&tenant, &signed(last.sequence), &last.hash.to_string()];
             tx.execute(action, sql, values).await?;
         }
         tx.commit().await?;
@@ -240,7 +236,7 @@ impl Catalog {
         let sql = "SELECT tenant, sequence, at, principal, sign_in, action, resource, allowed, \
              request_id, detail, previous, hash FROM codesearch_audit \
              WHERE tenant = $1 AND sequence > $2 ORDER BY sequence LIMIT $3";
-        let values: Values = &[&tenant, &stored(after), &i64::from(limit)];
+        let values: Values = &[&tenant, &signed(after), &i64::from(limit)];
         let rows: Vec<SuspectRow> =
             self.replica().all("reading the audit log", sql, values).await?;
         let numbered = (after.saturating_add(1)..).zip(rows);

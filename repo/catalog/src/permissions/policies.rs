@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
 
-use crate::database::sql::{Decoded, Row, Sql, Values, row};
+use crate::database::sql::{Decoded, Row, Sql, Values, row, signed};
 use crate::database::text::{check_text, json};
 use crate::repositories::rows::parse_json;
 use crate::{Catalog, CatalogError, now};
@@ -35,16 +35,12 @@ impl Decoded for PolicySet {
     }
 }
 
-fn stored(version: u64) -> i64 {
-    i64::try_from(version).unwrap_or(i64::MAX)
-}
-
 #[boxed]
 impl Catalog {
     pub async fn policies(&self, version: Option<u64>) -> Result<Option<PolicySet>, CatalogError> {
         let sql = "SELECT version, documents, created_at, created_by, comment FROM codesearch_policies \
              WHERE version = COALESCE($1, (SELECT MAX(version) FROM codesearch_policies))";
-        self.optional("reading the policies", sql, &[&version.map(stored)]).await
+        self.optional("reading the policies", sql, &[&version.map(signed)]).await
     }
 
     /// Returns the newest version, or 0 before the first one. This is cheap, as it reads only the
@@ -64,7 +60,7 @@ impl Catalog {
         let action = "listing versions of the policies";
         let sql = "SELECT version, created_at, created_by, comment FROM codesearch_policies \
              WHERE version < $1 ORDER BY version DESC LIMIT $2";
-        self.all(action, sql, &[&before.map_or(i64::MAX, stored), &i64::from(limit)]).await
+        self.all(action, sql, &[&before.map_or(i64::MAX, signed), &i64::from(limit)]).await
     }
 
     /// Stores policies as the successor of version `expected`, which is 0 if there is none, and
@@ -88,7 +84,7 @@ impl Catalog {
              WHERE (SELECT COALESCE(MAX(version), 0) FROM codesearch_policies) = $6 \
              ON CONFLICT DO NOTHING";
         let values: Values =
-            &[&stored(version), &json(documents), &now(), &by, &comment, &stored(expected)];
+            &[&signed(version), &json(documents), &now(), &by, &comment, &signed(expected)];
         let inserted = self.execute("replacing the policies", sql, values).await?;
         match inserted {
             0 => {

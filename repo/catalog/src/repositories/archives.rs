@@ -13,7 +13,7 @@ use super::family::Change;
 use super::memory::Details;
 use super::rows::unreadable;
 use crate::compat::ARCHIVE_COLUMNS;
-use crate::database::sql::{Column, Decoded, Row, Sql, Transaction, Values, each};
+use crate::database::sql::{Column, Decoded, Row, Sql, Transaction, Values, each, signed};
 use crate::database::text::{MAX_IDS_PER_STATEMENT, placeholders};
 use crate::{Catalog, CatalogError, Job, JobKind, StageColumns, now};
 
@@ -94,7 +94,7 @@ impl Transaction<'_> {
         bundle: &str,
         bytes: u64,
     ) -> Result<u64, CatalogError> {
-        let values: Values = &[&id.0, &bundle, &i64::try_from(bytes).unwrap_or(i64::MAX), &now()];
+        let values: Values = &[&id.0, &bundle, &signed(bytes), &now()];
         self.execute("recording an archive", sql, values).await
     }
 }

@@ -12,7 +12,7 @@ use sqlx::AssertSqlSafe;
 use super::parts::PartLayout;
 use super::rows::Record;
 use super::stages::archive_condition;
-use crate::database::sql::{Sql, Statement, Values, each};
+use crate::database::sql::{Sql, Statement, Values, each, signed};
 use crate::database::text::{MAX_IDS_PER_STATEMENT, escape_like, json, placeholders};
 use crate::searches::pushes::UnindexedPullRequests;
 use crate::{Catalog, CatalogError, JobKind, StageColumns, now};
@@ -351,13 +351,8 @@ impl Catalog {
         let action = "recording a fetch";
         let update = "UPDATE codesearch_repositories \
              SET default_branch = $2, size_bytes = $3, license = $4, updated_at = $5 WHERE id = $1";
-        let values: Values = &[
-            &id.0,
-            &facts.default_branch,
-            &i64::try_from(facts.size_bytes).unwrap_or(i64::MAX),
-            &facts.license,
-            &now(),
-        ];
+        let values: Values =
+            &[&id.0, &facts.default_branch, &signed(facts.size_bytes), &facts.license, &now()];
         let keeps_readers = "r.default_branch IS NOT DISTINCT FROM $2 \
              OR NOT EXISTS (SELECT 1 FROM codesearch_connected WHERE repository_id = $1)";
         if self.try_change(action, keeps_readers, &[update], values).await? {
@@ -413,8 +408,7 @@ impl Catalog {
         }
         let sql = "UPDATE codesearch_repositories SET state = 'ready', document_count = $2, \
              indexed_at = $3, updated_at = $3 WHERE id = $1 AND state = 'indexing'";
-        let values: Values =
-            &[&id.0, &i64::try_from(facts.document_count).unwrap_or(i64::MAX), &now()];
+        let values: Values = &[&id.0, &signed(facts.document_count), &now()];
         tx.execute(action, sql, values).await?;
         if request <= crate::compat::REQUEST_WITHOUT_FETCH {
             tx.execute(action, super::failures::KEEP_FAILURE, &[&id.0]).await?;

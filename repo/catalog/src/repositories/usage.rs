@@ -9,7 +9,7 @@ use sqlx::AssertSqlSafe;
 use time::OffsetDateTime;
 
 use crate::compat::{USAGE_OF_NODES, usage_key};
-use crate::database::sql::{Sql, Values, each};
+use crate::database::sql::{Sql, Values, each, signed};
 use crate::database::text::{MAX_IDS_PER_STATEMENT, placeholders};
 use crate::{Catalog, CatalogError, now, time_of};
 
@@ -48,10 +48,6 @@ pub(crate) fn day_of(millis: i64) -> i64 {
     millis.div_euclid(DAY_MILLIS)
 }
 
-fn count(number: u64) -> i64 {
-    i64::try_from(number).unwrap_or(i64::MAX)
-}
-
 #[boxed]
 impl Catalog {
     /// Adds to the counts of `day`, given in days since 1970. Each count belongs to a tenant or to a single repository.
@@ -72,8 +68,8 @@ impl Catalog {
                 &tenant,
                 &day,
                 &usage_key(*repository),
-                &count(used.searches),
-                &count(used.reads),
+                &signed(used.searches),
+                &signed(used.reads),
             ];
             tx.execute(action, sql, values).await?;
         }

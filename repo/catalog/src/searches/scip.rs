@@ -5,7 +5,7 @@ use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-use crate::database::sql::{Sql, Values, row};
+use crate::database::sql::{Sql, Values, row, signed};
 use crate::{Catalog, CatalogError, millis};
 
 /// Maximum number of uploads of a repository.
@@ -42,7 +42,6 @@ impl Catalog {
         blocks: &[Vec<u8>],
     ) -> Result<bool, CatalogError> {
         let action = "storing a SCIP index";
-        let signed = |number: u64| i64::try_from(number).unwrap_or(i64::MAX);
         let mut tx = self.begin(action).await?;
         let sql = "SELECT COUNT(*) FROM codesearch_scip_uploads \
              WHERE repository_id = $1 AND NOT (root = $2 AND indexer = $3)";

@@ -6,7 +6,7 @@
 
 use sqlx::AssertSqlSafe;
 
-use super::{Sql, Values};
+use super::{Sql, Values, signed};
 use crate::{Catalog, CatalogError, Pool, now};
 
 /// A statement that arrives later has no effect: its node may have given up on it, and made further changes. A node whose
@@ -51,7 +51,7 @@ impl Catalog {
         let further: Values = &[
             &now(),
             &self.fence.map(|fence| i64::from(fence.shard)),
-            &self.fence.map(|fence| fence.epoch_number()),
+            &self.fence.map(|fence| signed(fence.epoch)),
             &self.event.as_ref().map(|(_, kind, _)| kind.as_str()),
             &self.event.as_ref().map(|(_, _, message)| &**message),
         ];

@@ -8,7 +8,7 @@ use tokio::sync::OwnedMutexGuard;
 use tokio::time::timeout;
 use uuid::Uuid;
 
-use super::{Sql, Target};
+use super::{Sql, Target, signed};
 use crate::database::postgres::LeasedTransaction;
 use crate::repositories::memory::Change;
 use crate::{Catalog, CatalogError, LOCK_TIMEOUT, Pool};
@@ -104,7 +104,7 @@ impl<'a> Transaction<'a> {
         let Some(fence) = self.catalog.fence else { return Ok(()) };
         let sql =
             "UPDATE codesearch_shard_epochs SET epoch = epoch WHERE shard = $1 AND epoch = $2";
-        let (shard, epoch) = (i64::from(fence.shard), fence.epoch_number());
+        let (shard, epoch) = (i64::from(fence.shard), signed(fence.epoch));
         match self.execute("checking a shard's epoch", sql, &[&shard, &epoch]).await? {
             0 => Err(CatalogError::Fenced { shard: fence.shard, epoch: fence.epoch }),
             _ => Ok(()),

@@ -26,6 +26,11 @@ where
     }
 }
 
+/// Neither database has unsigned numbers.
+pub(crate) fn signed(number: u64) -> i64 {
+    i64::try_from(number).unwrap_or(i64::MAX)
+}
+
 pub(crate) struct Each<T>(Vec<T>);
 
 /// Fills one placeholder for each item.
