@@ -107,20 +107,13 @@ impl Stage {
 
     /// The [`State`] that the catalog stores first for this stage; `None` for removed repositories.
     fn state(self) -> Option<State> {
-        Some(match self {
-            Self::Requested => State::Requested,
-            Self::Pending => State::Pending,
+        match self {
             // A restored repository is indexed like a new one.
-            Self::Approved | Self::Restoring => State::Approved,
-            Self::Rejected => State::Rejected,
-            Self::Cloning => State::Cloning,
-            Self::Indexing => State::Indexing,
-            Self::Ready => State::Ready,
-            Self::Error => State::Error,
+            Self::Restoring => Some(State::Approved),
             // The state changes only once the repository is in cold storage.
-            Self::Archiving | Self::Archived => State::Archived,
-            Self::Removing => return None,
-        })
+            Self::Archiving => Some(State::Archived),
+            _ => self.matching_state(),
+        }
     }
 }
 
