@@ -1,27 +1,22 @@
 //! `/api/v1/account-links`.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
+use aeterna_access::Action;
 use aeterna_access::names::same;
-use aeterna_access::policy::Resource;
-use aeterna_access::{Action, Actor, SignInMethod};
 use aeterna_node_api::account_links::{AccountLink, AccountLinkList, AccountLinkRequest};
-use aeterna_node_follow::Forges;
-use aeterna_node_request::access::{Authorized, forbidden_for};
 use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::objects;
 use aeterna_node_request::problem::Problem;
-use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::is_valid_login;
 use aeterna_repo::catalog::{self, Connection, LinkSource, forge_name};
 use axum::Json;
-use axum::extract::State;
 use axum::http::StatusCode;
 use serde::Deserialize;
 use utoipa::IntoParams;
 
-use super::repos::{NoParameters, limit_of};
+use super::call::{Call, NoParameters};
+use super::repos::limit_of;
 use super::tokens::check_access_control;
 
 #[derive(Debug, Deserialize, IntoParams)]
@@ -40,23 +35,17 @@ pub struct ListParameters {
 }
 
 /// Returns the tenant that a request names, if the caller may act in it.
-async fn tenant_for<'a>(
-    state: &ServerState,
-    by: &'a Authorized,
-    named: Option<&'a str>,
-) -> Result<&'a str, Problem> {
-    let tenant = named.unwrap_or(&by.caller.tenant);
-    if tenant == by.caller.tenant || by.caller.sign_in == SignInMethod::AdministratorToken {
+async fn tenant_for<'a>(call: &'a Call, named: Option<&'a str>) -> Result<&'a str, Problem> {
+    let tenant = named.unwrap_or(&call.caller.tenant);
+    if call.may_act_in(tenant) {
         return Ok(tenant);
     }
-    let object = objects::account_links(tenant, "everyone");
-    by.record(&state.access, Action::ManageTokens, &object, false).await?;
-    Err(forbidden_for(&state.access, &by.caller, Action::ManageTokens))
+    call.refuse(Action::ManageTokens, &objects::account_links(tenant, "everyone")).await
 }
 
 /// Returns the connections whose forges' permissions apply.
-async fn connections(state: &ServerState, tenant: &str) -> Result<Vec<Connection>, Problem> {
-    let all = state.manager.catalog().connections(None).await?;
+async fn connections(call: &Call, tenant: &str) -> Result<Vec<Connection>, Problem> {
+    let all = call.catalog().connections(None).await?;
     Ok(all.into_iter().filter(|one| one.by_forge && one.tenant == tenant).collect())
 }
 
@@ -83,27 +72,24 @@ fn no_such_forge(forges: &BTreeSet<String>) -> Problem {
     (status = 403, description = "The caller may not list these links"),
 ))]
 pub async fn list(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
+    call: Call,
     Parameters(wanted): Parameters<ListParameters>,
 ) -> Result<Json<AccountLinkList>, Problem> {
-    let tenant = tenant_for(&state, &by, wanted.tenant.as_deref()).await?;
-    let (catalog, limit) = (state.manager.catalog(), limit_of(wanted.limit)?);
+    let tenant = tenant_for(&call, wanted.tenant.as_deref()).await?;
+    let (catalog, limit) = (call.catalog(), limit_of(wanted.limit)?);
     let links = if wanted.all == Some(true) {
-        let (own, object) =
-            (Resource::Tenant(&by.caller.tenant), objects::account_links(tenant, "everyone"));
-        by.check(&state.access, Action::ManageTokens, &own, &object).await?;
+        call.check(Action::ManageTokens, &objects::account_links(tenant, "everyone")).await?;
         let after = wanted.cursor.as_deref().unwrap_or_default();
         catalog.tenant_account_links(tenant, after, limit + 1).await?
     } else {
-        catalog.account_links(tenant, &by.caller.principal).await?
+        catalog.account_links(tenant, &call.caller.principal).await?
     };
     let mut people = links.chunk_by(|one, next| one.principal == next.principal);
     let page = people.by_ref().take(limit as usize).flatten();
     let page: Vec<AccountLink> = page.cloned().map(AccountLink::from).collect();
     let next_cursor = people.next().and(page.last()).map(|last| last.principal.clone());
     let forges: BTreeSet<String> =
-        connections(&state, tenant).await?.iter().map(Connection::forge_name).collect();
+        connections(&call, tenant).await?.iter().map(Connection::forge_name).collect();
     Ok(Json(AccountLinkList::new(page, forges.into_iter().collect(), next_cursor)))
 }
 
@@ -115,14 +101,12 @@ pub async fn list(
     (status = 422, description = "The forge cannot be asked"),
 ))]
 pub async fn add(
-    State(state): State<Arc<ServerState>>,
-    State(forges): State<Arc<Forges>>,
-    by: Authorized,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    call: Call,
+    _: NoParameters,
     JsonBody(request): JsonBody<AccountLinkRequest>,
 ) -> Result<Json<AccountLink>, Problem> {
-    check_access_control(&state)?;
-    let tenant = tenant_for(&state, &by, request.tenant.as_deref()).await?;
+    check_access_control(&call.state)?;
+    let tenant = tenant_for(&call, request.tenant.as_deref()).await?;
     let AccountLinkRequest { principal, login, .. } = &request;
     for (name, value) in [("principal", principal), ("login", login)] {
         if !is_valid_login(value) {
@@ -130,14 +114,14 @@ pub async fn add(
             return Err(Problem::parameter(name, detail));
         }
     }
-    let all = connections(&state, tenant).await?;
+    let all = connections(&call, tenant).await?;
     let names: BTreeSet<String> = all.iter().map(Connection::forge_name).collect();
     let forge = choose(&names, request.forge.as_deref()).ok_or_else(|| no_such_forge(&names))?;
     // A connection whose polls succeed has a working credential.
     let connection =
         all.iter().filter(|one| one.forge_name() == *forge).min_by_key(|one| one.attempts);
     let connection = connection.ok_or_else(Problem::internal)?;
-    let id = forges.account_id(connection, login).await.map_err(|reason| {
+    let id = call.forges.account_id(connection, login).await.map_err(|reason| {
         let detail = format!("cannot ask {forge} for the account `{login}`: {reason}");
         Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "forge-not-connected", detail)
     })?;
@@ -145,10 +129,10 @@ pub async fn add(
         let detail = format!("{forge} shows no account `{login}`; give its current login name");
         Problem::parameter("login", detail)
     })?;
-    let link = catalog::AccountLink::new(&by.caller, forge, login, LinkSource::Administrator);
+    let link = catalog::AccountLink::new(&call.caller, forge, login, LinkSource::Administrator);
     let link = link.with_account_id(id).for_person(tenant, principal);
-    state.manager.catalog().link_account(&by.caller, &link).await?;
-    state.access.refresh_readers().await?;
+    call.catalog().link_account(&call.caller, &link).await?;
+    call.state.access.refresh_readers().await?;
     Ok(Json(link.into()))
 }
 
@@ -165,12 +149,12 @@ pub struct RemoveParameters {
 }
 
 /// Returns whether a caller may change a person's links as an administrator or as that person; `None` if neither.
-fn capacity(state: &ServerState, caller: &Actor, principal: &str) -> Option<LinkSource> {
-    if state.access.allows(caller, Action::ManageTokens, &Resource::Tenant(&caller.tenant)) {
+fn capacity(call: &Call, principal: &str) -> Option<LinkSource> {
+    if call.is_administrator() {
         return Some(LinkSource::Administrator);
     }
-    let is_own = same(principal, &caller.principal);
-    (is_own && state.access.may_link_own_account(caller)).then_some(LinkSource::Person)
+    let is_own = same(principal, &call.caller.principal);
+    (is_own && call.state.access.may_link_own_account(&call.caller)).then_some(LinkSource::Person)
 }
 
 /// Removes a link. The person is then matched by name on that forge.
@@ -181,15 +165,14 @@ fn capacity(state: &ServerState, caller: &Actor, principal: &str) -> Option<Link
     (status = 404, description = "The person has no such link"),
 ))]
 pub async fn remove(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
+    call: Call,
     Parameters(wanted): Parameters<RemoveParameters>,
 ) -> Result<StatusCode, Problem> {
-    check_access_control(&state)?;
-    let tenant = tenant_for(&state, &by, wanted.tenant.as_deref()).await?;
-    let principal = wanted.principal.as_deref().unwrap_or(&by.caller.principal);
-    if let Some(capacity) = capacity(&state, &by.caller, principal) {
-        let catalog = state.manager.catalog();
+    check_access_control(&call.state)?;
+    let tenant = tenant_for(&call, wanted.tenant.as_deref()).await?;
+    let principal = wanted.principal.as_deref().unwrap_or(&call.caller.principal);
+    if let Some(capacity) = capacity(&call, principal) {
+        let catalog = call.catalog();
         let links = catalog.account_links(tenant, principal).await?;
         let forges: BTreeSet<String> = links.iter().map(|one| one.forge.clone()).collect();
         let forge = choose(&forges, wanted.forge.as_deref());
@@ -200,12 +183,10 @@ pub async fn remove(
             let detail = "there is no such link; `aeterna account list` shows the links";
             return Err(Problem::new(StatusCode::NOT_FOUND, "link-not-found", detail));
         };
-        if catalog.unlink_account(&by.caller, capacity, link).await? {
-            state.access.refresh_readers().await?;
+        if catalog.unlink_account(&call.caller, capacity, link).await? {
+            call.state.access.refresh_readers().await?;
             return Ok(StatusCode::NO_CONTENT);
         }
     }
-    let object = objects::account_links(tenant, principal);
-    by.record(&state.access, Action::ManageTokens, &object, false).await?;
-    Err(forbidden_for(&state.access, &by.caller, Action::ManageTokens))
+    call.refuse(Action::ManageTokens, &objects::account_links(tenant, principal)).await
 }

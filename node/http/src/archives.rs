@@ -1,23 +1,17 @@
 //! Routes that archive, restore, pin and unfollow repositories, and report their usage.
 
-use std::sync::Arc;
-
-use aeterna_access::Actor;
 use aeterna_node_api::repos::{Repository, RepositoryReport, Transition, TransitionList};
 use aeterna_node_api::usage::{DayUsage, RepositoryUsage, Usage};
-use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::{ForwardingErrors, Problem};
-use aeterna_node_request::visible::may_find;
 use aeterna_node_search::restricted::finds_everything;
-use aeterna_node_search::state::ServerState;
 use axum::Json;
-use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use serde::Deserialize;
 use utoipa::IntoParams;
 
-use super::repos::{EventParameters, NoParameters, limit_of, queued, recount_queue_positions};
+use super::call::{Call, NoParameters};
+use super::repos::{EventParameters, limit_of, queued, recount_queue_positions};
 
 const DEFAULT_DAYS: i64 = 30;
 /// Usage statistics are kept for this many days.
@@ -25,20 +19,19 @@ const MAX_DAYS: i64 = 400;
 const MAX_REPOSITORIES: u32 = 1000;
 
 pub async fn shown(
-    state: &ServerState,
-    caller: &Actor,
+    call: &Call,
     mut repositories: Vec<aeterna_repo::Repository>,
 ) -> Result<Vec<RepositoryReport>, Problem> {
-    recount_queue_positions(state, caller, &mut repositories).await?;
-    let keepings = state.manager.for_caller(caller).archive_statuses(&repositories).await?;
+    recount_queue_positions(call, &mut repositories).await?;
+    let keepings = call.operations().archive_statuses(&repositories).await?;
     let ids = Vec::from_iter(repositories.iter().map(|repository| repository.id.0));
-    let mut exclusions = state.manager.catalog().exclusions_of_all(&ids).await?;
+    let mut exclusions = call.catalog().exclusions_of_all(&ids).await?;
     let shown = repositories.into_iter().map(|repository| {
         let keeping = keepings.get(&repository.id);
         let exclude_paths = exclusions.remove(&repository.id.0).unwrap_or_default();
-        let hidden = state.access.why_hidden(repository.id);
-        let stale = state.manager.staleness_of(repository.id);
-        let is_unfollowed = state.manager.is_unfollowed(repository.id);
+        let hidden = call.state.access.why_hidden(repository.id);
+        let stale = call.state.manager.staleness_of(repository.id);
+        let is_unfollowed = call.state.manager.is_unfollowed(repository.id);
         let shown = Repository { exclude_paths, ..Repository::kept(repository, keeping) };
         let mut report =
             RepositoryReport::new(shown, keeping.and_then(|status| status.archive.as_ref()));
@@ -50,11 +43,10 @@ pub async fn shown(
 }
 
 pub async fn shown_one(
-    state: &ServerState,
-    caller: &Actor,
+    call: &Call,
     repository: aeterna_repo::Repository,
 ) -> Result<Json<RepositoryReport>, Problem> {
-    let shown = shown(state, caller, vec![repository]).await?.pop();
+    let shown = shown(call, vec![repository]).await?.pop();
     shown.map(Json).ok_or_else(Problem::internal)
 }
 
@@ -67,15 +59,13 @@ pub async fn shown_one(
     ForwardingErrors,
 ))]
 pub async fn archive(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    call: Call,
+    _: NoParameters,
 ) -> Result<(StatusCode, Json<RepositoryReport>), Problem> {
-    state.metrics.usage(&by.caller.tenant, "repoArchive");
-    let repository = by.repository(&state, &id).await?;
+    call.count_usage("repoArchive");
+    let repository = call.repository().await?;
     repository.archive().await?;
-    queued(&state, &by.caller, &repository).await
+    queued(&call, &repository).await
 }
 
 /// Restores an archived repository, or cancels its pending archival.
@@ -86,15 +76,13 @@ pub async fn archive(
     ForwardingErrors,
 ))]
 pub async fn restore(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    call: Call,
+    _: NoParameters,
 ) -> Result<(StatusCode, Json<RepositoryReport>), Problem> {
-    state.metrics.usage(&by.caller.tenant, "repoRestore");
-    let repository = by.repository(&state, &id).await?;
+    call.count_usage("repoRestore");
+    let repository = call.repository().await?;
     repository.restore().await?;
-    queued(&state, &by.caller, &repository).await
+    queued(&call, &repository).await
 }
 
 /// Exempts a repository from being archived when it is unused.
@@ -103,15 +91,10 @@ pub async fn restore(
     (status = 200, body = RepositoryReport),
     (status = 404),
 ))]
-pub async fn pin(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<RepositoryReport>, Problem> {
-    let repository = by.repository(&state, &id).await?;
+pub async fn pin(call: Call, _: NoParameters) -> Result<Json<RepositoryReport>, Problem> {
+    let repository = call.repository().await?;
     repository.pin(true).await?;
-    shown_one(&state, &by.caller, repository.into_inner()).await
+    shown_one(&call, repository.into_inner()).await
 }
 
 /// Allows a pinned repository to be archived when it is unused.
@@ -120,15 +103,10 @@ pub async fn pin(
     (status = 200, body = RepositoryReport),
     (status = 404),
 ))]
-pub async fn unpin(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<RepositoryReport>, Problem> {
-    let repository = by.repository(&state, &id).await?;
+pub async fn unpin(call: Call, _: NoParameters) -> Result<Json<RepositoryReport>, Problem> {
+    let repository = call.repository().await?;
     repository.pin(false).await?;
-    shown_one(&state, &by.caller, repository.into_inner()).await
+    shown_one(&call, repository.into_inner()).await
 }
 
 /// Follows a repository again.
@@ -137,15 +115,10 @@ pub async fn unpin(
     (status = 200, body = RepositoryReport),
     (status = 404),
 ))]
-pub async fn follow(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<RepositoryReport>, Problem> {
-    let repository = by.repository(&state, &id).await?;
+pub async fn follow(call: Call, _: NoParameters) -> Result<Json<RepositoryReport>, Problem> {
+    let repository = call.repository().await?;
     repository.set_followed(true).await?;
-    shown_one(&state, &by.caller, repository.into_inner()).await
+    shown_one(&call, repository.into_inner()).await
 }
 
 /// Stops following a repository: it stays searchable, is not polled, and never counts as stale.
@@ -154,15 +127,10 @@ pub async fn follow(
     (status = 200, body = RepositoryReport),
     (status = 404),
 ))]
-pub async fn unfollow(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<RepositoryReport>, Problem> {
-    let repository = by.repository(&state, &id).await?;
+pub async fn unfollow(call: Call, _: NoParameters) -> Result<Json<RepositoryReport>, Problem> {
+    let repository = call.repository().await?;
     repository.set_followed(false).await?;
-    shown_one(&state, &by.caller, repository.into_inner()).await
+    shown_one(&call, repository.into_inner()).await
 }
 
 /// Lists the state changes of a repository, newest first, with their principals and reasons.
@@ -172,13 +140,11 @@ pub async fn unfollow(
     (status = 404),
 ))]
 pub async fn transitions(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(id): Path<String>,
+    call: Call,
     Parameters(parameters): Parameters<EventParameters>,
 ) -> Result<Json<TransitionList>, Problem> {
     let limit = limit_of(parameters.limit)?;
-    let repository = by.repository(&state, &id).await?;
+    let repository = call.repository().await?;
     let all = repository.transitions(limit).await?;
     Ok(Json(TransitionList { transitions: all.into_iter().map(Transition::from).collect() }))
 }
@@ -201,8 +167,7 @@ pub struct UsageParameters {
     (status = 404),
 ))]
 pub async fn usage(
-    State(state): State<Arc<ServerState>>,
-    Authorized { caller, .. }: Authorized,
+    call: Call,
     Parameters(parameters): Parameters<UsageParameters>,
 ) -> Result<Json<Usage>, Problem> {
     let days = parameters.days.unwrap_or(DEFAULT_DAYS);
@@ -210,13 +175,11 @@ pub async fn usage(
     let days = days.ok_or_else(|| {
         Problem::parameter("days", format!("`days` must be from 1 to {MAX_DAYS}"))
     })?;
-    state.access.refresh_readers().await?;
-    let known = may_find(&state, &caller);
-    let known = if finds_everything(&state, &caller) { None } else { Some(&known as _) };
-    let repositories = state.manager.for_caller(&caller);
-    let (by_day, used) = repositories
-        .usage(parameters.repository.as_deref(), (days, MAX_REPOSITORIES), known)
-        .await?;
+    call.state.access.refresh_readers().await?;
+    let known = call.may_find();
+    let known = if finds_everything(&call.state, &call.caller) { None } else { Some(&known as _) };
+    let only = parameters.repository.as_deref();
+    let (by_day, used) = call.operations().usage(only, (days, MAX_REPOSITORIES), known).await?;
     Ok(Json(Usage {
         days: by_day.into_iter().map(DayUsage::from).collect(),
         repositories: used.into_iter().map(RepositoryUsage::from).collect(),

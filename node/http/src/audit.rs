@@ -1,18 +1,14 @@
 //! `/api/v1/audit`: lists and verifies the audit log.
 
-use std::sync::Arc;
-
 use aeterna_node_api::access::{AuditEntry, AuditList, AuditVerified};
-use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
-use aeterna_node_search::state::ServerState;
 use axum::Json;
-use axum::extract::State;
 use serde::Deserialize;
 use utoipa::IntoParams;
 
-use super::repos::{NoParameters, limit_of};
+use super::call::{Call, NoParameters};
+use super::repos::limit_of;
 
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -32,13 +28,12 @@ pub struct AuditParameters {
     (status = 400),
 ))]
 pub async fn list(
-    State(state): State<Arc<ServerState>>,
-    Authorized { caller, .. }: Authorized,
+    call: Call,
     Parameters(parameters): Parameters<AuditParameters>,
 ) -> Result<Json<AuditList>, Problem> {
     let limit = limit_of(parameters.limit)?;
     let after = parameters.cursor.unwrap_or(0);
-    let found = state.manager.catalog().audit_page(&caller.tenant, after, limit + 1).await?;
+    let found = call.catalog().audit_page(&call.caller.tenant, after, limit + 1).await?;
     let more = found.len() > limit as usize;
     let entry = |one| match one {
         Ok(record) => AuditEntry::from(record),
@@ -54,12 +49,8 @@ pub async fn list(
     (status = 200, body = AuditVerified),
     (status = 500, description = "The log is not intact: `brokenAudit` has the first inconsistent record"),
 ))]
-pub async fn verify(
-    State(state): State<Arc<ServerState>>,
-    Authorized { caller, .. }: Authorized,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<AuditVerified>, Problem> {
-    let checked = state.manager.catalog().check_audit(&caller.tenant).await;
+pub async fn verify(call: Call, _: NoParameters) -> Result<Json<AuditVerified>, Problem> {
+    let checked = call.catalog().check_audit(&call.caller.tenant).await;
     let chain = checked?.map_err(|broken| {
         tracing::error!(tenant = broken.tenant, record = broken.reason.sequence(), "{broken}");
         Problem::broken_audit(&broken)

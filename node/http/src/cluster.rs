@@ -7,18 +7,17 @@ use aeterna_node_api::cluster::{
     ClusterReport, Health, NodeList, Rebalance, RecoverPlan, RecoverRequest, Shard, ShardList,
 };
 use aeterna_node_api::cluster_events::ClusterEventList;
-use aeterna_node_request::extract::{JsonBody, Parameters};
+use aeterna_node_request::extract::JsonBody;
 use aeterna_node_request::problem::Problem;
-use aeterna_node_search::state::ServerState;
 use aeterna_node_service::cluster::Cluster;
 use aeterna_node_service::cluster::recover::RecoverRefusal;
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::repos::NoParameters;
+use super::call::{Call, NoParameters};
 
 /// Time for sending the response before the node stops.
 const RESPONSE_GRACE: Duration = Duration::from_millis(500);
@@ -53,8 +52,8 @@ pub struct PinRequest {
 #[serde(deny_unknown_fields)]
 pub struct NoMembers {}
 
-fn cluster_of(state: &ServerState) -> Result<&Arc<Cluster>, Problem> {
-    state.cluster.as_ref().ok_or_else(|| {
+fn cluster_of(call: &Call) -> Result<&Arc<Cluster>, Problem> {
+    call.state.cluster.as_ref().ok_or_else(|| {
         Problem::new(
             StatusCode::NOT_FOUND,
             "no-cluster",
@@ -68,19 +67,16 @@ fn cluster_of(state: &ServerState) -> Result<&Arc<Cluster>, Problem> {
     (status = 200, body = ClusterReport),
     (status = 404, description = "The server is not in a cluster"),
 ))]
-pub async fn status(
-    State(state): State<Arc<ServerState>>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<ClusterReport>, Problem> {
-    let manager = &state.manager;
+pub async fn status(call: Call, _: NoParameters) -> Result<Json<ClusterReport>, Problem> {
+    let manager = &call.state.manager;
     let (upkeep, forgotten) =
         tokio::join!(manager.without_upkeep_since(), manager.forgotten_git_data());
-    let mut report = cluster_of(&state)?.report();
+    let mut report = cluster_of(&call)?.report();
     // An unavailable database is a reason of its own.
     if let Ok((since, has_ended)) = upkeep {
         report.last_upkeep = has_ended.then(|| aeterna_node_api::time_of(since));
         let hours = (time::OffsetDateTime::now_utc() - since).whole_hours();
-        if is_upkeep_late(hours, state.started.elapsed().as_secs() / 3600) {
+        if is_upkeep_late(hours, call.state.started.elapsed().as_secs() / 3600) {
             report.status.status = report.status.status.max(Health::Yellow);
             report.status.reasons.push(format!(
                 "a shard has had no upkeep for {hours} hours, so removed text is not erased; \
@@ -89,7 +85,7 @@ pub async fn status(
         }
     }
     report.notes.extend(forgotten);
-    report.status.policy_version = state.access.policy_version();
+    report.status.policy_version = call.state.access.policy_version();
     Ok(Json(report))
 }
 
@@ -105,11 +101,8 @@ fn is_upkeep_late(waited_hours: i64, uptime_hours: u64) -> bool {
     (status = 200, body = NodeList),
     (status = 404, description = "The server is not in a cluster"),
 ))]
-pub async fn nodes(
-    State(state): State<Arc<ServerState>>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<NodeList>, Problem> {
-    Ok(Json(NodeList { nodes: cluster_of(&state)?.nodes() }))
+pub async fn nodes(call: Call, _: NoParameters) -> Result<Json<NodeList>, Problem> {
+    Ok(Json(NodeList { nodes: cluster_of(&call)?.nodes() }))
 }
 
 /// Lists the changes of the cluster that this node has seen.
@@ -117,11 +110,8 @@ pub async fn nodes(
     (status = 200, body = ClusterEventList),
     (status = 404, description = "The server is not in a cluster"),
 ))]
-pub async fn events(
-    State(state): State<Arc<ServerState>>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<ClusterEventList>, Problem> {
-    Ok(Json(ClusterEventList { events: cluster_of(&state)?.events() }))
+pub async fn events(call: Call, _: NoParameters) -> Result<Json<ClusterEventList>, Problem> {
+    Ok(Json(ClusterEventList { events: cluster_of(&call)?.events() }))
 }
 
 /// Lists the shards with their owners and states.
@@ -129,11 +119,8 @@ pub async fn events(
     (status = 200, body = ShardList),
     (status = 404, description = "The server is not in a cluster"),
 ))]
-pub async fn shards(
-    State(state): State<Arc<ServerState>>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<ShardList>, Problem> {
-    Ok(Json(cluster_of(&state)?.shards()))
+pub async fn shards(call: Call, _: NoParameters) -> Result<Json<ShardList>, Problem> {
+    Ok(Json(cluster_of(&call)?.shards()))
 }
 
 /// Shows a shard.
@@ -143,11 +130,11 @@ pub async fn shards(
     (status = 404, description = "There is no such shard, or the server is not in a cluster"),
 ))]
 pub async fn shard(
-    State(state): State<Arc<ServerState>>,
+    call: Call,
     Path(shard): Path<u32>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    _: NoParameters,
 ) -> Result<Json<Shard>, Problem> {
-    Ok(Json(cluster_of(&state)?.shard(shard)?))
+    Ok(Json(cluster_of(&call)?.shard(shard)?))
 }
 
 /// Moves a shard to another node: copies it, then changes its owner. Naming the current owner
@@ -160,11 +147,11 @@ pub async fn shard(
     (status = 503, description = "The cluster has no leader"),
 ))]
 pub async fn move_shard(
-    State(state): State<Arc<ServerState>>,
+    call: Call,
     Path(shard): Path<u32>,
     JsonBody(request): JsonBody<MoveRequest>,
 ) -> Result<(StatusCode, Json<Shard>), Problem> {
-    let moved = cluster_of(&state)?.move_shard(shard, &request.to).await?;
+    let moved = cluster_of(&call)?.move_shard(shard, &request.to).await?;
     Ok((StatusCode::ACCEPTED, Json(moved)))
 }
 
@@ -177,11 +164,11 @@ pub async fn move_shard(
     (status = 503, description = "The cluster has no leader"),
 ))]
 pub async fn pin_shard(
-    State(state): State<Arc<ServerState>>,
+    call: Call,
     Path(shard): Path<u32>,
     JsonBody(request): JsonBody<PinRequest>,
 ) -> Result<Json<Shard>, Problem> {
-    Ok(Json(cluster_of(&state)?.pin_shard(shard, request.to.as_deref()).await?))
+    Ok(Json(cluster_of(&call)?.pin_shard(shard, request.to.as_deref()).await?))
 }
 
 /// Moves shards from overloaded to underloaded nodes, transferring as few bytes as possible.
@@ -192,10 +179,10 @@ pub async fn pin_shard(
     (status = 503, description = "The cluster has no leader"),
 ))]
 pub async fn rebalance(
-    State(state): State<Arc<ServerState>>,
+    call: Call,
     JsonBody(request): JsonBody<RebalanceRequest>,
 ) -> Result<Json<Rebalance>, Problem> {
-    Ok(Json(cluster_of(&state)?.rebalance(request.dry_run).await?))
+    Ok(Json(cluster_of(&call)?.rebalance(request.dry_run).await?))
 }
 
 /// Drains a node: moves its shards to the other nodes.
@@ -207,12 +194,11 @@ pub async fn rebalance(
     (status = 503, description = "The cluster has no leader"),
 ))]
 pub async fn drain(
-    State(state): State<Arc<ServerState>>,
-    Path(name): Path<String>,
+    call: Call,
     _body: Option<JsonBody<NoMembers>>,
 ) -> Result<(StatusCode, Json<NodeList>), Problem> {
-    let cluster = cluster_of(&state)?;
-    cluster.drain_node(&name).await?;
+    let cluster = cluster_of(&call)?;
+    cluster.drain_node(&call.subject).await?;
     Ok((StatusCode::ACCEPTED, Json(NodeList { nodes: cluster.nodes() })))
 }
 
@@ -223,13 +209,9 @@ pub async fn drain(
     (status = 404, description = "There is no such node, or the server is not in a cluster"),
     (status = 503, description = "The cluster has no leader"),
 ))]
-pub async fn undrain(
-    State(state): State<Arc<ServerState>>,
-    Path(name): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<NodeList>, Problem> {
-    let cluster = cluster_of(&state)?;
-    cluster.undrain_node(&name).await?;
+pub async fn undrain(call: Call, _: NoParameters) -> Result<Json<NodeList>, Problem> {
+    let cluster = cluster_of(&call)?;
+    cluster.undrain_node(&call.subject).await?;
     Ok(Json(NodeList { nodes: cluster.nodes() }))
 }
 
@@ -241,10 +223,10 @@ pub async fn undrain(
     (status = 409, description = "The group has or can regain a quorum, or the named voters are not the lost ones"),
 ))]
 pub async fn recover(
-    State(state): State<Arc<ServerState>>,
+    call: Call,
     JsonBody(request): JsonBody<RecoverRequest>,
 ) -> Result<(StatusCode, Json<RecoverPlan>), Problem> {
-    let cluster = cluster_of(&state)?;
+    let cluster = cluster_of(&call)?;
     let refused = |error: RecoverRefusal| {
         Problem::new(StatusCode::CONFLICT, error.code(), cluster.explain_refusal(&error))
     };
@@ -253,7 +235,7 @@ pub async fn recover(
     if !request.dry_run {
         cluster.recover_at_next_start(&request.lost).map_err(refused)?;
         tracing::warn!(lost = ?request.lost, "this node restarts to recover the Raft group");
-        let stop = state.stop.clone();
+        let stop = call.state.stop.clone();
         tokio::spawn(async move {
             tokio::time::sleep(RESPONSE_GRACE).await;
             stop.fail(
@@ -274,12 +256,8 @@ pub async fn recover(
     (status = 409, description = "The node owns shards, or is alive"),
     (status = 503, description = "The cluster has no leader"),
 ))]
-pub async fn remove(
-    State(state): State<Arc<ServerState>>,
-    Path(name): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<StatusCode, Problem> {
-    cluster_of(&state)?.remove_node(&name).await?;
+pub async fn remove(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
+    cluster_of(&call)?.remove_node(&call.subject).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

@@ -1,20 +1,17 @@
 //! `/api/v1/repos/{id}/commit`, `/commits` and `/diff`.
 
-use std::sync::Arc;
-
 use aeterna_node_api::commits::{CommitDetails, CommitList, Diff, DiffDetail};
-use aeterna_node_request::access::Authorized;
 use aeterna_node_request::blocking;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::{ForwardingErrors, Problem};
-use aeterna_node_search::state::ServerState;
 use aeterna_repo::manager::Comparison;
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
+use super::call::Call;
 use super::history::{HistorySlots, limit_of};
 
 #[derive(Debug, Deserialize, IntoParams)]
@@ -67,12 +64,10 @@ pub struct DiffParameters {
     ForwardingErrors,
 ))]
 pub async fn commit(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(id): Path<String>,
+    call: Call,
     Parameters(parameters): Parameters<CommitParameters>,
 ) -> Result<Json<CommitDetails>, Problem> {
-    let repository = by.repository(&state, &id).await?;
+    let repository = call.repository().await?;
     Ok(Json(repository.commit(parameters.rev.as_deref()).await?.into()))
 }
 
@@ -86,17 +81,15 @@ pub async fn commit(
     ForwardingErrors,
 ))]
 pub async fn commits(
-    State(state): State<Arc<ServerState>>,
+    call: Call,
     State(histories): State<HistorySlots>,
-    by: Authorized,
-    Path(id): Path<String>,
     Parameters(parameters): Parameters<CommitsParameters>,
 ) -> Result<Json<CommitList>, Problem> {
-    let repository = by.repository(&state, &id).await?;
+    let repository = call.repository().await?;
     let CommitsParameters { rev, base, offset, limit } = parameters;
     let offset = offset.unwrap_or_default() as usize;
     let wanted = Comparison { revision: rev, base, offset, limit: limit_of(limit)? };
-    let _permit = histories.take(&by.caller).await?;
+    let _permit = histories.take(&call.caller).await?;
     let log = repository.commit_log(wanted).await?;
     Ok(Json(CommitList::new(log, offset)))
 }
@@ -110,17 +103,15 @@ pub async fn commits(
     ForwardingErrors,
 ))]
 pub async fn diff(
-    State(state): State<Arc<ServerState>>,
+    call: Call,
     State(histories): State<HistorySlots>,
-    by: Authorized,
-    Path(id): Path<String>,
     Parameters(parameters): Parameters<DiffParameters>,
 ) -> Result<Response, Problem> {
-    let repository = by.repository(&state, &id).await?;
+    let repository = call.repository().await?;
     let DiffParameters { rev, base, detail, offset, limit } = parameters;
     let (detail, offset) = (detail.unwrap_or_default(), offset.unwrap_or_default() as usize);
     let wanted = Comparison { revision: rev, base, offset, limit: limit_of(limit)? };
-    let _permit = histories.take(&by.caller).await?;
+    let _permit = histories.take(&call.caller).await?;
     let diff = repository.diff(wanted, detail != DiffDetail::Names).await?;
     blocking::run(move || Json(Diff::new(diff, offset, detail)).into_response()).await
 }

@@ -1,16 +1,16 @@
 //! Reports the status of a forge connection's repositories.
 
-use aeterna_access::Actor;
 use aeterna_access::policy::RepositoryAttributes;
 use aeterna_forge::{ListedRepository, Visibility};
 use aeterna_node_api::connections::RepositoryError;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::restricted::finds_everything;
-use aeterna_node_search::state::ServerState;
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::{
     ConnectedCounts, ConnectedStatus, Connection, ForgeReader, Restrictions,
 };
+
+use super::call::Call;
 
 const MAX_ERRORS: u32 = 100;
 
@@ -24,20 +24,16 @@ enum Source {
 }
 
 impl Connected {
-    pub async fn read(
-        state: &ServerState,
-        caller: &Actor,
-        connection: &Connection,
-    ) -> Result<Self, Problem> {
-        let catalog = state.manager.catalog();
-        if finds_everything(state, caller) {
+    pub async fn read(call: &Call, connection: &Connection) -> Result<Self, Problem> {
+        let catalog = call.catalog();
+        if finds_everything(&call.state, &call.caller) {
             return Ok(Self(Source::Whole(catalog.count_connected(connection.id).await?)));
         }
         let mut all = catalog.connected_statuses(connection.id).await?;
-        state.access.refresh_readers().await?;
+        call.state.access.refresh_readers().await?;
         let restrictions = catalog.restrictions(&connection.tenant).await?;
-        let reader = catalog.forge_reader(connection, &caller.principal).await?;
-        all.retain(|one| finds(state, caller, &reader, connection, one, &restrictions));
+        let reader = catalog.forge_reader(connection, &call.caller.principal).await?;
+        all.retain(|one| finds(call, &reader, connection, one, &restrictions));
         Ok(Self(Source::Found(all)))
     }
 
@@ -64,11 +60,11 @@ impl Connected {
     /// incomplete.
     pub async fn errors(
         &self,
-        state: &ServerState,
+        call: &Call,
         connection: &Connection,
     ) -> Result<Vec<RepositoryError>, Problem> {
         let named = match &self.0 {
-            Source::Whole(_) => state.manager.catalog().problems(connection.id, MAX_ERRORS).await?,
+            Source::Whole(_) => call.catalog().problems(connection.id, MAX_ERRORS).await?,
             Source::Found(all) => {
                 let reason =
                     |one: &ConnectedStatus| one.failure.clone().or_else(|| one.problem.clone());
@@ -83,11 +79,10 @@ impl Connected {
 
 /// Returns the first error of indexing pull requests that a caller may find.
 pub(crate) async fn pull_requests_error(
-    state: &ServerState,
-    caller: &Actor,
+    call: &Call,
     connection: &Connection,
 ) -> Result<Option<String>, ManagerError> {
-    let catalog = state.manager.catalog();
+    let catalog = call.catalog();
     let mut failed = catalog.companions(connection).await?;
     failed.retain(|(_, error)| error.is_some());
     failed.truncate(MAX_ERRORS as usize);
@@ -95,7 +90,7 @@ pub(crate) async fn pull_requests_error(
         if catalog
             .record(id)
             .await?
-            .is_some_and(|one| state.access.may_find(caller, &one.repository))
+            .is_some_and(|one| call.state.access.may_find(&call.caller, &one.repository))
         {
             return Ok(error);
         }
@@ -105,8 +100,7 @@ pub(crate) async fn pull_requests_error(
 
 /// Returns whether a caller may find a repository of a connection, or could if it were added.
 fn finds(
-    state: &ServerState,
-    caller: &Actor,
+    call: &Call,
     reader: &ForgeReader,
     connection: &Connection,
     one: &ConnectedStatus,
@@ -124,27 +118,27 @@ fn finds(
         default_branch: &one.default_branch,
     };
     if one.repository.is_some() {
-        return state.access.may_find_described(caller, attributes);
+        return call.state.access.may_find_described(&call.caller, attributes);
     }
     let is_shown = match &one.readers {
         Some(names) => reader.reads(&one.forge_id, names),
         None => !restrictions.covers_url(&one.url, &one.forge_name, &one.forge_id),
     };
-    is_shown && state.access.would_find(caller, attributes)
+    is_shown && call.state.access.would_find(&call.caller, attributes)
 }
 
 /// Returns whether the policies would let a caller find one of the forge's private repositories, ignoring the forge's
 /// permissions.
-pub fn finds_private(state: &ServerState, caller: &Actor, listed: &[ListedRepository]) -> bool {
+pub fn finds_private(call: &Call, listed: &[ListedRepository]) -> bool {
     let mut private = listed.iter().filter(|one| one.shown_to != Visibility::Everyone);
-    private.any(|one| would_find(state, caller, one))
+    private.any(|one| would_find(call, one))
 }
 
 /// Returns whether the policies would let a caller find a repository of a forge.
-pub fn would_find(state: &ServerState, caller: &Actor, listed: &ListedRepository) -> bool {
+pub fn would_find(call: &Call, listed: &ListedRepository) -> bool {
     let attributes = RepositoryAttributes {
         id: RepositoryAttributes::NOT_ADDED,
-        tenant: &caller.tenant,
+        tenant: &call.caller.tenant,
         name: &listed.name,
         public: listed.shown_to == Visibility::Everyone,
         fork: listed.fork,
@@ -153,5 +147,5 @@ pub fn would_find(state: &ServerState, caller: &Actor, listed: &ListedRepository
         description: &listed.description,
         default_branch: "",
     };
-    state.access.would_find(caller, attributes)
+    call.state.access.would_find(&call.caller, attributes)
 }

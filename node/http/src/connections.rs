@@ -1,67 +1,51 @@
 //! `/api/v1/connections`: connects, rescans and disconnects forges.
 
-use std::sync::Arc;
-
-use aeterna_access::Actor;
 use aeterna_access::policy::Resource;
 use aeterna_forge::{Kind, Visibility};
 use aeterna_node_api::connections::{
     Connection, ConnectionChange, ConnectionPreview, ConnectionReport, ConnectionReports,
     PreviewReport, PreviewedRepository, Webhook,
 };
-use aeterna_node_follow::{
-    ChangedBy, ConnectError, ConnectOutcome, Forges, Preview, WIDEN, webhook_path,
-};
-use aeterna_node_request::access::Authorized;
-use aeterna_node_request::extract::{JsonBody, Parameters};
+use aeterna_node_follow::{ChangedBy, ConnectError, ConnectOutcome, Preview, WIDEN, webhook_path};
+use aeterna_node_request::extract::JsonBody;
 use aeterna_node_request::problem::Problem;
-use aeterna_node_search::state::ServerState;
 use aeterna_repo::catalog;
 use axum::Json;
-use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use uuid::Uuid;
 
+use super::call::{Call, NoParameters};
 use super::connected::{Connected, finds_private, pull_requests_error, would_find};
-use super::repos::NoParameters;
 
-fn may_widen(state: &ServerState, caller: &Actor) -> bool {
-    state.access.allows(caller, WIDEN, &Resource::Cluster)
+fn may_widen(call: &Call) -> bool {
+    call.state.access.allows(&call.caller, WIDEN, &Resource::Cluster)
 }
 
-fn requester<'a>(state: &ServerState, caller: &'a Actor) -> ChangedBy<'a> {
-    ChangedBy::new(caller, may_widen(state, caller))
+fn requester(call: &Call) -> ChangedBy<'_> {
+    ChangedBy::new(&call.caller, may_widen(call))
 }
 
-async fn shown(
-    state: &ServerState,
-    forges: &Forges,
-    caller: &Actor,
-    found: catalog::Connection,
-) -> Result<ConnectionReport, Problem> {
-    let counts = Connected::read(state, caller, &found).await?.counts();
-    described(state, forges, caller, found, counts).await
+async fn shown(call: &Call, found: catalog::Connection) -> Result<ConnectionReport, Problem> {
+    let counts = Connected::read(call, &found).await?.counts();
+    described(call, found, counts).await
 }
 
 async fn described(
-    state: &ServerState,
-    forges: &Forges,
-    caller: &Actor,
+    call: &Call,
     mut found: catalog::Connection,
     counts: catalog::ConnectedCounts,
 ) -> Result<ConnectionReport, Problem> {
-    if let Some(problem) = forges.owner_problem(found.id).await? {
+    if let Some(problem) = call.forges.owner_problem(found.id).await? {
         let errors: Vec<String> = [problem].into_iter().chain(found.last_error).collect();
         found.last_error = Some(errors.join("; "));
         found.last_error_code = Some("forge-owner".to_owned());
     }
-    let exclude_paths = state.manager.catalog().exclusions(found.id).await?;
-    let branches = state.manager.catalog().connection_branches(found.id).await?;
-    let is_configured = forges.is_configured(&found);
-    let pull_requests = state.manager.catalog().indexes_pull_requests(found.id).await?;
-    let error =
-        if pull_requests { pull_requests_error(state, caller, &found).await? } else { None };
-    let budget = if may_widen(state, caller) { forges.budget(&found).await? } else { None };
+    let exclude_paths = call.catalog().exclusions(found.id).await?;
+    let branches = call.catalog().connection_branches(found.id).await?;
+    let is_configured = call.forges.is_configured(&found);
+    let pull_requests = call.catalog().indexes_pull_requests(found.id).await?;
+    let error = if pull_requests { pull_requests_error(call, &found).await? } else { None };
+    let budget = if may_widen(call) { call.forges.budget(&found).await? } else { None };
     let connection = Connection { exclude_paths, ..Connection::new(found, counts) };
     let mut report = ConnectionReport::new(connection, branches, is_configured);
     (report.pull_requests, report.pull_requests_error) = (pull_requests, error);
@@ -69,14 +53,10 @@ async fn described(
     Ok(report)
 }
 
-/// Finds a connection of the caller's tenant by id or URL.
-async fn find(
-    state: &ServerState,
-    caller: &Actor,
-    which: &str,
-) -> Result<catalog::Connection, Problem> {
-    let all = state.manager.catalog().connections(Some(&caller.tenant)).await?;
-    let id = Uuid::parse_str(which).ok();
+/// Finds the connection of the caller's tenant whose id is in the path.
+async fn find(call: &Call) -> Result<catalog::Connection, Problem> {
+    let all = call.catalog().connections(Some(&call.caller.tenant)).await?;
+    let id = Uuid::parse_str(&call.subject).ok();
     all.into_iter().find(|one| Some(one.id) == id).ok_or_else(|| {
         let detail =
             "there is no connection with this id; `aeterna connect list` shows all connections";
@@ -89,16 +69,11 @@ async fn find(
     (status = 200, body = ConnectionReports),
     (status = 403),
 ))]
-pub async fn list(
-    State(state): State<Arc<ServerState>>,
-    State(forges): State<Arc<Forges>>,
-    Authorized { caller, .. }: Authorized,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<ConnectionReports>, Problem> {
-    let found = state.manager.catalog().connections(Some(&caller.tenant)).await;
+pub async fn list(call: Call, _: NoParameters) -> Result<Json<ConnectionReports>, Problem> {
+    let found = call.catalog().connections(Some(&call.caller.tenant)).await;
     let mut connections = Vec::new();
     for connection in found? {
-        connections.push(shown(&state, &forges, &caller, connection).await?);
+        connections.push(shown(&call, connection).await?);
     }
     Ok(Json(ConnectionReports::new(connections)))
 }
@@ -114,21 +89,19 @@ pub async fn list(
     (status = 422, description = "The forge does not answer, or cannot be read with the credential"),
 ))]
 pub async fn add(
-    State(state): State<Arc<ServerState>>,
-    State(forges): State<Arc<Forges>>,
-    Authorized { caller, .. }: Authorized,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    call: Call,
+    _: NoParameters,
     JsonBody(body): JsonBody<ConnectionChange>,
 ) -> Result<(StatusCode, Json<ConnectionReport>), Problem> {
     let ConnectOutcome { connection, is_new, listed } =
-        forges.connect_with(requester(&state, &caller), &body).await.map_err(problem_of)?;
-    state.access.refresh_readers().await?;
+        call.forges.connect_with(requester(&call), &body).await.map_err(problem_of)?;
+    call.state.access.refresh_readers().await?;
     let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
-    let counts = Connected::read(&state, &caller, &connection).await?.counts();
-    let has_private = counts.private > 0 || finds_private(&state, &caller, &listed);
-    let is_open = state.access.is_on() && has_private && !connection.by_forge;
+    let counts = Connected::read(&call, &connection).await?.counts();
+    let has_private = counts.private > 0 || finds_private(&call, &listed);
+    let is_open = call.state.access.is_on() && has_private && !connection.by_forge;
     let notice = (is_open && body.permissions.is_none()).then(|| notice(&connection.kind));
-    let mut report = described(&state, &forges, &caller, connection, counts).await?;
+    let mut report = described(&call, connection, counts).await?;
     report.connection.notice = notice;
     Ok((status, Json(report)))
 }
@@ -142,17 +115,15 @@ pub async fn add(
     (status = 422, description = "The forge does not answer, or cannot be read with the credential"),
 ))]
 pub async fn preview(
-    State(state): State<Arc<ServerState>>,
-    State(forges): State<Arc<Forges>>,
-    Authorized { caller, .. }: Authorized,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    call: Call,
+    _: NoParameters,
     JsonBody(body): JsonBody<ConnectionChange>,
 ) -> Result<Json<PreviewReport>, Problem> {
     let Preview { address, page, branches, .. } =
-        forges.preview_with(&caller, &body).await.map_err(problem_of)?;
+        call.forges.preview_with(&call.caller, &body).await.map_err(problem_of)?;
     // The forge's permissions may hide a private repository from the caller.
-    let shows_private = may_widen(&state, &caller);
-    let found = page.repositories.into_iter().filter(|one| would_find(&state, &caller, one));
+    let shows_private = may_widen(&call);
+    let found = page.repositories.into_iter().filter(|one| would_find(&call, one));
     let found = found.map(|one| PreviewedRepository {
         public: one.shown_to == Visibility::Everyone,
         name: one.name,
@@ -197,21 +168,15 @@ fn problem_of(error: ConnectError) -> Problem {
     (status = 200, body = ConnectionReport),
     (status = 404),
 ))]
-pub async fn show(
-    State(state): State<Arc<ServerState>>,
-    State(forges): State<Arc<Forges>>,
-    Authorized { caller, .. }: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<ConnectionReport>, Problem> {
-    let found = find(&state, &caller, &id).await?;
-    let secrets = forges.webhook_secrets(found.id).await?;
+pub async fn show(call: Call, _: NoParameters) -> Result<Json<ConnectionReport>, Problem> {
+    let found = find(&call).await?;
+    let secrets = call.forges.webhook_secrets(found.id).await?;
     let path = webhook_path(&found.kind, found.id);
     let secret = secrets.into_iter().next().filter(|_| found.kind != Kind::List.as_str());
     let webhook = secret.map(|secret| Webhook { path, secret });
-    let connected = Connected::read(&state, &caller, &found).await?;
-    let errors = connected.errors(&state, &found).await?;
-    let mut report = described(&state, &forges, &caller, found, connected.counts()).await?;
+    let connected = Connected::read(&call, &found).await?;
+    let errors = connected.errors(&call, &found).await?;
+    let mut report = described(&call, found, connected.counts()).await?;
     report.connection.webhook = webhook;
     report.connection.errors = errors;
     Ok(Json(report))
@@ -223,15 +188,9 @@ pub async fn show(
     (status = 202, description = "The forge's repositories will be listed shortly"),
     (status = 404),
 ))]
-pub async fn sync(
-    State(state): State<Arc<ServerState>>,
-    State(forges): State<Arc<Forges>>,
-    Authorized { caller, .. }: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<StatusCode, Problem> {
-    let found = find(&state, &caller, &id).await?;
-    forges.request_scan(found.id, true).await?;
+pub async fn sync(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
+    let found = find(&call).await?;
+    call.forges.request_scan(found.id, true).await?;
     Ok(StatusCode::ACCEPTED)
 }
 
@@ -244,14 +203,8 @@ pub async fn sync(
     (status = 404),
     (status = 409, description = "The connection provides the permissions of repositories that are still on this server"),
 ))]
-pub async fn remove(
-    State(state): State<Arc<ServerState>>,
-    State(forges): State<Arc<Forges>>,
-    Authorized { caller, .. }: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<StatusCode, Problem> {
-    let found = find(&state, &caller, &id).await?;
-    forges.disconnect(requester(&state, &caller), &found).await.map_err(problem_of)?;
+pub async fn remove(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
+    let found = find(&call).await?;
+    call.forges.disconnect(requester(&call), &found).await.map_err(problem_of)?;
     Ok(StatusCode::NO_CONTENT)
 }

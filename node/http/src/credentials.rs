@@ -1,7 +1,5 @@
 //! `/api/v1/credentials`: adds, rotates, tests and removes the credentials of git remotes.
 
-use std::sync::Arc;
-
 use aeterna_access::credential::{
     Credential as Stored, CredentialError, IdentityStore, Kind, NewCredential, Prefix, Replacement,
     SecretLocation,
@@ -10,34 +8,29 @@ use aeterna_node_api::credentials::{
     Credential, CredentialChanged, CredentialList, CredentialRequest, CredentialTestRequest,
     CredentialTested, RotateRequest, SecretSource,
 };
-use aeterna_node_follow::Forges;
-use aeterna_node_request::access::Authorized;
-use aeterna_node_request::extract::{JsonBody, Parameters};
+use aeterna_node_request::extract::JsonBody;
 use aeterna_node_request::problem::Problem;
-use aeterna_node_request::visible::may_find;
-use aeterna_node_search::state::ServerState;
 use aeterna_repo::ManagerError;
 use axum::Json;
-use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use time::OffsetDateTime;
 use url::Url;
 use uuid::Uuid;
 
-use super::repos::NoParameters;
+use super::call::{Call, NoParameters};
 use super::tokens::expiry_after;
 
-fn store(state: &ServerState) -> Result<&IdentityStore, Problem> {
+fn store(call: &Call) -> Result<&IdentityStore, Problem> {
     // This cannot fail: `serve` always configures the store.
-    state.manager.identities().ok_or_else(Problem::internal)
+    call.state.manager.identities().ok_or_else(Problem::internal)
 }
 
 fn failed(error: CredentialError) -> Problem {
     ManagerError::from(error).into()
 }
 
-fn id_of(text: &str) -> Result<Uuid, Problem> {
-    Uuid::parse_str(text).map_err(|_| {
+fn id_of(call: &Call) -> Result<Uuid, Problem> {
+    Uuid::parse_str(&call.subject).map_err(|_| {
         let detail =
             "expected the id of a credential, as `aeterna credential list --json` shows it";
         Problem::parameter("id", detail)
@@ -50,12 +43,8 @@ fn id_of(text: &str) -> Result<Uuid, Problem> {
     (status = 403),
     (status = 503, description = "The credentials cannot be read now"),
 ))]
-pub async fn list(
-    State(state): State<Arc<ServerState>>,
-    Authorized { caller, .. }: Authorized,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<CredentialList>, Problem> {
-    let found = store(&state)?.list(&caller.tenant).await.map_err(failed)?;
+pub async fn list(call: Call, _: NoParameters) -> Result<Json<CredentialList>, Problem> {
+    let found = store(&call)?.list(&call.caller.tenant).await.map_err(failed)?;
     Ok(Json(CredentialList { credentials: found.into_iter().map(Credential::from).collect() }))
 }
 
@@ -67,36 +56,27 @@ pub async fn list(
     (status = 409, description = "A credential with this prefix already exists"),
 ))]
 pub async fn add(
-    State(state): State<Arc<ServerState>>,
-    State(forges): State<Arc<Forges>>,
-    Authorized { caller, .. }: Authorized,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    call: Call,
+    _: NoParameters,
     JsonBody(body): JsonBody<CredentialRequest>,
 ) -> Result<(StatusCode, Json<CredentialChanged>), Problem> {
     let new = new_credential(body)?;
-    let added = store(&state)?.add(&caller.tenant, new, &caller.principal).await.map_err(failed)?;
-    let changed = changed(&state, &forges, &caller, added).await?;
-    Ok((StatusCode::CREATED, changed))
+    let added = store(&call)?.add(&call.caller.tenant, new, &call.caller.principal).await;
+    Ok((StatusCode::CREATED, changed(&call, added.map_err(failed)?).await?))
 }
 
 /// Retries the repositories that the new secret may give access to.
-async fn changed(
-    state: &ServerState,
-    forges: &Forges,
-    caller: &aeterna_access::Actor,
-    credential: Stored,
-) -> Result<Json<CredentialChanged>, Problem> {
-    let operations = state.manager.for_caller(caller);
-    let retried =
-        operations.retry_refused_among(&credential.given.prefix, may_find(state, caller)).await?;
-    let connections = state.manager.catalog().connections(Some(&caller.tenant)).await;
+async fn changed(call: &Call, credential: Stored) -> Result<Json<CredentialChanged>, Problem> {
+    let operations = call.operations();
+    let retried = operations.retry_refused_among(&credential.given.prefix, call.may_find()).await?;
+    let connections = call.catalog().connections(Some(&call.caller.tenant)).await;
     let folder = format!("{}/", credential.given.prefix);
     for one in connections? {
         let address = aeterna_access::without_secrets(&one.url).parse::<Prefix>();
         if one.last_error.is_some()
             && address.is_ok_and(|address| format!("{address}/").starts_with(&folder))
         {
-            forges.request_scan(one.id, true).await?;
+            call.forges.request_scan(one.id, true).await?;
         }
     }
     Ok(Json(CredentialChanged { credential: credential.into(), retried }))
@@ -208,11 +188,8 @@ fn key_file_error(text: &str) -> Option<&'static str> {
     (status = 404),
 ))]
 pub async fn rotate(
-    State(state): State<Arc<ServerState>>,
-    State(forges): State<Arc<Forges>>,
-    Authorized { caller, .. }: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    call: Call,
+    _: NoParameters,
     JsonBody(body): JsonBody<RotateRequest>,
 ) -> Result<Json<CredentialChanged>, Problem> {
     let replacement = Replacement {
@@ -223,8 +200,8 @@ pub async fn rotate(
     if let Replacement { secret: None, known_hosts: None, .. } = replacement {
         return Err(Problem::parameter("secret", "`secret` or `knownHosts` is needed"));
     }
-    let rotated = store(&state)?.rotate(&caller.tenant, id_of(&id)?, replacement).await;
-    changed(&state, &forges, &caller, rotated.map_err(failed)?).await
+    let rotated = store(&call)?.rotate(&call.caller.tenant, id_of(&call)?, replacement).await;
+    changed(&call, rotated.map_err(failed)?).await
 }
 
 /// Removes a credential. Repositories that were fetched with it stay.
@@ -233,13 +210,8 @@ pub async fn rotate(
     (status = 204, description = "The credential was removed"),
     (status = 404),
 ))]
-pub async fn remove(
-    State(state): State<Arc<ServerState>>,
-    Authorized { caller, .. }: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<StatusCode, Problem> {
-    store(&state)?.remove(&caller.tenant, id_of(&id)?).await.map_err(failed)?;
+pub async fn remove(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
+    store(&call)?.remove(&call.caller.tenant, id_of(&call)?).await.map_err(failed)?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -251,23 +223,20 @@ pub async fn remove(
     (status = 404),
 ))]
 pub async fn test(
-    State(state): State<Arc<ServerState>>,
-    Authorized { caller, .. }: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    call: Call,
+    _: NoParameters,
     JsonBody(body): JsonBody<CredentialTestRequest>,
 ) -> Result<Json<CredentialTested>, Problem> {
-    let id = id_of(&id)?;
-    let all = store(&state)?.list(&caller.tenant).await.map_err(failed)?;
+    let id = id_of(&call)?;
+    let all = store(&call)?.list(&call.caller.tenant).await.map_err(failed)?;
     let credential = all.into_iter().find(|one| one.id == id);
     let credential = credential.ok_or_else(|| failed(CredentialError::NotFound(id.to_string())))?;
     let prefix = &credential.given.prefix;
-    let operations = state.manager.for_caller(&caller);
+    let operations = call.operations();
     let url = match body.url {
         Some(url) => url,
         None => {
-            let found =
-                operations.list_by_prefix_among(prefix, None, 1, may_find(&state, &caller)).await?;
+            let found = operations.list_by_prefix_among(prefix, None, 1, call.may_find()).await?;
             let found = found.into_iter().next().map(|repository| repository.url);
             found.ok_or_else(|| {
                 let detail = format!("found no repository of {prefix}; give the URL of one");

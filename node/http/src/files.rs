@@ -1,21 +1,17 @@
 //! `/api/v1/repos/{id}/file` and `/tree`.
 
-use std::sync::Arc;
-
 use aeterna_node_api::repos::{File, Tree, TreeEntry};
-use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::{ForwardingErrors, Problem};
-use aeterna_node_search::state::ServerState;
 use aeterna_repo::TreeKind;
 use axum::Json;
-use axum::extract::{Path, State};
 use axum::response::Response;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 use utoipa::IntoParams;
 
+use super::call::Call;
 use super::file_json;
 
 #[derive(Debug, Deserialize, IntoParams)]
@@ -74,12 +70,10 @@ pub fn path_of(text: Option<String>, base64: Option<String>) -> Result<Option<Ve
     ForwardingErrors,
 ))]
 pub async fn file(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(id): Path<String>,
+    call: Call,
     Parameters(parameters): Parameters<PathParameters>,
 ) -> Result<Response, Problem> {
-    let repository = by.repository(&state, &id).await?;
+    let repository = call.repository().await?;
     let (path, revision) = parameters.file()?;
     let file = repository.file(revision.as_deref(), &path).await?;
     let owners = repository.owners(path).await?;
@@ -95,12 +89,10 @@ pub async fn file(
     ForwardingErrors,
 ))]
 pub async fn tree(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(id): Path<String>,
+    call: Call,
     Parameters(parameters): Parameters<TreeParameters>,
 ) -> Result<Json<Tree>, Problem> {
-    let repository = by.repository(&state, &id).await?;
+    let repository = call.repository().await?;
     let path = path_of(parameters.path, parameters.path_base64)?.unwrap_or_default();
     let mut entries = repository.tree(parameters.rev.as_deref(), &path).await?;
     // The entries are sorted by name, and a stable sort keeps that order within folders and files.

@@ -9,10 +9,9 @@ use aeterna_access::Actor;
 use aeterna_cluster::name::NodeName;
 use aeterna_index::RepositoryId;
 use aeterna_node_api::repos::AddRequest;
-use aeterna_node_request::access::{Authorized, ForwardedActor};
+use aeterna_node_request::access::ForwardedActor;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::number_of;
-use aeterna_node_request::visible::may_find;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::encode_caller;
 use aeterna_node_service::cluster::{
@@ -25,7 +24,7 @@ use aeterna_repo::ManagerError;
 use aeterna_repo::manager::Relatives;
 use axum::Router;
 use axum::body::{Body, Bytes};
-use axum::extract::{FromRequest, RawPathParams, Request, State};
+use axum::extract::{FromRequest, Request};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header, request};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
@@ -35,6 +34,7 @@ use tonic::{Code, Status, Streaming};
 use tower::ServiceExt;
 use uuid::Uuid;
 
+use super::call::Call;
 use super::context::REQUEST_ID;
 
 /// Maximum size of another node's response that is read whole.
@@ -69,15 +69,14 @@ pub struct NewId(pub RepositoryId);
 
 /// Chooses the id for a repository that a caller adds. In a cluster, it maps to a shard that is being served.
 pub(crate) async fn new_id(
-    state: &ServerState,
-    caller: &Actor,
+    call: &Call,
     url: &str,
     name: Option<&str>,
 ) -> Result<RepositoryId, Problem> {
-    let may_find = may_find(state, caller);
+    let (state, may_find) = (&call.state, call.may_find());
     let relatives = if state.access.is_on() { Relatives::Among(&may_find) } else { Relatives::Any };
     state.access.refresh_readers().await?;
-    let choice = state.manager.for_caller(caller).choose_shard(url, name, relatives).await?;
+    let choice = call.operations().choose_shard(url, name, relatives).await?;
     Ok(match &state.cluster {
         Some(cluster) => cluster.id_in(&choice).await,
         None => choice.id(state.manager.index()),
@@ -85,17 +84,12 @@ pub(crate) async fn new_id(
 }
 
 /// Forwards the addition of a repository to the owner of its shard.
-pub async fn add_at_owner(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    request: Request,
-    next: Next,
-) -> Result<Response, Problem> {
-    if state.cluster.is_none() || ForwardedActor::find(request.extensions()).is_some() {
+pub async fn add_at_owner(call: Call, request: Request, next: Next) -> Result<Response, Problem> {
+    if call.state.cluster.is_none() || ForwardedActor::find(request.extensions()).is_some() {
         return Ok(next.run(request).await);
     }
     let (parts, body) = request.into_parts();
-    let body = match Bytes::from_request(Request::from_parts(parts.clone(), body), &state).await {
+    let body = match Bytes::from_request(Request::from_parts(parts.clone(), body), &()).await {
         Ok(body) => body,
         Err(rejection) => return Ok(rejection.into_response()),
     };
@@ -103,52 +97,40 @@ pub async fn add_at_owner(
     let add = serde_json::from_slice::<AddRequest>(&body).ok();
     let (url, name) = add.map(|add| (add.url, add.name)).unwrap_or_default();
     let mut request = Request::from_parts(parts, Body::from(body));
-    let id = new_id(&state, &by.caller, &url, name.as_deref()).await?;
+    let id = new_id(&call, &url, name.as_deref()).await?;
     request.extensions_mut().insert(NewId(id));
-    forward_or_run(&state, &by.caller, id, request, next).await
+    forward_or_run(&call, id, request, next).await
 }
 
 /// Forwards a request about a repository to the owner of its shard.
-pub async fn to_owner(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    parameters: RawPathParams,
-    request: Request,
-    next: Next,
-) -> Result<Response, Problem> {
-    if state.cluster.is_none() || ForwardedActor::find(request.extensions()).is_some() {
+pub async fn to_owner(call: Call, request: Request, next: Next) -> Result<Response, Problem> {
+    if call.state.cluster.is_none() || ForwardedActor::find(request.extensions()).is_some() {
         return Ok(next.run(request).await);
     }
-    let id = named_repository(&state, &by, &parameters).await?;
-    forward_or_run(&state, &by.caller, id, request, next).await
+    let id = named_repository(&call).await?;
+    forward_or_run(&call, id, request, next).await
 }
 
 async fn forward_or_run(
-    state: &ServerState,
-    caller: &Actor,
+    call: &Call,
     id: RepositoryId,
     request: Request,
     next: Next,
 ) -> Result<Response, Problem> {
-    match forward(state, caller, id, request).await? {
+    match forward(call, id, request).await? {
         Forwarding::Answered(response) => Ok(response),
         Forwarding::Here(request) => Ok(next.run(request).await),
     }
 }
 
 /// Finds the repository that the request's path names, and checks the route's permission on it.
-pub async fn named_repository(
-    state: &Arc<ServerState>,
-    by: &Authorized,
-    parameters: &RawPathParams,
-) -> Result<RepositoryId, Problem> {
-    let what = parameters.iter().find(|(name, _)| *name == "id").map(|(_, value)| value);
-    let what = what.unwrap_or_default();
-    let repository = by.repository(state, what).await?;
+pub async fn named_repository(call: &Call) -> Result<RepositoryId, Problem> {
+    let repository = call.repository().await?;
     // Only the first part of a split repository is public; clients cannot address the other parts.
     if repository.is_further_part() {
         // Respond as for an unknown id.
-        return Err(ManagerError::NotFound { what: what.chars().take(200).collect() }.into());
+        let what = call.subject.chars().take(200).collect();
+        return Err(ManagerError::NotFound { what }.into());
     }
     Ok(repository.id)
 }
@@ -162,11 +144,11 @@ pub enum Forwarding {
 /// Forwards a request to the owner of a repository's shard, unless it was forwarded to this node. If the shard is
 /// changing its owner, this waits up to [`SHARD_OPEN_TIMEOUT`].
 pub async fn forward(
-    state: &ServerState,
-    caller: &Actor,
+    call: &Call,
     id: RepositoryId,
     request: Request,
 ) -> Result<Forwarding, Problem> {
+    let Call { state, caller, .. } = call;
     let is_forwarded = ForwardedActor::find(request.extensions()).is_some();
     let Some(cluster) = state.cluster.as_ref().filter(|_| !is_forwarded) else {
         return Ok(Forwarding::Here(request));
@@ -183,8 +165,7 @@ pub async fn forward(
     let new = parts.extensions.get::<NewId>();
     message.repository_id = new.map(|NewId(id)| id.to_string()).unwrap_or_default();
     // `from_request` enforces the configured body limits.
-    message.body = match Bytes::from_request(Request::from_parts(parts.clone(), body), state).await
-    {
+    message.body = match Bytes::from_request(Request::from_parts(parts.clone(), body), &()).await {
         Ok(body) => body,
         Err(rejection) => return Ok(Forwarding::Answered(rejection.into_response())),
     };
@@ -192,7 +173,7 @@ pub async fn forward(
     let (mut place, mut tries) = (place, 0);
     while let Location::There { node, address, shard } = place {
         let message = proto::ForwardRequest { shard: Some(shard), ..message.clone() };
-        let called = call(state, cluster, (&node, &address), message, started);
+        let called = send(state, cluster, (&node, &address), message, started);
         match unless_lost(called, MIN_PATIENCE, || cluster.cannot_call(&node)).await {
             Ok(answer) => return Ok(Forwarding::Answered(answer)),
             // Retrying is safe, because the node rejected the request: its shard map has another version, or it has not
@@ -270,7 +251,7 @@ pub fn message_of(caller: &Actor, parts: &request::Parts) -> proto::ForwardReque
     }
 }
 
-pub async fn call(
+pub async fn send(
     state: &ServerState,
     cluster: &Arc<Cluster>,
     (node, address): (&NodeName, &str),

@@ -1,22 +1,20 @@
 //! `/api/v1/repos/{id}/history` and `/blame`.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_access::Actor;
 use aeterna_node_admission::{Admission, Permit};
 use aeterna_node_api::history::{BlameReport, FileHistory};
-use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::{ForwardingErrors, Problem};
 use aeterna_node_request::search::number_of;
-use aeterna_node_search::state::ServerState;
 use aeterna_node_service::config::Config;
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::State;
 use serde::Deserialize;
 use utoipa::IntoParams;
 
+use super::call::Call;
 use super::files::{PathParameters, path_of};
 
 /// Number of slots for histories and diffs; each may occupy a processor for seconds.
@@ -76,19 +74,17 @@ impl HistorySlots {
     ForwardingErrors,
 ))]
 pub async fn history(
-    State(state): State<Arc<ServerState>>,
+    call: Call,
     State(histories): State<HistorySlots>,
-    by: Authorized,
-    Path(id): Path<String>,
     Parameters(parameters): Parameters<HistoryParameters>,
 ) -> Result<Json<FileHistory>, Problem> {
-    let repository = by.repository(&state, &id).await?;
+    let repository = call.repository().await?;
     let path = path_of(parameters.path, parameters.path_base64)?;
     let path = path
         .filter(|path| !path.is_empty())
         .ok_or_else(|| Problem::parameter("path", "`path` is missing: say which file"))?;
     let limit = limit_of(parameters.limit)?;
-    let _permit = histories.take(&by.caller).await?;
+    let _permit = histories.take(&call.caller).await?;
     let (revision, file) = (parameters.rev.as_deref(), (&*path, parameters.follow == Some(true)));
     let log = repository.path_log(revision, file, parameters.cursor, limit);
     Ok(Json(log.await?.into()))
@@ -104,14 +100,12 @@ pub async fn history(
     ForwardingErrors,
 ))]
 pub async fn blame(
-    State(state): State<Arc<ServerState>>,
+    call: Call,
     State(histories): State<HistorySlots>,
-    by: Authorized,
-    Path(id): Path<String>,
     Parameters(parameters): Parameters<PathParameters>,
 ) -> Result<Json<BlameReport>, Problem> {
-    let repository = by.repository(&state, &id).await?;
+    let repository = call.repository().await?;
     let (path, revision) = parameters.file()?;
-    let _permit = histories.take(&by.caller).await?;
+    let _permit = histories.take(&call.caller).await?;
     Ok(Json(repository.line_origins(revision.as_deref(), &path).await?.into()))
 }

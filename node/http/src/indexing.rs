@@ -4,14 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_access::Actor;
 use aeterna_cluster::name::{NodeName, ShardId};
 use aeterna_index::Shard;
 use aeterna_index::search::Visible;
 use aeterna_node_api::indexing::{DiskBytes, DiskUsage, IndexingStatus, RepositoryBytes};
-use aeterna_node_request::access::{Authorized, ForwardedActor};
+use aeterna_node_request::access::ForwardedActor;
 use aeterna_node_request::blocking;
-use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::state::ServerState;
 use aeterna_proto as proto;
@@ -19,15 +17,14 @@ use aeterna_query::About;
 use aeterna_repo::RepoManager;
 use axum::Json;
 use axum::body::to_bytes;
-use axum::extract::State;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use futures_util::future::{join, join_all};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::forward::{MAX_FORWARDED, call, message_of};
-use super::repos::NoParameters;
+use super::call::{Call, NoParameters};
+use super::forward::{MAX_FORWARDED, message_of, send};
 
 /// The page of repositories waits for the progress, so a silent node must not hold it up for long.
 const PROGRESS_TIMEOUT: Duration = Duration::from_secs(3);
@@ -42,12 +39,11 @@ const LARGEST_OF_NODE: usize = 200;
     (status = 400),
 ))]
 pub async fn indexing_status(
-    State(state): State<Arc<ServerState>>,
-    Authorized { caller, .. }: Authorized,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    call: Call,
+    _: NoParameters,
     request: Parts,
 ) -> Result<Response, Problem> {
-    answer::<IndexingStatus>(&state, &caller, &request).await
+    answer::<IndexingStatus>(&call, &request).await
 }
 
 /// Shows the bytes of the index, the history and the mirrors, and the largest repositories.
@@ -55,13 +51,8 @@ pub async fn indexing_status(
     (status = 200, body = DiskUsage),
     (status = 400),
 ))]
-pub async fn disk_usage(
-    State(state): State<Arc<ServerState>>,
-    Authorized { caller, .. }: Authorized,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-    request: Parts,
-) -> Result<Response, Problem> {
-    answer::<DiskUsage>(&state, &caller, &request).await
+pub async fn disk_usage(call: Call, _: NoParameters, request: Parts) -> Result<Response, Problem> {
+    answer::<DiskUsage>(&call, &request).await
 }
 
 trait Figures: Serialize + DeserializeOwned + Send + 'static {
@@ -123,11 +114,8 @@ struct OfNode<T> {
     figures: T,
 }
 
-async fn answer<T: Figures>(
-    state: &Arc<ServerState>,
-    caller: &Arc<Actor>,
-    request: &Parts,
-) -> Result<Response, Problem> {
+async fn answer<T: Figures>(call: &Call, request: &Parts) -> Result<Response, Problem> {
+    let Call { state, caller, .. } = call;
     let (server, actor) = (Arc::clone(state), Arc::clone(caller));
     let own = blocking::run(move || {
         let shards = server.manager.owned_shards();
@@ -178,6 +166,6 @@ async fn ask<T: Figures>(
     message: proto::ForwardRequest,
 ) -> Option<OfNode<T>> {
     let cluster = state.cluster.as_ref()?;
-    let response = call(state, cluster, (&node, &address), message, Instant::now()).await.ok()?;
+    let response = send(state, cluster, (&node, &address), message, Instant::now()).await.ok()?;
     serde_json::from_slice(&to_bytes(response.into_body(), MAX_FORWARDED).await.ok()?).ok()
 }

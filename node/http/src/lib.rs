@@ -39,6 +39,7 @@ mod alerts;
 pub mod approvals;
 mod archives;
 mod audit;
+mod call;
 mod cluster;
 mod commits;
 mod connected;
@@ -87,7 +88,7 @@ use utoipa_axum::routes;
 use self::forward::{add_at_owner, to_owner};
 use self::reads::to_holder;
 
-/// The state of this crate's handlers. Each handler extracts only the fields that it uses.
+/// The state of this crate's handlers. Each extracts a `Call`, or only the fields that it uses.
 #[derive(Clone, FromRef, SendSync)]
 struct RouteState {
     server: Arc<ServerState>,
@@ -102,7 +103,7 @@ struct RouteState {
 
 /// Returns the routes of this crate, and their OpenAPI document.
 pub fn routes(state: &Arc<ServerState>, forges: Arc<Forges>, alerts: Arc<Alerts>) -> OpenApiRouter {
-    described(state).with_state(RouteState {
+    let state = RouteState {
         server: Arc::clone(state),
         forges,
         alerts,
@@ -111,13 +112,14 @@ pub fn routes(state: &Arc<ServerState>, forges: Arc<Forges>, alerts: Arc<Alerts>
         histories: history::HistorySlots::new(&state.config),
         uploads: scip::UploadSlots::default(),
         partial_uploads: scip_parts::PartialUploads::default(),
-    })
+    };
+    described(&state).with_state(state)
 }
 
-fn described(state: &Arc<ServerState>) -> OpenApiRouter<RouteState> {
+fn described(state: &RouteState) -> OpenApiRouter<RouteState> {
     let adding = OpenApiRouter::new()
         .routes(routes!(repos::add))
-        .route_layer(from_fn_with_state(Arc::clone(state), add_at_owner));
+        .route_layer(from_fn_with_state(state.clone(), add_at_owner));
     // Any node that holds the repository's shard can answer these routes. They change nothing, so several nodes may run
     // the same request.
     let reads = OpenApiRouter::new()
@@ -131,7 +133,7 @@ fn described(state: &Arc<ServerState>) -> OpenApiRouter<RouteState> {
         .routes(routes!(commits::commit))
         .routes(routes!(commits::commits))
         .routes(routes!(commits::diff))
-        .route_layer(from_fn_with_state(Arc::clone(state), to_holder));
+        .route_layer(from_fn_with_state(state.clone(), to_holder));
     // Only the owner of the repository's shard handles these routes.
     let owned = OpenApiRouter::new()
         .routes(routes!(repos::change, repos::remove))
@@ -141,10 +143,10 @@ fn described(state: &Arc<ServerState>) -> OpenApiRouter<RouteState> {
         .routes(routes!(archives::archive))
         .routes(routes!(archives::restore))
         .routes(routes!(scip::remove))
-        .route_layer(from_fn_with_state(Arc::clone(state), to_owner));
+        .route_layer(from_fn_with_state(state.clone(), to_owner));
     let uploading = OpenApiRouter::new()
         .routes(routes!(scip::upload))
-        .route_layer(from_fn_with_state(Arc::clone(state), to_owner))
+        .route_layer(from_fn_with_state(state.clone(), to_owner))
         // These name the repository in a parameter, and forward the request themselves.
         .routes(routes!(src_upload::upload))
         .routes(routes!(src_upload::upload_at_former_route))

@@ -12,7 +12,7 @@ use aeterna_access::oidc::{
 use aeterna_access::session::StoredSession;
 use aeterna_node_api::access::{Credential, LoginPoll, LoginSession, LoginStarted};
 use aeterna_node_api::{json, time_of};
-use aeterna_node_request::extract::{JsonBody, Parameters};
+use aeterna_node_request::extract::JsonBody;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::SignInFailure;
@@ -26,8 +26,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::OnceCell;
 
+use super::call::NoParameters;
 use super::github_login;
-use super::repos::NoParameters;
 
 /// How long repeated renewal requests receive the same credential.
 const RENEWAL_REUSE_TIME: Duration = Duration::from_secs(60);
@@ -90,7 +90,7 @@ fn credential(tokens: &Tokens) -> Credential {
 ))]
 pub async fn start(
     State(state): State<Arc<ServerState>>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    _: NoParameters,
 ) -> Result<Json<LoginStarted>, Problem> {
     if let Some(github) = state.access.github() {
         return github_login::start(github).await.map(Json);

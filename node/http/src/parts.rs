@@ -1,12 +1,8 @@
 //! Lists the unindexed files of a repository in parts: each part is read by a node that has its shard.
 
-use std::sync::Arc;
-
-use aeterna_access::Actor;
 use aeterna_node_api::repos::NotIndexedList;
 use aeterna_node_request::checked::CheckedRepository;
 use aeterna_node_request::problem::Problem;
-use aeterna_node_search::state::ServerState;
 use axum::Json;
 use axum::body::{Body, to_bytes};
 use axum::extract::Request;
@@ -14,6 +10,7 @@ use axum::http::StatusCode;
 use axum::response::IntoResponse;
 use futures_util::FutureExt;
 
+use super::call::Call;
 use super::forward::MAX_FORWARDED;
 use super::reads::read;
 
@@ -21,8 +18,7 @@ use super::reads::read;
 /// of a part answers.
 #[expect(clippy::disallowed_methods, reason = "the check of a repository covers its parts")]
 pub async fn not_indexed_further(
-    state: &Arc<ServerState>,
-    caller: &Arc<Actor>,
+    call: &Call,
     repository: &CheckedRepository,
     (after, cursor, limit): (Option<&[u8]>, Option<&str>, usize),
 ) -> Result<Vec<NotIndexedList>, Problem> {
@@ -32,7 +28,7 @@ pub async fn not_indexed_further(
         let path = format!("/api/v1/repos/{}/not-indexed?limit={limit}{cursor}", part.id);
         let (request, _) =
             Request::get(path).body(Body::empty()).map_err(|_| Problem::internal())?.into_parts();
-        let (id, operations) = (part.id, state.manager.for_caller(caller));
+        let (id, operations) = (part.id, call.operations());
         let here = || {
             let after = after.map(<[u8]>::to_vec);
             let listed = async move {
@@ -42,7 +38,7 @@ pub async fn not_indexed_further(
             };
             listed.boxed()
         };
-        let answer = read(state, caller, (id, &request), &here).await?;
+        let answer = read(call, (id, &request), &here).await?;
         if answer.status() != StatusCode::OK {
             return Err(refused(part.shard, answer.status()));
         }

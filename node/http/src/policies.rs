@@ -15,7 +15,6 @@ use aeterna_node_api::access::{
     PolicyPreview, PolicyRequest, PolicyVersion, PolicyVersionList,
 };
 use aeterna_node_api::time_of;
-use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::problem::{Problem, invalid_policies};
 use aeterna_node_request::tried::TriedRepository;
@@ -23,12 +22,11 @@ use aeterna_node_search::saved::{policy_warnings, repository_warnings};
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::{PolicyChange, PolicyChangeError, Preview};
 use axum::Json;
-use axum::extract::State;
 use axum::http::StatusCode;
 use serde::Deserialize;
 use utoipa::IntoParams;
 
-use super::repos::NoParameters;
+use super::call::{Call, NoParameters};
 
 const MAX_VERSIONS: u32 = 100;
 const MAX_PREVIEW_DECISIONS: usize = 1_000;
@@ -53,16 +51,16 @@ fn builtin() -> Policies {
     (status = 404, description = "There is no such version"),
 ))]
 pub async fn show(
-    State(state): State<Arc<ServerState>>,
+    call: Call,
     Parameters(parameters): Parameters<VersionParameter>,
 ) -> Result<Json<Policies>, Problem> {
     if parameters.version == Some(0) {
         return Ok(Json(builtin()));
     }
-    if let (None, Some(documents)) = (parameters.version, state.access.policy_files()) {
+    if let (None, Some(documents)) = (parameters.version, call.state.access.policy_files()) {
         return Ok(Json(Policies { documents, ..builtin() }));
     }
-    let stored = state.manager.catalog().policies(parameters.version).await;
+    let stored = call.catalog().policies(parameters.version).await;
     match (stored?, parameters.version) {
         (Some(set), _) => Ok(Json(set.into())),
         (None, None) => Ok(Json(builtin())),
@@ -77,11 +75,8 @@ pub async fn show(
 #[utoipa::path(get, path = "/api/v1/policies/versions", tag = "access", operation_id = "list_policy_versions", responses(
     (status = 200, body = PolicyVersionList),
 ))]
-pub async fn versions(
-    State(state): State<Arc<ServerState>>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<PolicyVersionList>, Problem> {
-    let versions = state.manager.catalog().policy_versions(None, MAX_VERSIONS).await?;
+pub async fn versions(call: Call, _: NoParameters) -> Result<Json<PolicyVersionList>, Problem> {
+    let versions = call.catalog().policy_versions(None, MAX_VERSIONS).await?;
     let versions = versions.into_iter().map(PolicyVersion::from).collect();
     Ok(Json(PolicyVersionList { versions }))
 }
@@ -93,19 +88,19 @@ pub async fn versions(
     (status = 409, description = "Another version is the newest, or the policies come from files"),
 ))]
 pub async fn replace(
-    State(state): State<Arc<ServerState>>,
-    Authorized { caller, .. }: Authorized,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    call: Call,
+    _: NoParameters,
     JsonBody(request): JsonBody<PolicyRequest>,
 ) -> Result<Json<PolicyChanged>, Problem> {
+    let Call { state, caller, .. } = &call;
     let new = evaluator(&request.documents)?;
     state.access.check_values(&new).map_err(invalid_policies)?;
-    let mut warnings = policy_warnings(&state, &caller, &new).await?;
+    let mut warnings = policy_warnings(state, caller, &new).await?;
     if let Some(in_force) = state.access.policies_in_force() {
-        warnings.extend(repository_warnings(&state, &caller, &new, in_force.mentions()).await?);
+        warnings.extend(repository_warnings(state, caller, &new, in_force.mentions()).await?);
     }
     // This is no error, because a script may hand the policies over to another role.
-    warnings.extend(state.access.lockout(&caller, &new).map(|reason| {
+    warnings.extend(state.access.lockout(caller, &new).map(|reason| {
         format!(
             "these policies lock you out: {reason} Once they are in force, `aeterna policy rollback` needs a caller \
              who has that permission, or the administrator token (`access.administrator_token_file`)."
@@ -113,9 +108,9 @@ pub async fn replace(
     }));
     if request.dry_run {
         let version = state.access.policy_version().unwrap_or(0);
-        let of_visitors = visitor_changes(&state, &new);
+        let of_visitors = visitor_changes(state, &new);
         let mut preview = match state.access.is_on() {
-            true => Some(shown_preview(state.access.preview(&caller, new).await?)),
+            true => Some(shown_preview(state.access.preview(caller, new).await?)),
             false => None,
         };
         if let Some(preview) = &mut preview {
@@ -197,11 +192,11 @@ fn evaluator(documents: &BTreeMap<String, String>) -> Result<PolicyEvaluator, Pr
 
 /// Decisions reveal the members of a set, which may be private. So only callers who could put a set
 /// into the policies may test one that is not there yet.
-fn may_resolve_sets(state: &ServerState, caller: &Actor, policies: &PolicyEvaluator) -> bool {
+fn may_resolve_sets(call: &Call, policies: &PolicyEvaluator) -> bool {
     let is_in_force =
         |now: Arc<PolicyEvaluator>| policies.sets().iter().all(|name| now.sets().contains(name));
-    state.access.policies_in_force().is_some_and(is_in_force)
-        || state.access.allows(caller, Action::ChangePolicies, &Resource::Cluster)
+    call.state.access.policies_in_force().is_some_and(is_in_force)
+        || call.state.access.allows(&call.caller, Action::ChangePolicies, &Resource::Cluster)
 }
 
 /// Evaluates a decision under the current or the given policies, and explains it. Changes nothing.
@@ -213,31 +208,30 @@ fn may_resolve_sets(state: &ServerState, caller: &Actor, policies: &PolicyEvalua
     (status = 404, description = "You find no repository with this id or URL; with the administrator token, also for a name"),
 ))]
 pub async fn check(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    call: Call,
+    _: NoParameters,
     JsonBody(request): JsonBody<CheckRequest>,
 ) -> Result<Json<CheckReport>, Problem> {
     let action: Action =
         request.action.parse().map_err(|error| Problem::parameter("action", format!("{error}")))?;
     let caller = if request.principal != VISITOR {
-        Actor::new(&by.caller.tenant, request.principal, SignInMethod::OpenId)
+        Actor::new(&call.caller.tenant, request.principal, SignInMethod::OpenId)
             .with_roles(request.roles)
             .with_groups(request.groups)
     } else if request.roles.is_empty() && request.groups.is_empty() {
-        Actor::visitor(None).with_tenant(&by.caller.tenant)
+        Actor::visitor(None).with_tenant(&call.caller.tenant)
     } else {
         return Err(Problem::parameter("principal", "visitors have no roles and no groups"));
     };
     let others = match request.documents.as_ref().map(evaluator).transpose()? {
-        Some(others) if may_resolve_sets(&state, &by.caller, &others) => {
-            Some(state.access.with_sets(others).await?)
+        Some(others) if may_resolve_sets(&call, &others) => {
+            Some(call.state.access.with_sets(others).await?)
         }
         others => others,
     };
     let decide = |resource: &Resource<'_>| match &others {
         Some(others) => Some(others.decide(&caller, action, resource)),
-        None => state.access.decide(&caller, action, resource),
+        None => call.state.access.decide(&caller, action, resource),
     };
     let named = || {
         let missing = "`resource` is missing: name the repository, or the URL of the request";
@@ -246,11 +240,11 @@ pub async fn check(
     let mut assumed = false;
     let decision = match action.resource() {
         ResourceKind::Repository => {
-            let tried = TriedRepository::resolve(&state, &by, named()?).await?;
+            let tried = TriedRepository::resolve(&call.state, &call.by, named()?).await?;
             assumed = tried.is_assumed();
             match &others {
                 Some(others) => Some(others.decide(&caller, action, &tried.resource(&caller))),
-                None => tried.decide(&state.access, &caller, action),
+                None => tried.decide(&call.state.access, &caller, action),
             }
         }
         ResourceKind::Request => {
@@ -266,7 +260,7 @@ pub async fn check(
     let Some(decision) = decision else {
         return Err(PolicyChangeError::Off.into());
     };
-    let mut explanation = explain(&state, &caller, &decision);
+    let mut explanation = explain(&call.state, &caller, &decision);
     if assumed {
         let kind = if caller.is_visitor() { "public" } else { "private" };
         explanation = format!(

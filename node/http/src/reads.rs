@@ -13,14 +13,14 @@ use aeterna_access::Actor;
 use aeterna_cluster::name::{Epoch, NodeName, ShardId};
 use aeterna_cluster::router::Target;
 use aeterna_index::RepositoryId;
-use aeterna_node_request::access::{Authorized, ForwardedActor};
+use aeterna_node_request::access::ForwardedActor;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::number_of;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::cluster::{Cluster, map_version_of};
 use aeterna_proto as proto;
 use axum::body::Body;
-use axum::extract::{MatchedPath, RawPathParams, Request, State};
+use axum::extract::{MatchedPath, Request};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::middleware::Next;
@@ -31,9 +31,10 @@ use futures_util::{FutureExt, StreamExt};
 use tokio::time::{sleep, timeout};
 use tonic::Code;
 
+use super::call::Call;
 use super::forward::{
-    FORWARD_TIMEOUT, OPENING_PAUSE, SHARD_OPEN_TIMEOUT, call, message_of, named_repository,
-    not_served, too_many, unavailable,
+    FORWARD_TIMEOUT, OPENING_PAUSE, SHARD_OPEN_TIMEOUT, message_of, named_repository, not_served,
+    send, too_many, unavailable,
 };
 
 /// Interval at which a waiting read looks at the shard map and at the nodes that it has asked.
@@ -47,23 +48,17 @@ const REFRESH_TIMEOUT: Duration = Duration::from_millis(250);
 type Here<'a> = dyn Fn() -> BoxFuture<'a, Response> + Sync + 'a;
 
 /// Sends a read of a repository to a node that holds its shard.
-pub async fn to_holder(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    parameters: RawPathParams,
-    request: Request,
-    next: Next,
-) -> Response {
-    if state.cluster.is_none() || ForwardedActor::find(request.extensions()).is_some() {
+pub async fn to_holder(call: Call, request: Request, next: Next) -> Response {
+    if call.state.cluster.is_none() || ForwardedActor::find(request.extensions()).is_some() {
         return next.run(request).await;
     }
-    let id = match named_repository(&state, &by, &parameters).await {
+    let id = match named_repository(&call).await {
         Ok(id) => id,
         Err(problem) => return problem.into_response(),
     };
     let (request, _) = request.into_parts();
     let here = || next.clone().run(Request::from_parts(request.clone(), Body::empty())).boxed();
-    match read(&state, &by.caller, (id, &request), &here).await {
+    match read(&call, (id, &request), &here).await {
         Err(problem) if is_status(&request) => {
             tracing::debug!(detail = problem.detail(), "answered from the catalog");
             here().await
@@ -83,8 +78,7 @@ fn is_status(request: &Parts) -> bool {
 /// # Errors
 /// When no holder has responded.
 pub async fn read<'a>(
-    state: &'a ServerState,
-    caller: &'a Actor,
+    Call { state, caller, .. }: &'a Call,
     (id, request): (RepositoryId, &'a Parts),
     here: &'a Here<'a>,
 ) -> Result<Response, Problem> {
@@ -282,7 +276,7 @@ impl Holders<'_> {
         };
         cluster.hedging().record_call();
         let message = proto::ForwardRequest { shard: Some(shard), ..message_of(caller, request) };
-        let called = call(state, cluster, (node, address), message, started);
+        let called = send(state, cluster, (node, address), message, started);
         let status = match timeout(FORWARD_TIMEOUT.saturating_sub(started.elapsed()), called).await
         {
             Ok(Ok(response)) => return Outcome::Response(response),

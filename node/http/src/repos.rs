@@ -1,10 +1,7 @@
 //! `/api/v1/repos`: adds, lists, changes, syncs and removes repositories.
 
-use std::sync::Arc;
-
+use aeterna_access::Action;
 use aeterna_access::audit::Object;
-use aeterna_access::policy::Resource;
-use aeterna_access::{Action, Actor};
 use aeterna_index::RepositoryId;
 use aeterna_node_api::encode_cursor;
 use aeterna_node_api::repos::{
@@ -12,19 +9,18 @@ use aeterna_node_api::repos::{
     RepositoryReports,
 };
 use aeterna_node_api::visitors::OPEN_TO_VISITORS;
-use aeterna_node_follow::Forges;
-use aeterna_node_request::access::{Authorized, absence_hint, object_of};
+use aeterna_node_request::access::{absence_hint, object_of};
 use aeterna_node_request::checked::CheckedRepository;
 use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::problem::{ForwardingErrors, Problem};
-use aeterna_node_request::visible::{may_find, visible_repositories_in};
+use aeterna_node_request::visible::visible_repositories_in;
 use aeterna_node_search::restricted::finds_everything;
 use aeterna_node_search::state::ServerState;
 use aeterna_query::About;
 use aeterna_repo::catalog::naming::RepositoryChanges;
 use aeterna_repo::{DEFAULT_TENANT, EventKind, ListFilter, ManagerError, NewUrl, Stage, StoredUrl};
 use axum::Json;
-use axum::extract::{Extension, Path, State};
+use axum::extract::Extension;
 use axum::http::StatusCode;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -32,6 +28,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::archives::{shown, shown_one};
+use super::call::{Call, NoParameters};
 use super::forward::{NewId, new_id};
 use super::parts::not_indexed_further;
 
@@ -75,10 +72,6 @@ pub struct EventParameters {
     pub limit: Option<i64>,
 }
 
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct NoParameters {}
-
 pub fn limit_of(limit: Option<i64>) -> Result<u32, Problem> {
     let Some(limit) = limit else { return Ok(DEFAULT_LIMIT) };
     u32::try_from(limit).ok().filter(|limit| (1..=MAX_LIMIT).contains(limit)).ok_or_else(|| {
@@ -98,8 +91,7 @@ fn decode_cursor(cursor: &str) -> Result<Vec<u8>, Problem> {
     (status = 400),
 ))]
 pub async fn list(
-    State(state): State<Arc<ServerState>>,
-    Authorized { caller, .. }: Authorized,
+    call: Call,
     Parameters(parameters): Parameters<ListParameters>,
 ) -> Result<Json<RepositoryReports>, Problem> {
     let limit = limit_of(parameters.limit)?;
@@ -118,46 +110,40 @@ pub async fn list(
         Problem::parameter("cursor", "invalid cursor for this list; start without a cursor")
     })?;
     let filter = ListFilter {
-        tenant: caller.tenant.clone(),
+        tenant: call.caller.tenant.clone(),
         name: parameters.name,
         state: None,
         after,
         limit: limit + 1,
     };
-    let mut found = visible_repositories_in(&state, &caller, filter, stage).await?;
+    let mut found = visible_repositories_in(&call.state, &call.caller, filter, stage).await?;
     let more = found.len() > limit as usize;
     found.truncate(limit as usize);
     let next_cursor = found.last().filter(|_| more).map(|last| encode_cursor(last.name.as_bytes()));
-    let note = found.is_empty().then(|| absence_hint(&state.access, &caller)).flatten();
-    let repositories = shown(&state, &caller, found).await?;
+    let note = found.is_empty().then(|| absence_hint(&call.state.access, &call.caller)).flatten();
+    let repositories = shown(&call, found).await?;
     Ok(Json(RepositoryReports { repositories, next_cursor, note }))
 }
 
 /// Recomputes queue positions, counting only the repositories that the caller may find.
 pub async fn recount_queue_positions(
-    state: &ServerState,
-    caller: &Actor,
+    call: &Call,
     repositories: &mut [aeterna_repo::Repository],
 ) -> Result<(), Problem> {
     let is_behind = |one: &aeterna_repo::Repository| one.queue_position > Some(0);
-    if repositories.iter().any(is_behind) && !finds_everything(state, caller) {
-        let visible = state.access.visible(caller, About::Code);
-        let of_caller = state.manager.for_caller(caller);
-        of_caller.set_queue_positions(repositories, |id| visible.contains(id)).await?;
+    if repositories.iter().any(is_behind) && !finds_everything(&call.state, &call.caller) {
+        let visible = call.state.access.visible(&call.caller, About::Code);
+        call.operations().set_queue_positions(repositories, |id| visible.contains(id)).await?;
     }
     Ok(())
 }
 
 /// Loads the readers of a repository that was just added, so that they find it as soon as the response arrives.
-pub async fn load_readers_of_new(
-    state: &ServerState,
-    forges: &Forges,
-    id: RepositoryId,
-) -> Result<(), Problem> {
-    if state.access.is_on() {
-        forges.wait_until_listed(id).await?;
-        state.access.refresh_readers().await?;
-        state.access.load_readers_of(&[id]).await?;
+pub async fn load_readers_of_new(call: &Call, id: RepositoryId) -> Result<(), Problem> {
+    if call.state.access.is_on() {
+        call.forges.wait_until_listed(id).await?;
+        call.state.access.refresh_readers().await?;
+        call.state.access.load_readers_of(&[id]).await?;
     }
     Ok(())
 }
@@ -172,37 +158,34 @@ pub async fn load_readers_of_new(
     ForwardingErrors,
 ))]
 pub async fn add(
-    State(state): State<Arc<ServerState>>,
-    State(forges): State<Arc<Forges>>,
-    Authorized { caller, .. }: Authorized,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    call: Call,
+    _: NoParameters,
     new: Option<Extension<NewId>>,
     JsonBody(request): JsonBody<AddRequest>,
 ) -> Result<(StatusCode, Json<RepositoryReport>), Problem> {
-    state.metrics.usage(&caller.tenant, "repoAdd");
+    call.count_usage("repoAdd");
     let name = request.name.clone();
-    let listed_name = forges.admit(&caller, &request.url).await?;
+    let listed_name = call.forges.admit(&call.caller, &request.url).await?;
     let add =
         NewUrl { url: request.url, name: request.name.or(listed_name), branches: request.branches };
     let id = match new {
         Some(Extension(NewId(id))) => id,
-        None => new_id(&state, &caller, &add.url, add.name.as_deref()).await?,
+        None => new_id(&call, &add.url, add.name.as_deref()).await?,
     };
-    let repositories = state.manager.for_caller(&caller);
+    let repositories = call.operations();
     // Another node may just have added the same URL.
-    state.access.refresh_readers().await?;
-    let added = repositories
-        .add_excluding(id, (add, &request.exclude_paths), may_find(&state, &caller))
-        .await?;
+    call.state.access.refresh_readers().await?;
+    let added =
+        repositories.add_excluding(id, (add, &request.exclude_paths), call.may_find()).await?;
     if added.created {
-        load_readers_of_new(&state, &forges, added.repository.id).await?;
-        warn_of_visitors(&state, &added.repository).await?;
+        load_readers_of_new(&call, added.repository.id).await?;
+        warn_of_visitors(&call.state, &added.repository).await?;
     }
     if !added.created && name.is_some_and(|name| name != added.repository.name) {
         let aeterna_repo::Repository { url, name, .. } = added.repository;
         return Err(ManagerError::OtherName { url, name }.into());
     }
-    Ok((StatusCode::ACCEPTED, shown_one(&state, &caller, added.repository).await?))
+    Ok((StatusCode::ACCEPTED, shown_one(&call, added.repository).await?))
 }
 
 async fn warn_of_visitors(
@@ -223,14 +206,9 @@ async fn warn_of_visitors(
     (status = 404),
     ForwardingErrors,
 ))]
-pub async fn show(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<RepositoryReport>, Problem> {
-    let repository = by.repository(&state, &id).await?;
-    shown_one(&state, &by.caller, repository.into_inner()).await
+pub async fn show(call: Call, _: NoParameters) -> Result<Json<RepositoryReport>, Problem> {
+    let repository = call.repository().await?;
+    shown_one(&call, repository.into_inner()).await
 }
 
 /// Changes the name, the branches or the excluded paths of a repository. Only new branches are indexed. The former name remains an alias
@@ -244,24 +222,21 @@ pub async fn show(
     ForwardingErrors,
 ))]
 pub async fn change(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    call: Call,
+    _: NoParameters,
     JsonBody(request): JsonBody<ChangeRequest>,
 ) -> Result<(StatusCode, Json<RepositoryReport>), Problem> {
-    state.metrics.usage(&by.caller.tenant, "repoSet");
-    let repository = by.repository(&state, &id).await?;
+    call.count_usage("repoSet");
+    let repository = call.repository().await?;
     // A change has the same result as removing and adding the repository, so it needs both
     // permissions.
-    let tenant = Resource::Tenant(&by.caller.tenant);
-    by.check(&state.access, Action::AddRepository, &tenant, &object_of(&repository)).await?;
+    call.check(Action::AddRepository, &object_of(&repository)).await?;
     let to = RepositoryChanges { name: request.name, branches: request.branches };
     aeterna_repo::check_exclusions(request.exclude_paths.as_deref().unwrap_or_default())?;
     let changed = changed_object(&repository, &to);
     repository.update_repository(to).await?;
     if let Some(object) = changed {
-        by.record(&state.access, Action::AddRepository, &object, true).await?;
+        call.record(Action::AddRepository, &object, true).await?;
     }
     if let Some(patterns) = &request.exclude_paths
         && repository.set_exclusions(patterns).await?
@@ -269,9 +244,9 @@ pub async fn change(
         let to = if patterns.is_empty() { "none".to_owned() } else { patterns.join(" ") };
         let name = format!("{}: excluded paths to {to}", repository.name);
         let object = Object { name, ..object_of(&repository) };
-        by.record(&state.access, Action::AddRepository, &object, true).await?;
+        call.record(Action::AddRepository, &object, true).await?;
     }
-    queued(&state, &by.caller, &repository).await
+    queued(&call, &repository).await
 }
 
 /// Describes a change for the audit log. Returns `None` if nothing changes.
@@ -297,14 +272,9 @@ fn changed_object(repository: &aeterna_repo::Repository, to: &RepositoryChanges)
     (status = 404),
     ForwardingErrors,
 ))]
-pub async fn remove(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<StatusCode, Problem> {
-    state.metrics.usage(&by.caller.tenant, "repoRemove");
-    by.repository(&state, &id).await?.remove().await?;
+pub async fn remove(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
+    call.count_usage("repoRemove");
+    call.repository().await?.remove().await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -316,15 +286,13 @@ pub async fn remove(
     ForwardingErrors,
 ))]
 pub async fn sync(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    call: Call,
+    _: NoParameters,
 ) -> Result<(StatusCode, Json<RepositoryReport>), Problem> {
-    state.metrics.usage(&by.caller.tenant, "repoSync");
-    let repository = by.repository(&state, &id).await?;
+    call.count_usage("repoSync");
+    let repository = call.repository().await?;
     repository.sync().await?;
-    queued(&state, &by.caller, &repository).await
+    queued(&call, &repository).await
 }
 
 /// Indexes a repository from scratch.
@@ -335,25 +303,22 @@ pub async fn sync(
     ForwardingErrors,
 ))]
 pub async fn reindex(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    call: Call,
+    _: NoParameters,
 ) -> Result<(StatusCode, Json<RepositoryReport>), Problem> {
-    state.metrics.usage(&by.caller.tenant, "repoReindex");
-    let repository = by.repository(&state, &id).await?;
+    call.count_usage("repoReindex");
+    let repository = call.repository().await?;
     repository.reindex().await?;
-    queued(&state, &by.caller, &repository).await
+    queued(&call, &repository).await
 }
 
 /// Returns the repository with the job that was just queued.
 pub async fn queued(
-    state: &ServerState,
-    caller: &Actor,
+    call: &Call,
     repository: &CheckedRepository,
 ) -> Result<(StatusCode, Json<RepositoryReport>), Problem> {
     let repository = repository.get().await?;
-    Ok((StatusCode::ACCEPTED, shown_one(state, caller, repository).await?))
+    Ok((StatusCode::ACCEPTED, shown_one(call, repository).await?))
 }
 
 /// Lists the files whose content is not in the index, with the reason, by path.
@@ -364,20 +329,18 @@ pub async fn queued(
     ForwardingErrors,
 ))]
 pub async fn not_indexed(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(id): Path<String>,
+    call: Call,
     Parameters(parameters): Parameters<NotIndexedParameters>,
 ) -> Result<Json<NotIndexedList>, Problem> {
     let limit = limit_of(parameters.limit)? as usize;
     let after = parameters.cursor.as_deref().map(decode_cursor).transpose()?;
-    let repository = by.repository(&state, &id).await?;
+    let repository = call.repository().await?;
     if parameters.history == Some(true) {
         let changes = repository.changes_not_indexed(after, limit + 1).await?;
         return Ok(Json(NotIndexedList::of_changes(changes, limit)));
     }
     let page = (after.as_deref(), parameters.cursor.as_deref(), limit);
-    let mut further = not_indexed_further(&state, &by.caller, &repository, page).await?;
+    let mut further = not_indexed_further(&call, &repository, page).await?;
     let excluded = repository.excluded_files(after.clone(), limit + 1).await?;
     further.push(NotIndexedList::of_excluded(excluded, limit));
     let files = repository.not_indexed(after, limit + 1).await?;
@@ -391,13 +354,11 @@ pub async fn not_indexed(
     (status = 404),
 ))]
 pub async fn events(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(id): Path<String>,
+    call: Call,
     Parameters(parameters): Parameters<EventParameters>,
 ) -> Result<Json<EventList>, Problem> {
     let limit = limit_of(parameters.limit)?;
-    let repository = by.repository(&state, &id).await?;
+    let repository = call.repository().await?;
     let events = repository.events(limit).await?;
     Ok(Json(EventList { events: events.into_iter().map(Event::from).collect() }))
 }

@@ -1,16 +1,10 @@
 //! `/api/v1/requests`: requests to add a repository, and their approval.
 
-use std::sync::Arc;
-
 use aeterna_access::policy::{RequestAttributes, Resource, host_of};
 use aeterna_access::{Action, Actor};
 use aeterna_node_api::requests::{CreateRequest, DecisionRequest, RepositoryRequest, RequestList};
-use aeterna_node_follow::Forges;
-use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::problem::{ForwardingErrors, Problem};
-use aeterna_node_request::visible::may_find;
-use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::request_resource;
 use aeterna_repo::catalog::{
     CatalogError, Decision, NewRequest, RepositoryRequest as Stored, RequestFilter, RequestState,
@@ -18,7 +12,7 @@ use aeterna_repo::catalog::{
 use aeterna_repo::{ManagerError, NewUrl};
 use axum::Json;
 use axum::body::Body;
-use axum::extract::{Extension, Path, Request, State};
+use axum::extract::{Extension, Request};
 use axum::http::{Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
@@ -26,8 +20,9 @@ use utoipa::IntoParams;
 use uuid::Uuid;
 
 use super::approvals;
+use super::call::{Call, NoParameters};
 use super::forward::{Forwarding, NewId, forward, new_id};
-use super::repos::{NoParameters, limit_of, load_readers_of_new, recount_queue_positions};
+use super::repos::{limit_of, load_readers_of_new, recount_queue_positions};
 
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -54,25 +49,25 @@ fn resource_of<'a>(request: &'a Stored, host: &'a str) -> Resource<'a> {
     })
 }
 
-fn allows(state: &ServerState, caller: &Actor, action: Action, request: &Stored) -> bool {
-    state.access.allows(caller, action, &resource_of(request, &host_of(&request.url)))
+fn allows(call: &Call, action: Action, request: &Stored) -> bool {
+    call.state.access.allows(&call.caller, action, &resource_of(request, &host_of(&request.url)))
 }
 
-/// Finds a request by id. A request that the caller may not see is reported as missing.
-async fn visible(state: &ServerState, caller: &Actor, id: &str) -> Result<Stored, Problem> {
-    let id = Uuid::parse_str(id).map_err(|_| {
+/// Finds the request whose id is in the path. A request that the caller may not see is reported as missing.
+async fn visible(call: &Call) -> Result<Stored, Problem> {
+    let id = Uuid::parse_str(&call.subject).map_err(|_| {
         Problem::parameter("id", "expected the id of a request, as `aeterna request list` shows it")
     })?;
-    let found = state.manager.catalog().request(&caller.tenant, id).await?;
+    let found = call.catalog().request(&call.caller.tenant, id).await?;
     found
-        .filter(|request| allows(state, caller, Action::ViewRequest, request))
+        .filter(|request| allows(call, Action::ViewRequest, request))
         .ok_or_else(|| CatalogError::RequestNotFound { id }.into())
 }
 
-fn shown(state: &ServerState, caller: &Actor, request: Stored) -> RepositoryRequest {
+fn shown(call: &Call, request: Stored) -> RepositoryRequest {
     // The reason may name repositories that the caller may not see.
     let shows_failure =
-        request.failure.is_none() || allows(state, caller, Action::ApproveRepository, &request);
+        request.failure.is_none() || allows(call, Action::ApproveRepository, &request);
     let mut shown = RepositoryRequest::from(request);
     if !shows_failure {
         let approver = shown.decided_by.as_deref().unwrap_or_default();
@@ -85,24 +80,20 @@ fn shown(state: &ServerState, caller: &Actor, request: Stored) -> RepositoryRequ
     clippy::disallowed_methods,
     reason = "the repository is left out unless the caller may find it"
 )]
-async fn answer(
-    state: &ServerState,
-    caller: &Actor,
-    request: Stored,
-) -> Result<Json<RepositoryRequest>, Problem> {
+async fn answer(call: &Call, request: Stored) -> Result<Json<RepositoryRequest>, Problem> {
     let repository = match request.repository {
-        Some(id) => match state.manager.for_caller(caller).get(id).await {
+        Some(id) => match call.operations().get(id).await {
             // The repository was removed after its approval.
             Err(ManagerError::NotFound { .. }) => None,
             found => Some(found?),
         },
         None => None,
     };
-    state.access.load_readers_of(repository.as_ref().map(|one| one.id).as_slice()).await?;
-    let mut repository = repository.filter(may_find(state, caller));
-    recount_queue_positions(state, caller, repository.as_mut_slice()).await?;
+    call.state.access.load_readers_of(repository.as_ref().map(|one| one.id).as_slice()).await?;
+    let mut repository = repository.filter(call.may_find());
+    recount_queue_positions(call, repository.as_mut_slice()).await?;
     let repository = repository.map(Into::into);
-    Ok(Json(RepositoryRequest { repository, ..shown(state, caller, request) }))
+    Ok(Json(RepositoryRequest { repository, ..shown(call, request) }))
 }
 
 /// Lists requests, the newest first.
@@ -111,8 +102,7 @@ async fn answer(
     (status = 400),
 ))]
 pub async fn list(
-    State(state): State<Arc<ServerState>>,
-    Authorized { caller, .. }: Authorized,
+    call: Call,
     Parameters(parameters): Parameters<RequestParameters>,
 ) -> Result<Json<RequestList>, Problem> {
     let limit = limit_of(parameters.limit)?;
@@ -122,18 +112,18 @@ pub async fn list(
         Problem::parameter("cursor", "invalid cursor for this list; start without a cursor")
     })?;
     let mut filter = RequestFilter {
-        tenant: caller.tenant.clone(),
+        tenant: call.caller.tenant.clone(),
         state: wanted,
-        requested_by: (parameters.mine == Some(true)).then(|| caller.principal.clone()),
+        requested_by: (parameters.mine == Some(true)).then(|| call.caller.principal.clone()),
         after,
         limit: limit + 1,
     };
     let (limit, mut found) = (limit as usize, Vec::new());
     while found.len() <= limit {
-        let page = state.manager.catalog().requests(&filter).await?;
+        let page = call.catalog().requests(&filter).await?;
         let is_last = page.len() <= limit;
         filter.after = page.last().map(|last| last.id);
-        let is_visible = |request: &Stored| allows(&state, &caller, Action::ViewRequest, request);
+        let is_visible = |request: &Stored| allows(&call, Action::ViewRequest, request);
         found.extend(page.into_iter().filter(is_visible));
         if is_last {
             break;
@@ -142,7 +132,7 @@ pub async fn list(
     let more = found.len() > limit;
     found.truncate(limit);
     let next_cursor = found.last().filter(|_| more).map(|last| last.id.to_string());
-    let requests = found.into_iter().map(|request| shown(&state, &caller, request)).collect();
+    let requests = found.into_iter().map(|request| shown(&call, request)).collect();
     Ok(Json(RequestList { requests, next_cursor }))
 }
 
@@ -156,19 +146,18 @@ pub async fn list(
     (status = 422, description = "There is no git repository at this path"),
 ))]
 pub async fn create(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    call: Call,
+    _: NoParameters,
     JsonBody(body): JsonBody<CreateRequest>,
 ) -> Result<(StatusCode, Json<RepositoryRequest>), Problem> {
-    let caller = &by.caller;
+    let Call { state, caller, by, .. } = &call;
     if body.reason.trim().is_empty() {
         let detail = "`reason` is empty: say why the repository is needed";
         return Err(Problem::parameter("reason", detail));
     }
     let new = NewUrl { url: body.url, name: body.name, branches: body.branches };
-    let url = state.manager.for_caller(caller).check(&new).await;
-    let url = url.map_err(|error| url_problem(&state, caller, error))?;
+    let url = call.operations().check(&new).await;
+    let url = url.map_err(|error| url_problem(&call, error))?;
     let text = url.to_string();
     let host = host_of(&text);
     let resource = Resource::Request(RequestAttributes {
@@ -187,11 +176,11 @@ pub async fn create(
         reason: body.reason,
         requested_by: caller.principal.clone(),
     };
-    let requested = state.manager.catalog().create_request(&new).await?;
+    let requested = call.catalog().create_request(&new).await?;
     if requested.created {
         return Ok((StatusCode::CREATED, Json(requested.request.into())));
     }
-    if !allows(&state, caller, Action::ViewRequest, &requested.request) {
+    if !allows(&call, Action::ViewRequest, &requested.request) {
         let detail = format!("someone else has requested {text}, which waits for a decision");
         return Err(Problem::new(StatusCode::CONFLICT, "already-requested", detail));
     }
@@ -200,10 +189,9 @@ pub async fn create(
 
 /// Replaces errors about a server folder with a generic message for callers who may not add repositories, so that they
 /// learn only whether the folder holds a readable repository.
-fn url_problem(state: &ServerState, caller: &Actor, error: ManagerError) -> Problem {
+fn url_problem(call: &Call, error: ManagerError) -> Problem {
     let is_of_folder = matches!(error.code(), "not-a-git-repository" | "repository-not-readable");
-    let tenant = Resource::Tenant(&caller.tenant);
-    if is_of_folder && !state.access.allows(caller, Action::AddRepository, &tenant) {
+    if is_of_folder && !call.may(Action::AddRepository) {
         let detail =
             "the server has no git repository at this path; give an https:// or ssh:// URL";
         return Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "not-a-git-repository", detail);
@@ -217,25 +205,18 @@ fn url_problem(state: &ServerState, caller: &Actor, error: ManagerError) -> Prob
     (status = 200, body = RepositoryRequest),
     (status = 404),
 ))]
-pub async fn show(
-    State(state): State<Arc<ServerState>>,
-    Authorized { caller, .. }: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<RepositoryRequest>, Problem> {
-    let request = visible(&state, &caller, &id).await?;
-    answer(&state, &caller, request).await
+pub async fn show(call: Call, _: NoParameters) -> Result<Json<RepositoryRequest>, Problem> {
+    let request = visible(&call).await?;
+    answer(&call, request).await
 }
 
 async fn decide(
-    state: &ServerState,
-    by: &Authorized,
-    id: &str,
+    call: &Call,
     decision: Decision,
     body: Option<JsonBody<DecisionRequest>>,
 ) -> Result<Stored, Problem> {
-    let caller = &by.caller;
-    let request = visible(state, caller, id).await?;
+    let Call { state, caller, by, .. } = call;
+    let request = visible(call).await?;
     let name = request_resource(&request.url, request.id);
     let host = host_of(&request.url);
     let resource = resource_of(&request, &host);
@@ -250,18 +231,18 @@ async fn decide(
         Decision::Cancel => {
             let is_own = request.requested_by == caller.principal;
             let (action, name) = (Action::RequestRepository, format!("{name}: cancel"));
-            by.record(&state.access, action, &name.into(), is_own).await?;
+            call.record(action, &name.into(), is_own).await?;
             if !is_own {
-                let by = &request.requested_by;
+                let maker = &request.requested_by;
                 let detail =
-                    format!("only {by}, who made the request, can cancel it; reject it instead");
+                    format!("only {maker}, who made the request, can cancel it; reject it instead");
                 return Err(Problem::new(StatusCode::FORBIDDEN, "not-permitted", detail));
             }
         }
     }
     let comment = body.map(|JsonBody(body)| body.comment).unwrap_or_default();
-    let (catalog, by) = (state.manager.catalog(), &caller.principal);
-    Ok(catalog.decide_request(&caller.tenant, request.id, decision, by, &comment).await?)
+    let Actor { tenant, principal, .. } = &**caller;
+    Ok(call.catalog().decide_request(tenant, request.id, decision, principal, &comment).await?)
 }
 
 /// Approves a request, and adds and indexes its repository. A repeated approval only retries a
@@ -276,38 +257,35 @@ async fn decide(
     ForwardingErrors,
 ))]
 pub async fn approve(
-    State(state): State<Arc<ServerState>>,
-    State(forges): State<Arc<Forges>>,
-    by: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    call: Call,
+    _: NoParameters,
     new: Option<Extension<NewId>>,
     body: Option<JsonBody<DecisionRequest>>,
 ) -> Result<Response, Problem> {
-    let listed_name = admit(&state, &forges, &by.caller, &id).await?;
-    let mut request = decide(&state, &by, &id, Decision::Approve, body).await?;
+    let listed_name = admit(&call).await?;
+    let mut request = decide(&call, Decision::Approve, body).await?;
     if request.repository.is_none() {
         let id = match new {
             Some(Extension(NewId(id))) => id,
-            None => new_id(&state, &by.caller, &request.url, request.name.as_deref()).await?,
+            None => new_id(&call, &request.url, request.name.as_deref()).await?,
         };
         let again = repeated_approval(&request, NewId(id))?;
         let forwarding = match new {
             Some(_) => Ok(Forwarding::Here(again)),
-            None => forward(&state, &by.caller, id, again).await,
+            None => forward(&call, id, again).await,
         };
         match forwarding {
             Ok(Forwarding::Answered(answer)) => return Ok(answer),
             Ok(Forwarding::Here(_)) => {
-                state.metrics.usage(&by.caller.tenant, "repoAdd");
-                state.access.refresh_readers().await?;
-                let may_find = may_find(&state, &by.caller);
+                call.count_usage("repoAdd");
+                call.state.access.refresh_readers().await?;
+                let (manager, may_find) = (&call.state.manager, call.may_find());
                 let named =
                     Stored { name: request.name.clone().or(listed_name), ..request.clone() };
-                match approvals::add(&state.manager, &by.caller, &named, id, may_find).await {
+                match approvals::add(manager, &call.caller, &named, id, may_find).await {
                     Ok(id) => {
                         (request.repository, request.failure) = (Some(id), None);
-                        load_readers_of_new(&state, &forges, id).await?;
+                        load_readers_of_new(&call, id).await?;
                     }
                     Err(error) if error.is_final() => return Err(not_added(error)),
                     // The approval is stored, and any node can complete it later.
@@ -322,20 +300,15 @@ pub async fn approve(
             }
         }
     }
-    Ok(answer(&state, &by.caller, request).await?.into_response())
+    Ok(answer(&call, request).await?.into_response())
 }
 
 /// Checks the URL before the decision is stored, because any node completes a stored approval. The answer can reveal a hidden
 /// repository, so only approvers get it.
-async fn admit(
-    state: &ServerState,
-    forges: &Forges,
-    caller: &Actor,
-    id: &str,
-) -> Result<Option<String>, Problem> {
-    let request = visible(state, caller, id).await?;
-    match allows(state, caller, Action::ApproveRepository, &request) {
-        true => Ok(forges.admit(caller, &request.url).await?),
+async fn admit(call: &Call) -> Result<Option<String>, Problem> {
+    let request = visible(call).await?;
+    match allows(call, Action::ApproveRepository, &request) {
+        true => Ok(call.forges.admit(&call.caller, &request.url).await?),
         false => Ok(None),
     }
 }
@@ -366,14 +339,12 @@ fn not_added(error: ManagerError) -> Problem {
     (status = 409, description = "Another decision was made"),
 ))]
 pub async fn reject(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    call: Call,
+    _: NoParameters,
     body: Option<JsonBody<DecisionRequest>>,
 ) -> Result<Json<RepositoryRequest>, Problem> {
-    let request = decide(&state, &by, &id, Decision::Reject, body).await?;
-    answer(&state, &by.caller, request).await
+    let request = decide(&call, Decision::Reject, body).await?;
+    answer(&call, request).await
 }
 
 /// Withdraws one of the caller's own requests.
@@ -385,12 +356,10 @@ pub async fn reject(
     (status = 409, description = "Another decision was made"),
 ))]
 pub async fn cancel(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    call: Call,
+    _: NoParameters,
     body: Option<JsonBody<DecisionRequest>>,
 ) -> Result<Json<RepositoryRequest>, Problem> {
-    let request = decide(&state, &by, &id, Decision::Cancel, body).await?;
-    answer(&state, &by.caller, request).await
+    let request = decide(&call, Decision::Cancel, body).await?;
+    answer(&call, request).await
 }

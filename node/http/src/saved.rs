@@ -1,28 +1,23 @@
 //! `/api/v1/sets`, `/api/v1/default-set` and `/api/v1/saved-searches`.
 
-use std::sync::Arc;
-
 use aeterna_index::search::new_query;
 use aeterna_node_api::saved::{
     DefaultSet, RepositorySet, RepositorySets, SavedSearch, SavedSearchRequest, SavedSearches,
     SetRequest,
 };
-use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::execute::check_query;
 use aeterna_node_search::saved::items::{Content, ItemView, SavedItems};
 use aeterna_node_search::saved::resolve_sets;
-use aeterna_node_search::state::ServerState;
 use aeterna_node_service::sets::definition::{Invalid, Members};
 use aeterna_repo::catalog::saved::SavedKind;
 use axum::Json;
-use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use serde::Deserialize;
 use utoipa::IntoParams;
 
-use super::repos::NoParameters;
+use super::call::{Call, NoParameters};
 
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
@@ -32,12 +27,12 @@ pub struct SaveParameters {
     replace: Option<bool>,
 }
 
-fn sets<'a>(state: &'a ServerState, by: &'a Authorized) -> SavedItems<'a> {
-    SavedItems::new(state, &by.caller, SavedKind::Set)
+fn sets(call: &Call) -> SavedItems<'_> {
+    SavedItems::new(&call.state, &call.caller, SavedKind::Set)
 }
 
-fn searches<'a>(state: &'a ServerState, by: &'a Authorized) -> SavedItems<'a> {
-    SavedItems::new(state, &by.caller, SavedKind::Search)
+fn searches(call: &Call) -> SavedItems<'_> {
+    SavedItems::new(&call.state, &call.caller, SavedKind::Search)
 }
 
 fn set_of(ItemView { summary, definition }: ItemView) -> RepositorySet {
@@ -56,13 +51,9 @@ fn status(is_new: bool) -> StatusCode {
 
 /// Lists the repository sets that the caller can use.
 #[utoipa::path(get, path = "/api/v1/sets", tag = "saved", responses((status = 200, body = RepositorySets)))]
-pub async fn list_sets(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<RepositorySets>, Problem> {
-    let sets = sets(&state, &by).list().await?.into_iter().map(set_of).collect();
-    let default = state.manager.catalog().default_set(&by.caller.tenant, &by.caller.principal);
+pub async fn list_sets(call: Call, _: NoParameters) -> Result<Json<RepositorySets>, Problem> {
+    let sets = sets(&call).list().await?.into_iter().map(set_of).collect();
+    let default = call.catalog().default_set(&call.caller.tenant, &call.caller.principal);
     Ok(Json(RepositorySets { sets, default_set: default.await? }))
 }
 
@@ -73,13 +64,8 @@ pub async fn list_sets(
     (status = 404, description = "The set does not exist, or is not shared with the caller"),
     (status = 409, description = "Several shared sets have this name"),
 ))]
-pub async fn show_set(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(name): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<RepositorySet>, Problem> {
-    Ok(Json(set_of(sets(&state, &by).find(&name).await?)))
+pub async fn show_set(call: Call, _: NoParameters) -> Result<Json<RepositorySet>, Problem> {
+    Ok(Json(set_of(sets(&call).find(&call.subject).await?)))
 }
 
 /// Creates or replaces a repository set.
@@ -92,9 +78,7 @@ pub async fn show_set(
     (status = 409, description = "The name is taken, or a limit is reached"),
 ))]
 pub async fn save_set(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(name): Path<String>,
+    call: Call,
     Parameters(SaveParameters { replace }): Parameters<SaveParameters>,
     JsonBody(request): JsonBody<SetRequest>,
 ) -> Result<(StatusCode, Json<RepositorySet>), Problem> {
@@ -103,7 +87,7 @@ pub async fn save_set(
         .map_err(|Invalid { field, message }| Problem::parameter(field, message))?;
     let definition = serde_json::to_string(&definition).map_err(|_| Problem::internal())?;
     let content = Content { description, definition, sharing };
-    let (saved, is_new) = sets(&state, &by).save(&name, content, replace != Some(false)).await?;
+    let (saved, is_new) = sets(&call).save(&call.subject, content, replace != Some(false)).await?;
     Ok((status(is_new), Json(set_of(saved))))
 }
 
@@ -114,13 +98,8 @@ pub async fn save_set(
     (status = 403, description = "The set has another owner, or a policy names it"),
     (status = 404),
 ))]
-pub async fn delete_set(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(name): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<StatusCode, Problem> {
-    sets(&state, &by).delete(&name).await.map(|()| StatusCode::NO_CONTENT)
+pub async fn delete_set(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
+    sets(&call).delete(&call.subject).await.map(|()| StatusCode::NO_CONTENT)
 }
 
 /// Chooses the caller's default set.
@@ -129,22 +108,20 @@ pub async fn delete_set(
     (status = 404, description = "The set does not exist, or is not shared with the caller"),
 ))]
 pub async fn choose_default_set(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    call: Call,
+    _: NoParameters,
     JsonBody(DefaultSet { name }): JsonBody<DefaultSet>,
 ) -> Result<Json<DefaultSet>, Problem> {
-    Ok(Json(DefaultSet { name: sets(&state, &by).make_default(&name).await? }))
+    Ok(Json(DefaultSet { name: sets(&call).make_default(&name).await? }))
 }
 
 /// Lists the saved searches that the caller can use.
 #[utoipa::path(get, path = "/api/v1/saved-searches", tag = "saved", responses((status = 200, body = SavedSearches)))]
 pub async fn list_saved_searches(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    call: Call,
+    _: NoParameters,
 ) -> Result<Json<SavedSearches>, Problem> {
-    let searches = searches(&state, &by).list().await?.into_iter().map(search_of).collect();
+    let searches = searches(&call).list().await?.into_iter().map(search_of).collect();
     Ok(Json(SavedSearches { searches }))
 }
 
@@ -155,13 +132,8 @@ pub async fn list_saved_searches(
     (status = 404, description = "The search does not exist, or is not shared with the caller"),
     (status = 409, description = "Several shared searches have this name"),
 ))]
-pub async fn show_saved_search(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(name): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<SavedSearch>, Problem> {
-    Ok(Json(search_of(searches(&state, &by).find(&name).await?)))
+pub async fn show_saved_search(call: Call, _: NoParameters) -> Result<Json<SavedSearch>, Problem> {
+    Ok(Json(search_of(searches(&call).find(&call.subject).await?)))
 }
 
 /// Creates or replaces a saved search.
@@ -174,9 +146,7 @@ pub async fn show_saved_search(
     (status = 409, description = "The name is taken, or a limit is reached"),
 ))]
 pub async fn save_search(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(name): Path<String>,
+    call: Call,
     Parameters(SaveParameters { replace }): Parameters<SaveParameters>,
     JsonBody(request): JsonBody<SavedSearchRequest>,
 ) -> Result<(StatusCode, Json<SavedSearch>), Problem> {
@@ -185,16 +155,17 @@ pub async fn save_search(
     if query.is_empty() || query.contains(char::is_control) {
         return Err(Problem::parameter("query", "a saved query must be one non-empty line"));
     }
-    check_query(&query, state.config.max_query_bytes)?;
+    check_query(&query, call.state.config.max_query_bytes)?;
     let parsed = new_query(&query);
     parsed.tree().map_err(|error| Problem::parameter("query", error.message))?;
-    resolve_sets(&state, &by.caller, &parsed).await.map_err(|problem| match problem.status() {
+    let resolved = resolve_sets(&call.state, &call.caller, &parsed).await;
+    resolved.map_err(|problem| match problem.status() {
         StatusCode::BAD_REQUEST => Problem::parameter("query", problem.detail()),
         _ => problem,
     })?;
     let content = Content { description, definition: query, sharing };
     let (saved, is_new) =
-        searches(&state, &by).save(&name, content, replace != Some(false)).await?;
+        searches(&call).save(&call.subject, content, replace != Some(false)).await?;
     Ok((status(is_new), Json(search_of(saved))))
 }
 
@@ -205,11 +176,6 @@ pub async fn save_search(
     (status = 403, description = "The search has another owner"),
     (status = 404),
 ))]
-pub async fn delete_saved_search(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(name): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<StatusCode, Problem> {
-    searches(&state, &by).delete(&name).await.map(|()| StatusCode::NO_CONTENT)
+pub async fn delete_saved_search(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
+    searches(&call).delete(&call.subject).await.map(|()| StatusCode::NO_CONTENT)
 }

@@ -5,11 +5,9 @@ use std::time::Duration;
 
 use aeterna_node_api::navigation::{MAX_UPLOAD_BYTES, ScipUploaded, ScipUploads};
 use aeterna_node_navigation::scip::{self, BuildError, Built};
-use aeterna_node_request::access::Authorized;
 use aeterna_node_request::checked::CheckedRepository;
 use aeterna_node_request::extract::{Parameters, unread};
 use aeterna_node_request::problem::{ForwardingErrors, Problem};
-use aeterna_node_search::state::ServerState;
 use aeterna_repo::catalog::scip::{MAX_UPLOADS, Upload};
 use axum::Json;
 use axum::body::Bytes;
@@ -20,6 +18,8 @@ use time::OffsetDateTime;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use utoipa::IntoParams;
 use uuid::Uuid;
+
+use super::call::Call;
 
 /// Maximum number of uploads that a node converts at once.
 const CONCURRENT: usize = 2;
@@ -71,14 +71,12 @@ pub struct UploadParameters {
     ForwardingErrors,
 ))]
 pub async fn upload(
-    State(state): State<Arc<ServerState>>,
+    call: Call,
     State(slots): State<UploadSlots>,
-    by: Authorized,
-    Path(id): Path<String>,
     Parameters(UploadParameters { commit, root }): Parameters<UploadParameters>,
     request: Request,
 ) -> Result<(StatusCode, Json<ScipUploaded>), Problem> {
-    let repository = by.repository(&state, &id).await?;
+    let repository = call.repository().await?;
     let target = Target::new(commit, root.as_deref(), None)?;
     let permit = slots.0.try_acquire_owned().map_err(|_| busy(StatusCode::TOO_MANY_REQUESTS))?;
     let body = read_body(request, "compress it with zstd").await?;
@@ -190,12 +188,8 @@ fn problem_of(error: BuildError) -> Problem {
     (status = 200, body = ScipUploads),
     (status = 404),
 ))]
-pub async fn list(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(id): Path<String>,
-) -> Result<Json<ScipUploads>, Problem> {
-    let repository = by.repository(&state, &id).await?;
+pub async fn list(call: Call) -> Result<Json<ScipUploads>, Problem> {
+    let repository = call.repository().await?;
     let uploads = repository.scip_uploads().await?.into_iter().map(Into::into).collect();
     Ok(Json(ScipUploads { uploads }))
 }
@@ -209,11 +203,10 @@ pub async fn list(
     ForwardingErrors,
 ))]
 pub async fn remove(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path((id, upload)): Path<(String, String)>,
+    call: Call,
+    Path((_, upload)): Path<(String, String)>,
 ) -> Result<StatusCode, Problem> {
-    let repository = by.repository(&state, &id).await?;
+    let repository = call.repository().await?;
     let upload = Uuid::parse_str(&upload).unwrap_or_default();
     if repository.remove_scip_upload(upload).await? {
         return Ok(StatusCode::NO_CONTENT);

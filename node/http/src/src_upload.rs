@@ -3,14 +3,10 @@
 //! A small index comes in one request. A large one takes a request that starts the upload, one for each part, and one
 //! that ends it. Each names the repository, so each is checked and forwarded like any other upload.
 
-use std::sync::Arc;
-
 use aeterna_node_api::navigation::ScipUploaded;
-use aeterna_node_request::access::Authorized;
 use aeterna_node_request::checked::CheckedRepository;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::{ForwardingErrors, Problem};
-use aeterna_node_search::state::ServerState;
 use aeterna_repo::ManagerError;
 use axum::Json;
 use axum::extract::{Request, State};
@@ -19,6 +15,7 @@ use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use super::call::Call;
 use super::forward::{Forwarding, forward};
 use super::scip::{Target, UploadSlots, read_body, store};
 use super::scip_parts::{PartialUploads, upload_number};
@@ -71,15 +68,14 @@ struct SrcUploaded {
     ForwardingErrors,
 ))]
 pub async fn upload(
-    State(state): State<Arc<ServerState>>,
+    call: Call,
     State(slots): State<UploadSlots>,
     State(partial): State<PartialUploads>,
-    by: Authorized,
     Parameters(parameters): Parameters<SrcParameters>,
     request: Request,
 ) -> Result<Response, Problem> {
-    let repository = find(&state, &by, &parameters.repository).await?;
-    match forward(&state, &by.caller, repository.id, request).await? {
+    let repository = find(&call, &parameters.repository).await?;
+    match forward(&call, repository.id, request).await? {
         Forwarding::Here(request) => {
             Ok(Json(receive(&repository, (slots, partial), parameters, request).await?)
                 .into_response())
@@ -96,26 +92,21 @@ pub async fn upload(
     ForwardingErrors,
 ))]
 pub async fn upload_at_former_route(
-    state: State<Arc<ServerState>>,
+    call: Call,
     slots: State<UploadSlots>,
     partial: State<PartialUploads>,
-    by: Authorized,
     parameters: Parameters<SrcParameters>,
     request: Request,
 ) -> Result<Response, Problem> {
-    upload(state, slots, partial, by, parameters, request).await
+    upload(call, slots, partial, parameters, request).await
 }
 
 /// Finds a repository by a name such as `github.com/owner/name`, which `src` derives from the remote's URL.
-async fn find(
-    state: &Arc<ServerState>,
-    by: &Authorized,
-    name: &str,
-) -> Result<CheckedRepository, Problem> {
+async fn find(call: &Call, name: &str) -> Result<CheckedRepository, Problem> {
     let url = format!("https://{name}");
     let without_host = name.split_once('/').map(|(_, rest)| rest);
     for what in [name, url.as_str()].into_iter().chain(without_host) {
-        match by.repository(state, what).await {
+        match call.by.repository(&call.state, what).await {
             Ok(repository) if repository.is_further_part() => {}
             Err(problem) if problem.status() == StatusCode::NOT_FOUND => {}
             found => return found,

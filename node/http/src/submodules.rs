@@ -1,24 +1,20 @@
 //! `/api/v1/repos/{id}/submodules` and `/pinned-commits`.
 
-use std::sync::Arc;
-
 use aeterna_access::Action;
 use aeterna_access::audit::Object;
-use aeterna_access::policy::Resource;
 use aeterna_node_api::repos::{PinnedCommits, RepositoryReport, SubmoduleEntry, SubmoduleList};
 use aeterna_node_api::text_of;
-use aeterna_node_request::access::{Authorized, object_of};
+use aeterna_node_request::access::object_of;
 use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::problem::{ForwardingErrors, Problem};
 use aeterna_node_request::submodules::resolve;
-use aeterna_node_search::state::ServerState;
 use axum::Json;
-use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use serde::Deserialize;
 use utoipa::IntoParams;
 
-use crate::repos::{NoParameters, queued};
+use crate::call::{Call, NoParameters};
+use crate::repos::queued;
 
 const MAX_LISTED: usize = 1_000;
 const NOT_PERMITTED: &str =
@@ -42,21 +38,17 @@ pub struct SubmoduleParameters {
     ForwardingErrors,
 ))]
 pub async fn submodules(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(id): Path<String>,
+    call: Call,
     Parameters(parameters): Parameters<SubmoduleParameters>,
 ) -> Result<Json<SubmoduleList>, Problem> {
-    let parent = by.repository(&state, &id).await?;
+    let parent = call.repository().await?;
     let pinned = parent.submodules(parameters.rev.as_deref(), MAX_LISTED + 1).await?;
     let truncated = pinned.len() > MAX_LISTED;
     let (declared, commits): (Vec<_>, Vec<_>) = pinned.into_iter().take(MAX_LISTED).unzip();
-    let resolved = resolve(&state, &by.caller, parent.id, &declared).await?;
+    let resolved = resolve(&call.state, &call.caller, parent.id, &declared).await?;
     // The sources of a local parent show which paths exist on the server.
-    let tenant = Resource::Tenant(&by.caller.tenant);
     let shows_sources = !parent.url.starts_with('/')
-        || !by.caller.is_visitor()
-            && state.access.allows(&by.caller, Action::AddRepository, &tenant);
+        || !call.caller.is_visitor() && call.may(Action::AddRepository);
     let mut submodules = Vec::new();
     for ((declared, commit), resolved) in declared.into_iter().zip(commits).zip(resolved) {
         let (path, path_base64) = text_of(declared.path);
@@ -87,16 +79,14 @@ pub async fn submodules(
     ForwardingErrors,
 ))]
 pub async fn pin_commits(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    call: Call,
+    _: NoParameters,
     JsonBody(request): JsonBody<PinnedCommits>,
 ) -> Result<(StatusCode, Json<RepositoryReport>), Problem> {
-    let repository = by.repository(&state, &id).await?;
+    let repository = call.repository().await?;
     // This shows code of other branches, so it needs the permissions for a change of the branches.
-    let (tenant, object) = (Resource::Tenant(&by.caller.tenant), object_of(&repository));
-    by.check(&state.access, Action::AddRepository, &tenant, &object).await?;
+    let object = object_of(&repository);
+    call.check(Action::AddRepository, &object).await?;
     let is_id = |id: &String| {
         matches!(id.len(), 40 | 64)
             && id.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
@@ -107,7 +97,7 @@ pub async fn pin_commits(
         return Err(Problem::parameter("commits", detail));
     }
     let name = format!("{}: pinned commits {}", repository.name, commits.join(" "));
-    by.record(&state.access, Action::AddRepository, &Object { name, ..object }, true).await?;
+    call.record(Action::AddRepository, &Object { name, ..object }, true).await?;
     repository.pin_commits(commits).await?;
-    queued(&state, &by.caller, &repository).await
+    queued(&call, &repository).await
 }

@@ -1,30 +1,27 @@
 //! `/api/v1/me`, `/api/v1/tokens` and `/api/v1/sign-out`.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use aeterna_access::caller::VISITOR;
-use aeterna_access::policy::Resource;
 use aeterna_access::token::{self, MAX_LINEAGE, NewToken, NewTokenError, Origin, Ownership};
 use aeterna_access::{Action, Actor, Memberships, Scope, SignInMethod};
 use aeterna_node_api::access::{
     CreatedToken, Me, SignOutCounts, SignOutRequest, Token, TokenList, TokenRequest,
 };
-use aeterna_node_request::access::{Authorized, forbidden_for};
 use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::objects;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::state::ServerState;
 use aeterna_repo::catalog::TokenFilter;
 use axum::Json;
-use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use serde::Deserialize;
 use time::{Duration, OffsetDateTime};
 use utoipa::IntoParams;
 use uuid::Uuid;
 
-use super::repos::{NoParameters, limit_of};
+use super::call::{Call, NoParameters};
+use super::repos::limit_of;
 
 const MAX_DAYS: u32 = 36_500;
 
@@ -47,15 +44,8 @@ pub struct TokenParameters {
     (status = 200, body = Me),
     (status = 401, description = "The caller is not signed in"),
 ))]
-pub async fn me(
-    Authorized { caller, .. }: Authorized,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Json<Me> {
-    Json(Me::from(&*caller))
-}
-
-pub fn is_administrator(state: &ServerState, caller: &Actor) -> bool {
-    state.access.allows(caller, Action::ManageTokens, &Resource::Tenant(&caller.tenant))
+pub async fn me(call: Call, _: NoParameters) -> Json<Me> {
+    Json(Me::from(&*call.caller))
 }
 
 /// Lists tokens, the newest first.
@@ -65,16 +55,13 @@ pub fn is_administrator(state: &ServerState, caller: &Actor) -> bool {
     (status = 403, description = "The caller may not list these tokens"),
 ))]
 pub async fn list(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
+    call: Call,
     Parameters(parameters): Parameters<TokenParameters>,
 ) -> Result<Json<TokenList>, Problem> {
-    let caller = &by.caller;
+    let caller = &call.caller;
     let all = parameters.all == Some(true);
     if all {
-        let tenant = Resource::Tenant(&caller.tenant);
-        let object = "tokens of everyone".into();
-        by.check(&state.access, Action::ManageTokens, &tenant, &object).await?;
+        call.check(Action::ManageTokens, &"tokens of everyone".into()).await?;
     }
     let limit = limit_of(parameters.limit)?;
     let after = parameters.cursor.as_deref().map(id_of).transpose()?;
@@ -84,13 +71,13 @@ pub async fn list(
         after,
         limit: limit + 1,
     };
-    let mut found = state.manager.catalog().tokens(&filter).await?;
+    let mut found = call.catalog().tokens(&filter).await?;
     let more = found.len() > limit as usize;
     found.truncate(limit as usize);
     let next_cursor = found.last().filter(|_| more).map(|last| last.id.to_string());
     let mut tokens = Vec::with_capacity(found.len());
     for stored in found {
-        let (record, suspended) = state.access.effective_token(stored).await?;
+        let (record, suspended) = call.state.access.effective_token(stored).await?;
         tokens.push(Token { suspended, ..record.into() });
     }
     Ok(Json(TokenList { tokens, next_cursor }))
@@ -109,13 +96,12 @@ fn id_of(text: &str) -> Result<Uuid, Problem> {
     (status = 403, description = "The token would have permissions that the caller may not grant"),
 ))]
 pub async fn create(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    call: Call,
+    _: NoParameters,
     JsonBody(request): JsonBody<TokenRequest>,
 ) -> Result<(StatusCode, Json<CreatedToken>), Problem> {
-    check_access_control(&state)?;
-    let (caller, now) = (&by.caller, OffsetDateTime::now_utc());
+    check_access_control(&call.state)?;
+    let (caller, now) = (&call.caller, OffsetDateTime::now_utc());
     let named = (request.roles.is_some(), request.groups.is_some());
     let mut new = new_token(caller, request, now)?;
     if new.principal == VISITOR {
@@ -123,19 +109,16 @@ pub async fn create(
             format!("`{VISITOR}` stands for callers who have not signed in; choose another name");
         return Err(Problem::parameter("principal", detail));
     }
-    let is_elsewhere =
-        new.tenant != caller.tenant && caller.sign_in != SignInMethod::AdministratorToken;
-    if is_elsewhere || exceeds_caller(caller, &new) && !is_administrator(&state, caller) {
+    if !call.may_act_in(&new.tenant) || exceeds_caller(caller, &new) && !call.is_administrator() {
         let object = objects::token(None, &new.tenant, &new.principal, &new.roles);
-        by.record(&state.access, Action::ManageTokens, &object, false).await?;
-        return Err(forbidden_for(&state.access, caller, Action::ManageTokens));
+        return call.refuse(Action::ManageTokens, &object).await;
     }
     for role in new.roles.difference(&caller.memberships().roles) {
-        state.access.check_role(role).map_err(|detail| Problem::parameter("roles", detail))?;
+        call.state.access.check_role(role).map_err(|detail| Problem::parameter("roles", detail))?;
     }
     let origin = origin_of(caller, &new, named);
     if let Some(parent) = origin.made_with {
-        let latest = expiry_of_parent(&state, parent).await?;
+        let latest = expiry_of_parent(&call, parent).await?;
         new.expires_at = new.expires_at.into_iter().chain(latest).min();
     }
     let (secret, record) = token::create(new, now).map_err(|error| match error {
@@ -146,8 +129,8 @@ pub async fn create(
         _ => Problem::new(StatusCode::BAD_REQUEST, "invalid-token", error.to_string()),
     })?;
     let object = objects::stored_token(&record);
-    by.record(&state.access, Action::ManageOwnTokens, &object, true).await?;
-    state.manager.catalog().insert_token_from(&record, Some(&origin)).await?;
+    call.record(Action::ManageOwnTokens, &object, true).await?;
+    call.catalog().insert_token_from(&record, Some(&origin)).await?;
     let secret = secret.expose().to_owned();
     Ok((StatusCode::CREATED, Json(CreatedToken { secret, token: record.into() })))
 }
@@ -179,11 +162,8 @@ fn origin_of(
 }
 
 /// Returns the expiry of the token with which another is being created.
-async fn expiry_of_parent(
-    state: &ServerState,
-    id: Uuid,
-) -> Result<Option<OffsetDateTime>, Problem> {
-    let lineage = state.manager.catalog().token_lineage(id).await?;
+async fn expiry_of_parent(call: &Call, id: Uuid) -> Result<Option<OffsetDateTime>, Problem> {
+    let lineage = call.catalog().token_lineage(id).await?;
     match lineage {
         Some(lineage) if lineage.has_room() => Ok(lineage.token().expires_at),
         _ => {
@@ -253,26 +233,21 @@ fn exceeds_caller(caller: &Actor, new: &NewToken) -> bool {
     (status = 204, description = "The token was revoked"),
     (status = 404, description = "The caller has no such token"),
 ))]
-pub async fn revoke(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<StatusCode, Problem> {
-    let (caller, id) = (&by.caller, id_of(&id)?);
+pub async fn revoke(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
+    let (caller, id) = (&call.caller, id_of(&call.subject)?);
     let not_found = || {
         let detail = "you have no token with this id; `aeterna token list` shows your tokens";
         Problem::new(StatusCode::NOT_FOUND, "token-not-found", detail)
     };
-    let record = state.manager.catalog().token(id).await?;
+    let record = call.catalog().token(id).await?;
     let record = record.filter(|record| record.tenant == caller.tenant).ok_or_else(not_found)?;
     let object = objects::stored_token(&record);
-    if record.principal != caller.principal && !is_administrator(&state, caller) {
-        by.record(&state.access, Action::ManageTokens, &object, false).await?;
+    if record.principal != caller.principal && !call.is_administrator() {
+        call.record(Action::ManageTokens, &object, false).await?;
         return Err(not_found());
     }
-    by.record(&state.access, Action::ManageOwnTokens, &object, true).await?;
-    state.access.revoke_token(&caller.tenant, id).await?;
+    call.record(Action::ManageOwnTokens, &object, true).await?;
+    call.state.access.revoke_token(&caller.tenant, id).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -283,31 +258,23 @@ pub async fn revoke(
     (status = 403, description = "The caller may not manage this tenant's tokens"),
 ))]
 pub async fn sign_out(
-    State(state): State<Arc<ServerState>>,
-    by: Authorized,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    call: Call,
+    _: NoParameters,
     JsonBody(request): JsonBody<SignOutRequest>,
 ) -> Result<Json<SignOutCounts>, Problem> {
-    check_access_control(&state)?;
-    let caller = &by.caller;
+    check_access_control(&call.state)?;
+    let caller = &call.caller;
     let principal = (request.tenant.as_deref().unwrap_or(&caller.tenant), &*request.principal);
-    let is_allowed =
-        principal.0 == caller.tenant || caller.sign_in == SignInMethod::AdministratorToken;
-    by.record(
-        &state.access,
-        Action::ManageTokens,
-        &objects::sign_out(principal.0, principal.1),
-        is_allowed,
-    )
-    .await?;
-    if !is_allowed {
-        return Err(forbidden_for(&state.access, &by.caller, Action::ManageTokens));
+    let object = objects::sign_out(principal.0, principal.1);
+    if !call.may_act_in(principal.0) {
+        return call.refuse(Action::ManageTokens, &object).await;
     }
+    call.record(Action::ManageTokens, &object, true).await?;
     if request.principal.is_empty() {
         return Err(Problem::parameter("principal", "`principal` is empty; name a person"));
     }
-    let ended = state.access.sign_out(principal, caller).await?;
-    state.access.unlink_own_accounts(caller, principal.0, principal.1).await?;
+    let ended = call.state.access.sign_out(principal, caller).await?;
+    call.state.access.unlink_own_accounts(caller, principal.0, principal.1).await?;
     Ok(Json(SignOutCounts { sessions: ended.sessions, tokens: ended.tokens, alerts: ended.alerts }))
 }
 

@@ -1,32 +1,29 @@
 //! Creates and changes alerts: checks the request, generates the secrets and encrypts them.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
+use aeterna_access::Scope;
 use aeterna_access::token::Secret;
-use aeterna_access::{Actor, Scope};
 use aeterna_node_alerts::delivery::channels::{self, ChannelSecrets, EMAIL, SLACK, TEAMS, WEBHOOK};
 use aeterna_node_alerts::evaluation::{check_paths, check_query};
 use aeterna_node_api::alerts::{AlertChange, AlertRequest, CreatedAlert, SavedAlert};
 use aeterna_node_api::summary::one_line;
-use aeterna_node_request::access::{Authorized, check_scope};
-use aeterna_node_request::extract::{JsonBody, Parameters};
+use aeterna_node_request::access::check_scope;
+use aeterna_node_request::extract::JsonBody;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::state::ServerState;
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::alerts::{self as stored, AlertLimits, AlertRefusal, Channel};
 use axum::Json;
-use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
 use super::events::permissions_unavailable;
 use super::{
-    audit, check_may_change, check_not_held, described, feed, is_administrator, not_found, own,
-    own_channels,
+    audit, check_may_change, check_not_held, described, feed, not_found, own, own_channels,
 };
-use crate::repos::NoParameters;
+use crate::call::{Call, NoParameters};
 
 const MAX_NAME_CHARS: usize = 100;
 
@@ -38,26 +35,25 @@ const MAX_NAME_CHARS: usize = 100;
     (status = 409, description = "The name is taken, or a limit is reached"),
 ))]
 pub async fn create(
-    State(state): State<Arc<ServerState>>,
-    Authorized { caller, .. }: Authorized,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    call: Call,
+    _: NoParameters,
     JsonBody(request): JsonBody<AlertRequest>,
 ) -> Result<(StatusCode, Json<CreatedAlert>), Problem> {
-    check_may_change(&caller)?;
-    check_scope(&caller, Scope::Search)?;
+    check_may_change(&call)?;
+    check_scope(&call.caller, Scope::Search)?;
     let (name, query) = (checked_name(&request.name)?, request.query.trim());
-    check_query(&state, &caller, query).await?;
-    check_paths(&state, &caller, query).await?;
-    check_replaces_no_held(&state, &caller, query).await?;
+    check_query(&call.state, &call.caller, query).await?;
+    check_paths(&call.state, &call.caller, query).await?;
+    check_replaces_no_held(&call, query).await?;
     let signing_secret = request.webhook_url.as_ref().map(|_| channels::new_signing_secret());
     let signing_secret = signing_secret.transpose().map_err(no_randomness)?;
     let feed_token = request.feed.then(Secret::random).transpose().map_err(no_randomness)?;
     let now = OffsetDateTime::now_utc();
     let new = stored::Alert {
         id: Uuid::now_v7(),
-        tenant: caller.tenant.clone(),
-        owner: caller.principal.clone(),
-        credential: state.access.alert_credential(&caller),
+        tenant: call.caller.tenant.clone(),
+        owner: call.caller.principal.clone(),
+        credential: call.state.access.alert_credential(&call.caller),
         name,
         query: query.to_owned(),
         paused: false,
@@ -67,13 +63,13 @@ pub async fn create(
         since: now,
         last_event_at: None,
     };
-    let channels = channels_of(&state, new.id, &request, signing_secret.as_ref()).await?;
-    let alert = SavedAlert::new(new.clone(), &channels, &caller.principal);
-    audit(&state, &caller, "add", &alert).await?;
-    let limits = limits(&state);
-    let added = state.manager.catalog().add_alert(&new, &channels, limits).await;
+    let channels = channels_of(&call.state, new.id, &request, signing_secret.as_ref()).await?;
+    let alert = SavedAlert::new(new.clone(), &channels, &call.caller.principal);
+    audit(&call, "add", &alert).await?;
+    let limits = limits(&call.state);
+    let added = call.catalog().add_alert(&new, &channels, limits).await;
     added?.map_err(|refusal| refused(refusal, limits))?;
-    let feed_url = feed_token.map(|token| feed_url(&state, new.id, &token));
+    let feed_url = feed_token.map(|token| feed_url(&call.state, new.id, &token));
     Ok((StatusCode::CREATED, Json(CreatedAlert { alert, signing_secret, feed_url })))
 }
 
@@ -88,27 +84,25 @@ pub async fn create(
     (status = 409, description = "The name is taken"),
 ))]
 pub async fn change(
-    State(state): State<Arc<ServerState>>,
-    Authorized { caller, .. }: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    call: Call,
+    _: NoParameters,
     JsonBody(change): JsonBody<AlertChange>,
 ) -> Result<Json<CreatedAlert>, Problem> {
-    check_may_change(&caller)?;
-    let mut former = own_channels(&state, &caller).await?;
-    let mut to = own(&state, &caller, &id).await?;
-    let before = described(&state, &caller, to.clone()).await?;
-    check_not_held(&state, &caller, "set", &before).await?;
+    check_may_change(&call)?;
+    let mut former = own_channels(&call).await?;
+    let mut to = own(&call).await?;
+    let before = described(&call, to.clone()).await?;
+    check_not_held(&call, "set", &before).await?;
     to.name = change.name.as_deref().map_or(Ok(to.name), checked_name)?;
     if let Some(query) = change.query.as_deref().map(str::trim) {
-        check_query(&state, &caller, query).await?;
+        check_query(&call.state, &call.caller, query).await?;
         if query != to.query {
-            check_paths(&state, &caller, query).await?;
+            check_paths(&call.state, &call.caller, query).await?;
         }
-        check_replaces_no_held(&state, &caller, query).await?;
+        check_replaces_no_held(&call, query).await?;
         query.clone_into(&mut to.query);
     }
-    let kept_feed = kept_feed(&state, &to, change.feed).await?;
+    let kept_feed = kept_feed(&call.state, &to, change.feed).await?;
     let has_new_feed = change.feed == Some(true) && kept_feed.is_none();
     let feed_token = has_new_feed.then(Secret::random).transpose().map_err(no_randomness)?;
     let new_feed = feed_token.as_ref().map(feed::hash_of);
@@ -117,7 +111,7 @@ pub async fn change(
     let (replaced, wanted) = destinations_of(change, &before);
     let signing_secret = wanted.webhook_url.as_ref().map(|_| channels::new_signing_secret());
     let signing_secret = signing_secret.transpose().map_err(no_randomness)?;
-    let channels = channels_of(&state, to.id, &wanted, signing_secret.as_ref()).await?;
+    let channels = channels_of(&call.state, to.id, &wanted, signing_secret.as_ref()).await?;
     former.retain(|one| one.alert == to.id && !replaced.contains(&&*one.kind));
     // An address that is given again keeps its channel and deliveries, but gets the caller's sign-in.
     let (confirmed, kept): (Vec<_>, Vec<_>) =
@@ -125,19 +119,20 @@ pub async fn change(
     let id_of = |channel: &Channel| channel.id.to_string();
     let kept = kept.into_iter().map(id_of).chain(kept_feed).collect();
     let set = channels.iter().chain(confirmed).map(id_of).chain(new_feed).collect();
-    to.credential = state.access.changed_alert_credential(&caller, &to.credential, kept, set);
-    let mut after = SavedAlert::new(to.clone(), &channels, &caller.principal);
+    to.credential =
+        call.state.access.changed_alert_credential(&call.caller, &to.credential, kept, set);
+    let mut after = SavedAlert::new(to.clone(), &channels, &call.caller.principal);
     after
         .channels
         .extend(before.channels.into_iter().filter(|one| !replaced.contains(&&*one.kind)));
-    audit(&state, &caller, "set", &after).await?;
-    let (catalog, even_if_held) = (state.manager.catalog(), is_administrator(&state, &caller));
+    audit(&call, "set", &after).await?;
+    let (catalog, even_if_held) = (call.catalog(), call.is_administrator());
     let changed = catalog.change_alert((&to, even_if_held), &replaced, &channels).await;
-    changed?.map_err(|refusal| refused(refusal, limits(&state)))?;
+    changed?.map_err(|refusal| refused(refusal, limits(&call.state)))?;
     let stored = catalog.alert(to.id).await?.ok_or_else(not_found)?;
-    let alert = described(&state, &caller, stored).await?;
-    check_not_held(&state, &caller, "set", &alert).await?;
-    let feed_url = feed_token.map(|token| feed_url(&state, to.id, &token));
+    let alert = described(&call, stored).await?;
+    check_not_held(&call, "set", &alert).await?;
+    let feed_url = feed_token.map(|token| feed_url(&call.state, to.id, &token));
     Ok(Json(CreatedAlert { alert, signing_secret, feed_url }))
 }
 
@@ -194,19 +189,15 @@ fn feed_url(state: &ServerState, alert: Uuid, token: &Secret) -> Secret {
 }
 
 /// Refuses the query of one of the caller's held alerts, whatever the order and case of its words.
-async fn check_replaces_no_held(
-    state: &ServerState,
-    caller: &Actor,
-    query: &str,
-) -> Result<(), Problem> {
+async fn check_replaces_no_held(call: &Call, query: &str) -> Result<(), Problem> {
     let words = |query: &str| -> BTreeSet<String> {
         query.split_whitespace().map(str::to_lowercase).collect()
     };
-    let own = state.manager.catalog().alerts(&caller.tenant, Some(&caller.principal)).await?;
+    let own = call.catalog().alerts(&call.caller.tenant, Some(&call.caller.principal)).await?;
     for alert in own {
         if alert.paused && words(&alert.query) == words(query) {
-            let alert = described(state, caller, alert).await?;
-            check_not_held(state, caller, "add", &alert).await?;
+            let alert = described(call, alert).await?;
+            check_not_held(call, "add", &alert).await?;
         }
     }
     Ok(())

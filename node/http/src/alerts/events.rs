@@ -9,7 +9,6 @@ use aeterna_index::RepositoryId;
 use aeterna_index::search::new_query;
 use aeterna_node_alerts::delivery::{Alerts, SEND_TIMEOUT, TESTS_PER_HOUR};
 use aeterna_node_api::alerts::{AlertDeliveryList, AlertEventReports};
-use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::Purpose;
@@ -18,14 +17,15 @@ use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::PermissionsUnavailable;
 use aeterna_repo::catalog::alerts::{DeliveryState, EventContent, NewAlertEvent};
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::State;
 use axum::http::StatusCode;
 use serde::Deserialize;
 use utoipa::IntoParams;
 use uuid::Uuid;
 
 use super::{audit, check_may_change, check_not_held, described, not_found, own};
-use crate::repos::{NoParameters, limit_of};
+use crate::call::{Call, NoParameters};
+use crate::repos::limit_of;
 
 /// How long a test message waits for the outcomes of its deliveries.
 const TEST_TIMEOUT: Duration = SEND_TIMEOUT.saturating_add(Duration::from_secs(2));
@@ -71,18 +71,16 @@ pub(super) async fn visible<T>(
     (status = 404, description = "The caller has no such alert"),
 ))]
 pub async fn events(
-    State(state): State<Arc<ServerState>>,
+    call: Call,
     State(alerts): State<Arc<Alerts>>,
-    Authorized { caller, .. }: Authorized,
-    Path(id): Path<String>,
     Parameters(parameters): Parameters<NewestParameters>,
 ) -> Result<Json<AlertEventReports>, Problem> {
-    let alert = own(&state, &caller, &id).await?;
-    let found = state.manager.catalog().alert_events(alert.id, limit_of(parameters.limit)?).await?;
-    let found = visible(&state, &caller, found, |event| event.repository).await?;
+    let alert = own(&call).await?;
+    let found = call.catalog().alert_events(alert.id, limit_of(parameters.limit)?).await?;
+    let found = visible(&call.state, &call.caller, found, |event| event.repository).await?;
     let mut reports = AlertEventReports::from(alerts.reports(found).await?);
-    if !state.manager.stale().is_empty() {
-        match stale_note(&state, caller, &alert.query).await {
+    if !call.state.manager.stale().is_empty() {
+        match stale_note(&call, &alert.query).await {
             Ok(note) => reports.stale = note,
             Err(problem) => tracing::debug!(
                 detail = problem.detail(),
@@ -93,11 +91,8 @@ pub async fn events(
     Ok(Json(reports))
 }
 
-async fn stale_note(
-    state: &Arc<ServerState>,
-    caller: Arc<Actor>,
-    query: &str,
-) -> Result<Option<String>, Problem> {
+async fn stale_note(call: &Call, query: &str) -> Result<Option<String>, Problem> {
+    let (state, caller) = (&call.state, Arc::clone(&call.caller));
     let request = state.request(&caller, Purpose::Probe, new_query(query), Default::default())?;
     let search = Search::spawn(state, caller, request.everywhere(), |search| {
         search.stale_among(search.request.query())
@@ -114,14 +109,12 @@ async fn stale_note(
     (status = 404, description = "The caller has no such alert"),
 ))]
 pub async fn deliveries(
-    State(state): State<Arc<ServerState>>,
-    Authorized { caller, .. }: Authorized,
-    Path(id): Path<String>,
+    call: Call,
     Parameters(parameters): Parameters<NewestParameters>,
 ) -> Result<Json<AlertDeliveryList>, Problem> {
-    let (alert, limit) = (own(&state, &caller, &id).await?, limit_of(parameters.limit)?);
-    let found = state.manager.catalog().alert_deliveries(alert.id, limit).await?;
-    let found = visible(&state, &caller, found, |delivery| delivery.repository).await?;
+    let (alert, limit) = (own(&call).await?, limit_of(parameters.limit)?);
+    let found = call.catalog().alert_deliveries(alert.id, limit).await?;
+    let found = visible(&call.state, &call.caller, found, |delivery| delivery.repository).await?;
     Ok(Json(AlertDeliveryList { deliveries: found.into_iter().map(Into::into).collect() }))
 }
 
@@ -134,26 +127,24 @@ pub async fn deliveries(
     (status = 429, description = "The caller has sent too many test messages"),
 ))]
 pub async fn test(
-    State(state): State<Arc<ServerState>>,
+    call: Call,
     State(alerts): State<Arc<Alerts>>,
-    Authorized { caller, .. }: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
+    _: NoParameters,
 ) -> Result<Json<AlertDeliveryList>, Problem> {
-    check_may_change(&caller)?;
-    let alert = own(&state, &caller, &id).await?;
+    check_may_change(&call)?;
+    let alert = own(&call).await?;
     let id = alert.id;
-    let alert = described(&state, &caller, alert).await?;
-    check_not_held(&state, &caller, "test", &alert).await?;
-    alerts.tests.take(&caller.tenant, &caller.principal).map_err(|wait| {
+    let alert = described(&call, alert).await?;
+    check_not_held(&call, "test", &alert).await?;
+    alerts.tests.take(&call.caller.tenant, &call.caller.principal).map_err(|wait| {
         let detail = format!(
             "you have tested alerts {TESTS_PER_HOUR} times within an hour; try again later"
         );
         Problem::new(StatusCode::TOO_MANY_REQUESTS, "rate-limit-exceeded", detail)
             .retry_after(wait.as_secs() + 1)
     })?;
-    audit(&state, &caller, "test", &alert).await?;
-    let catalog = state.manager.catalog();
+    audit(&call, "test", &alert).await?;
+    let catalog = call.catalog();
     let key = format!("test {}", Uuid::now_v7());
     let new =
         [NewAlertEvent { alert: id, repository: None, key, content: EventContent::default() }];

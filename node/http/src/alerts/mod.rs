@@ -5,19 +5,15 @@ mod create;
 mod events;
 mod feed;
 
-use std::sync::Arc;
-
 use aeterna_access::audit::Object;
-use aeterna_access::{Action, Actor, Scope};
+use aeterna_access::{Action, Scope};
 use aeterna_node_alerts::evaluation::check_query;
 use aeterna_node_api::alerts::{AlertList, SavedAlert};
-use aeterna_node_request::access::{Authorized, check_scope, forbidden_for};
+use aeterna_node_request::access::{check_scope, forbidden_for};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
-use aeterna_node_search::state::ServerState;
 use aeterna_repo::catalog::alerts as stored;
 use axum::Json;
-use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -25,9 +21,8 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use uuid::Uuid;
 
-use super::repos::NoParameters;
-use super::tokens::is_administrator;
 use crate::RouteState;
+use crate::call::{Call, NoParameters};
 
 /// The action name in the audit log. It is not an action that policies can name.
 const AUDITED_AS: &str = "ManageAlerts";
@@ -54,8 +49,8 @@ pub(crate) fn routes() -> OpenApiRouter<RouteState> {
 }
 
 /// Needs the administration scope, so that a search-only token cannot make the server send code to other hosts.
-fn check_may_change(caller: &Actor) -> Result<(), Problem> {
-    check_scope(caller, Scope::Administration)
+fn check_may_change(call: &Call) -> Result<(), Problem> {
+    check_scope(&call.caller, Scope::Administration)
 }
 
 fn not_found() -> Problem {
@@ -63,72 +58,52 @@ fn not_found() -> Problem {
     Problem::new(StatusCode::NOT_FOUND, "alert-not-found", detail)
 }
 
-/// Finds one of the caller's alerts by id or name.
-async fn own(state: &ServerState, caller: &Actor, what: &str) -> Result<stored::Alert, Problem> {
-    check_scope(caller, Scope::Search)?;
-    let all = state.manager.catalog().alerts(&caller.tenant, Some(&caller.principal)).await;
-    let id = Uuid::parse_str(what).ok();
-    let is_wanted = |alert: &stored::Alert| Some(alert.id) == id || alert.name == what;
+/// Finds the caller's alert whose id or name is in the path.
+async fn own(call: &Call) -> Result<stored::Alert, Problem> {
+    check_scope(&call.caller, Scope::Search)?;
+    let all = call.catalog().alerts(&call.caller.tenant, Some(&call.caller.principal)).await;
+    let id = Uuid::parse_str(&call.subject).ok();
+    let is_wanted = |alert: &stored::Alert| Some(alert.id) == id || alert.name == call.subject;
     all?.into_iter().find(is_wanted).ok_or_else(not_found)
 }
 
 /// Reads the channels of the caller's alerts. Call this before reading the alert to change: a channel that a concurrent
 /// request adds in between would otherwise get the alert's former sign-in.
-async fn own_channels(
-    state: &ServerState,
-    caller: &Actor,
-) -> Result<Vec<stored::Channel>, Problem> {
-    Ok(state.manager.catalog().alert_channels(&caller.tenant, Some(&caller.principal)).await?)
+async fn own_channels(call: &Call) -> Result<Vec<stored::Channel>, Problem> {
+    Ok(call.catalog().alert_channels(&call.caller.tenant, Some(&call.caller.principal)).await?)
 }
 
 /// Like [`own`], but an administrator also finds the alerts of others by id.
-async fn managed(
-    state: &ServerState,
-    caller: &Actor,
-    what: &str,
-) -> Result<stored::Alert, Problem> {
-    match Uuid::parse_str(what) {
-        Ok(id) if is_administrator(state, caller) => {
-            let alert = state.manager.catalog().alert(id).await?;
-            alert.filter(|alert| alert.tenant == caller.tenant).ok_or_else(not_found)
+async fn managed(call: &Call) -> Result<stored::Alert, Problem> {
+    match Uuid::parse_str(&call.subject) {
+        Ok(id) if call.is_administrator() => {
+            let alert = call.catalog().alert(id).await?;
+            alert.filter(|alert| alert.tenant == call.caller.tenant).ok_or_else(not_found)
         }
-        _ => own(state, caller, what).await,
+        _ => own(call).await,
     }
 }
 
-async fn described(
-    state: &ServerState,
-    caller: &Actor,
-    alert: stored::Alert,
-) -> Result<SavedAlert, Problem> {
-    let catalog = state.manager.catalog();
+async fn described(call: &Call, alert: stored::Alert) -> Result<SavedAlert, Problem> {
+    let catalog = call.catalog();
     let held = catalog.held_alerts(&alert.tenant).await?;
     let held = held.contains(&alert.id);
     let channels = catalog.alert_channels(&alert.tenant, Some(&alert.owner)).await?;
-    Ok(SavedAlert { held, ..SavedAlert::new(alert, &channels, &caller.principal) })
+    Ok(SavedAlert { held, ..SavedAlert::new(alert, &channels, &call.caller.principal) })
 }
 
 /// Reads an alert again after a change, since a concurrent one may have prevailed.
-async fn changed(
-    state: &ServerState,
-    caller: &Actor,
-    id: Uuid,
-) -> Result<Json<SavedAlert>, Problem> {
-    let alert = state.manager.catalog().alert(id).await?;
-    described(state, caller, alert.ok_or_else(not_found)?).await.map(Json)
+async fn changed(call: &Call, id: Uuid) -> Result<Json<SavedAlert>, Problem> {
+    let alert = call.catalog().alert(id).await?;
+    described(call, alert.ok_or_else(not_found)?).await.map(Json)
 }
 
 /// Refuses an operation on a held alert and records the refusal, unless the caller is an administrator.
-async fn check_not_held(
-    state: &ServerState,
-    caller: &Actor,
-    operation: &str,
-    alert: &SavedAlert,
-) -> Result<(), Problem> {
-    if !alert.held || is_administrator(state, caller) {
+async fn check_not_held(call: &Call, operation: &str, alert: &SavedAlert) -> Result<(), Problem> {
+    if !alert.held || call.is_administrator() {
         return Ok(());
     }
-    record(state, caller, operation, alert, false).await?;
+    record(call, operation, alert, false).await?;
     let detail = format!(
         "an administrator paused your alert `{}`; ask an administrator to resume or remove it",
         alert.name
@@ -137,18 +112,12 @@ async fn check_not_held(
 }
 
 /// Records an operation in the audit log, before it is performed.
-async fn audit(
-    state: &ServerState,
-    caller: &Actor,
-    operation: &str,
-    alert: &SavedAlert,
-) -> Result<(), Problem> {
-    record(state, caller, operation, alert, true).await
+async fn audit(call: &Call, operation: &str, alert: &SavedAlert) -> Result<(), Problem> {
+    record(call, operation, alert, true).await
 }
 
 async fn record(
-    state: &ServerState,
-    caller: &Actor,
+    call: &Call,
     operation: &str,
     alert: &SavedAlert,
     is_allowed: bool,
@@ -156,6 +125,7 @@ async fn record(
     let SavedAlert { id, name, owner, query, .. } = alert;
     let name = format!("alert {name} of {owner} to [{}]: {query}", alert.destinations());
     let object = Object { name, url: None, id: Some(id.clone()) };
+    let Call { state, caller, .. } = call;
     Ok(state.access.record_as(caller, AUDITED_AS, &object, operation, is_allowed).await?)
 }
 
@@ -165,16 +135,16 @@ async fn record(
     (status = 403, description = "The caller may not list everyone's alerts"),
 ))]
 pub async fn list(
-    State(state): State<Arc<ServerState>>,
-    Authorized { caller, .. }: Authorized,
+    call: Call,
     Parameters(parameters): Parameters<AlertParameters>,
 ) -> Result<Json<AlertList>, Problem> {
+    let Call { state, caller, .. } = &call;
     let owner = match parameters.all {
-        Some(true) if is_administrator(&state, &caller) => None,
-        Some(true) => return Err(forbidden_for(&state.access, &caller, Action::ManageTokens)),
-        _ => check_scope(&caller, Scope::Search).map(|()| Some(&*caller.principal))?,
+        Some(true) if call.is_administrator() => None,
+        Some(true) => return Err(forbidden_for(&state.access, caller, Action::ManageTokens)),
+        _ => check_scope(caller, Scope::Search).map(|()| Some(&*caller.principal))?,
     };
-    let catalog = state.manager.catalog();
+    let catalog = call.catalog();
     let alerts = catalog.alerts(&caller.tenant, owner).await?;
     let mut channels = catalog.alert_channels(&caller.tenant, owner).await?;
     channels.sort_by_key(|channel| channel.alert);
@@ -194,14 +164,9 @@ pub async fn list(
     (status = 200, body = SavedAlert),
     (status = 404, description = "The caller has no such alert"),
 ))]
-pub async fn show(
-    State(state): State<Arc<ServerState>>,
-    Authorized { caller, .. }: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<SavedAlert>, Problem> {
-    let alert = managed(&state, &caller, &id).await?;
-    described(&state, &caller, alert).await.map(Json)
+pub async fn show(call: Call, _: NoParameters) -> Result<Json<SavedAlert>, Problem> {
+    let alert = managed(&call).await?;
+    described(&call, alert).await.map(Json)
 }
 
 /// Pauses an alert, and cancels its pending deliveries.
@@ -210,23 +175,18 @@ pub async fn show(
     (status = 200, body = SavedAlert),
     (status = 404, description = "The caller has no such alert"),
 ))]
-pub async fn pause(
-    State(state): State<Arc<ServerState>>,
-    Authorized { caller, .. }: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<SavedAlert>, Problem> {
-    check_may_change(&caller)?;
-    let alert = managed(&state, &caller, &id).await?;
-    let (id, is_own) = (alert.id, alert.owner == caller.principal);
-    let alert = described(&state, &caller, alert).await?;
-    audit(&state, &caller, "pause", &alert).await?;
-    let catalog = state.manager.catalog();
+pub async fn pause(call: Call, _: NoParameters) -> Result<Json<SavedAlert>, Problem> {
+    check_may_change(&call)?;
+    let alert = managed(&call).await?;
+    let (id, is_own) = (alert.id, alert.owner == call.caller.principal);
+    let alert = described(&call, alert).await?;
+    audit(&call, "pause", &alert).await?;
+    let catalog = call.catalog();
     match is_own {
         true => catalog.pause_alert(id, None).await?,
-        false => catalog.hold_alert(id, &caller.principal).await?,
+        false => catalog.hold_alert(id, &call.caller.principal).await?,
     }
-    changed(&state, &caller, id).await
+    changed(&call, id).await
 }
 
 /// Resumes an alert under the caller's current sign-in. Changes during the pause are not reported.
@@ -240,26 +200,22 @@ pub async fn pause(
     (status = 403, description = "An administrator paused the alert"),
     (status = 404, description = "The caller has no such alert"),
 ))]
-pub async fn resume(
-    State(state): State<Arc<ServerState>>,
-    Authorized { caller, .. }: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<Json<SavedAlert>, Problem> {
-    check_may_change(&caller)?;
-    let channels = own_channels(&state, &caller).await?;
-    let stored = managed(&state, &caller, &id).await?;
+pub async fn resume(call: Call, _: NoParameters) -> Result<Json<SavedAlert>, Problem> {
+    let Call { state, caller, .. } = &call;
+    check_may_change(&call)?;
+    let channels = own_channels(&call).await?;
+    let stored = managed(&call).await?;
     let (id, is_own) = (stored.id, stored.owner == caller.principal);
-    let alert = described(&state, &caller, stored.clone()).await?;
-    check_not_held(&state, &caller, "resume", &alert).await?;
+    let alert = described(&call, stored.clone()).await?;
+    check_not_held(&call, "resume", &alert).await?;
     if is_own {
-        check_scope(&caller, Scope::Search)?;
-        check_query(&state, &caller, &alert.query).await?;
+        check_scope(caller, Scope::Search)?;
+        check_query(state, caller, &alert.query).await?;
     } else if !alert.held {
         return Err(not_found());
     }
-    audit(&state, &caller, "resume", &alert).await?;
-    let catalog = state.manager.catalog();
+    audit(&call, "resume", &alert).await?;
+    let catalog = call.catalog();
     if alert.held {
         catalog.release_alert(id).await?;
     }
@@ -267,10 +223,10 @@ pub async fn resume(
         let channels = channels.iter().filter(|channel| channel.alert == id);
         let kept = channels.map(|channel| channel.id.to_string()).chain(stored.feed_hash).collect();
         let credential =
-            state.access.changed_alert_credential(&caller, &stored.credential, kept, Vec::new());
+            state.access.changed_alert_credential(caller, &stored.credential, kept, Vec::new());
         catalog.resume_alert(id, &credential).await?;
     }
-    changed(&state, &caller, id).await
+    changed(&call, id).await
 }
 
 /// Removes an alert with its events and deliveries.
@@ -280,18 +236,13 @@ pub async fn resume(
     (status = 403, description = "An administrator paused the alert"),
     (status = 404, description = "The caller has no such alert"),
 ))]
-pub async fn remove(
-    State(state): State<Arc<ServerState>>,
-    Authorized { caller, .. }: Authorized,
-    Path(id): Path<String>,
-    Parameters(NoParameters {}): Parameters<NoParameters>,
-) -> Result<StatusCode, Problem> {
-    check_may_change(&caller)?;
-    let alert = managed(&state, &caller, &id).await?;
+pub async fn remove(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
+    check_may_change(&call)?;
+    let alert = managed(&call).await?;
     let id = alert.id;
-    let alert = described(&state, &caller, alert).await?;
-    check_not_held(&state, &caller, "remove", &alert).await?;
-    audit(&state, &caller, "remove", &alert).await?;
-    state.manager.catalog().remove_alert(id).await?;
+    let alert = described(&call, alert).await?;
+    check_not_held(&call, "remove", &alert).await?;
+    audit(&call, "remove", &alert).await?;
+    call.catalog().remove_alert(id).await?;
     Ok(StatusCode::NO_CONTENT)
 }
