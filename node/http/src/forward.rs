@@ -99,7 +99,7 @@ pub async fn add_at_owner(call: Call, request: Request, next: Next) -> Result<Re
     let mut request = Request::from_parts(parts, Body::from(body));
     let id = new_id(&call, &url, name.as_deref()).await?;
     request.extensions_mut().insert(NewId(id));
-    forward_or_run(&call, id, request, next).await
+    Ok(forward(&call, id, request).await?.or_run(next).await)
 }
 
 /// Forwards a request about a repository to the owner of its shard.
@@ -108,19 +108,7 @@ pub async fn to_owner(call: Call, request: Request, next: Next) -> Result<Respon
         return Ok(next.run(request).await);
     }
     let id = named_repository(&call).await?;
-    forward_or_run(&call, id, request, next).await
-}
-
-async fn forward_or_run(
-    call: &Call,
-    id: RepositoryId,
-    request: Request,
-    next: Next,
-) -> Result<Response, Problem> {
-    match forward(call, id, request).await? {
-        Forwarding::Answered(response) => Ok(response),
-        Forwarding::Here(request) => Ok(next.run(request).await),
-    }
+    Ok(forward(&call, id, request).await?.or_run(next).await)
 }
 
 /// Finds the repository that the request's path names, and checks the route's permission on it.
@@ -139,6 +127,15 @@ pub enum Forwarding {
     Answered(Response),
     /// No other node has performed the request, and this node must.
     Here(Request),
+}
+
+impl Forwarding {
+    async fn or_run(self, next: Next) -> Response {
+        match self {
+            Self::Answered(response) => response,
+            Self::Here(request) => next.run(request).await,
+        }
+    }
 }
 
 /// Forwards a request to the owner of a repository's shard, unless it was forwarded to this node. If the shard is
@@ -400,18 +397,15 @@ pub async fn answer(
         request.headers_mut().insert(REQUEST_ID, id);
     }
     let caller = state.access.decode_actor(&message.caller, &message.request_id)?;
-    let permit = state.forward_slots.try_admit(number_of(&*caller));
+    let Some(_permit) = state.forward_slots.try_admit(number_of(&*caller)) else {
+        return Ok(too_many(state, cluster).into_response());
+    };
     request.extensions_mut().insert(ForwardedActor::new(caller));
     if let Some(id) = repository {
         request.extensions_mut().insert(NewId(id));
     }
-    Ok(match &permit {
-        Some(_) => match router.clone().oneshot(request).await {
-            Ok(response) => response,
-            Err(never) => match never {},
-        },
-        None => too_many(state, cluster).into_response(),
-    })
+    let Ok(response) = router.clone().oneshot(request).await;
+    Ok(response)
 }
 
 /// Encodes a response as several messages: status and headers, then the parts of the body.

@@ -24,7 +24,7 @@ use axum::extract::{MatchedPath, Request};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::middleware::Next;
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
@@ -48,22 +48,19 @@ const REFRESH_TIMEOUT: Duration = Duration::from_millis(250);
 type Here<'a> = dyn Fn() -> BoxFuture<'a, Response> + Sync + 'a;
 
 /// Sends a read of a repository to a node that holds its shard.
-pub async fn to_holder(call: Call, request: Request, next: Next) -> Response {
+pub async fn to_holder(call: Call, request: Request, next: Next) -> Result<Response, Problem> {
     if call.state.cluster.is_none() || ForwardedActor::find(request.extensions()).is_some() {
-        return next.run(request).await;
+        return Ok(next.run(request).await);
     }
-    let id = match named_repository(&call).await {
-        Ok(id) => id,
-        Err(problem) => return problem.into_response(),
-    };
+    let id = named_repository(&call).await?;
     let (request, _) = request.into_parts();
     let here = || next.clone().run(Request::from_parts(request.clone(), Body::empty())).boxed();
     match read(&call, (id, &request), &here).await {
         Err(problem) if is_status(&request) => {
             tracing::debug!(detail = problem.detail(), "answered from the catalog");
-            here().await
+            Ok(here().await)
         }
-        answer => answer.into_response(),
+        answer => answer,
     }
 }
 
