@@ -14,7 +14,7 @@ use aeterna_node_service::starting::Starting;
 use axum::Router;
 use axum::extract::{Extension, State};
 use axum::http::StatusCode;
-use axum::middleware::{from_fn, map_response};
+use axum::middleware::from_fn;
 use axum::response::Response;
 use axum::routing::get;
 use tower_http::catch_panic::CatchPanicLayer;
@@ -58,8 +58,7 @@ fn layered(routes: Router) -> Router {
     routes
         .fallback(nothing_else)
         .layer(CatchPanicLayer::custom(context::panicked))
-        .layer(from_fn(starting::finished))
-        .layer(map_response(context::with_safe_headers))
+        .layer(from_fn(context::with_finish))
 }
 
 async fn nothing_else() -> Problem {

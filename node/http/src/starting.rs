@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use aeterna_node_request::problem::{self, Problem};
+use aeterna_node_request::problem::Problem;
 use aeterna_node_service::starting::Starting;
-use axum::extract::{Extension, Request, State};
+use axum::extract::{Extension, State};
 use axum::http::{HeaderMap, StatusCode};
-use axum::middleware::{Next, from_fn, from_fn_with_state, map_response};
+use axum::middleware::{from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
@@ -23,8 +23,7 @@ pub fn router(starting: Arc<Starting>, guarded: Guard) -> Router {
         .route("/internal/shutdown", post(shutdown))
         .fallback(refused)
         .layer(from_fn_with_state(guarded, guard))
-        .layer(from_fn(finished))
-        .layer(map_response(context::with_safe_headers))
+        .layer(from_fn(context::with_finish))
         .with_state(starting)
 }
 
@@ -42,10 +41,4 @@ async fn shutdown(
     headers: HeaderMap,
 ) -> Result<StatusCode, Problem> {
     stop_by(peer, &headers, &starting.stop).await
-}
-
-/// Adds problem documents and request ids to responses.
-pub(super) async fn finished(request: Request, next: Next) -> Response {
-    let id = context::request_id(request.headers());
-    context::with_id(problem::finish(next.run(request).await, &id), &id)
 }

@@ -65,8 +65,7 @@ pub(crate) async fn with_context(
         if is_read { without_waiting(answer).await } else { answer.await }
     });
     let response = answered.instrument(span.clone()).await;
-    let mut response = with_id(problem::finish(response, &id), &id);
-    add_safe_headers(response.headers_mut());
+    let response = finish(response, &id);
     let status = response.status().as_u16();
     let elapsed = started.elapsed();
     state.metrics.request(method.as_str(), route, status, elapsed);
@@ -78,26 +77,26 @@ pub(crate) async fn with_context(
     response
 }
 
-pub fn with_id(mut response: Response, id: &str) -> Response {
+/// The layer for routers without a [`Node`], which only finishes their responses.
+pub async fn with_finish(request: Request, next: Next) -> Response {
+    let id = request_id(request.headers());
+    finish(next.run(request).await, &id)
+}
+
+/// Adds the problem document and the request id, and keeps browsers from sniffing or caching the response.
+fn finish(response: Response, id: &str) -> Response {
+    let mut response = problem::finish(response, id);
+    let headers = response.headers_mut();
     if let Ok(value) = HeaderValue::from_str(id) {
-        response.headers_mut().insert(REQUEST_ID, value);
+        headers.insert(REQUEST_ID, value);
     }
-    response
-}
-
-pub async fn with_safe_headers(mut response: Response) -> Response {
-    add_safe_headers(response.headers_mut());
-    response
-}
-
-/// Keeps browsers from sniffing or caching responses.
-fn add_safe_headers(headers: &mut HeaderMap) {
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
+    response
 }
 
 /// Returns the caller's request id if it is safe for logs and headers, otherwise a new one.
-pub fn request_id(headers: &HeaderMap) -> String {
+fn request_id(headers: &HeaderMap) -> String {
     headers
         .get(REQUEST_ID)
         .and_then(|value| value.to_str().ok())
