@@ -233,16 +233,9 @@ async fn accept(
     slots: &Slots,
     stop: &CancellationToken,
 ) -> Option<(Stream, Slot)> {
-    let slot = tokio::select! {
-        slot = slots.next() => slot?,
-        () = stop.cancelled() => return None,
-    };
+    let slot = stop.run_until_cancelled(slots.next()).await??;
     loop {
-        let accepted = tokio::select! {
-            accepted = listener.accept() => accepted,
-            () = stop.cancelled() => return None,
-        };
-        match accepted {
+        match stop.run_until_cancelled(listener.accept()).await? {
             Ok(stream) => return Some((stream, slot)),
             Err(error) => {
                 tracing::warn!(%error, "cannot accept a connection");
