@@ -17,9 +17,9 @@ use super::history::{HistorySlots, limit_of};
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct CommitParameters {
+pub struct RevisionParameters {
     /// Branch, tag or commit, such as `main` or `v1.2~3`; the default branch when missing.
-    rev: Option<String>,
+    pub rev: Option<String>,
 }
 
 #[derive(Debug, Deserialize, IntoParams)]
@@ -57,7 +57,7 @@ pub struct DiffParameters {
 
 /// Shows a commit.
 #[utoipa::path(get, path = "/api/v1/repos/{id}/commit", tag = "repositories", operation_id = "show_commit",
-    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), CommitParameters), responses(
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), RevisionParameters), responses(
     (status = 200, body = CommitDetails),
     (status = 400),
     (status = 404),
@@ -65,7 +65,7 @@ pub struct DiffParameters {
 ))]
 pub async fn commit(
     call: Call,
-    Parameters(parameters): Parameters<CommitParameters>,
+    Parameters(parameters): Parameters<RevisionParameters>,
 ) -> Result<Json<CommitDetails>, Problem> {
     let repository = call.repository().await?;
     Ok(Json(repository.commit(parameters.rev.as_deref()).await?.into()))

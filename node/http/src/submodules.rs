@@ -10,27 +10,18 @@ use aeterna_node_request::problem::{ForwardingErrors, Problem};
 use aeterna_node_request::submodules::resolve;
 use axum::Json;
 use axum::http::StatusCode;
-use serde::Deserialize;
-use utoipa::IntoParams;
 
 use crate::call::{Call, NoParameters};
+use crate::commits::RevisionParameters;
 use crate::repos::queued;
 
 const MAX_LISTED: usize = 1_000;
 const NOT_PERMITTED: &str =
     "you may not add repositories; request it with `aeterna request create`";
 
-#[derive(Debug, Deserialize, IntoParams)]
-#[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
-pub struct SubmoduleParameters {
-    /// Branch, tag or commit, such as `main` or `v1.2~3`; the default branch when missing.
-    rev: Option<String>,
-}
-
 /// Lists the submodules of a revision, with their repositories on this server.
 #[utoipa::path(get, path = "/api/v1/repos/{id}/submodules", tag = "repositories",
-    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), SubmoduleParameters), responses(
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), RevisionParameters), responses(
     (status = 200, body = SubmoduleList),
     (status = 400),
     (status = 404),
@@ -39,7 +30,7 @@ pub struct SubmoduleParameters {
 ))]
 pub async fn submodules(
     call: Call,
-    Parameters(parameters): Parameters<SubmoduleParameters>,
+    Parameters(parameters): Parameters<RevisionParameters>,
 ) -> Result<Json<SubmoduleList>, Problem> {
     let parent = call.repository().await?;
     let pinned = parent.submodules(parameters.rev.as_deref(), MAX_LISTED + 1).await?;
