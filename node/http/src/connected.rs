@@ -15,9 +15,7 @@ use super::call::Call;
 const MAX_ERRORS: u32 = 100;
 
 /// The repositories of a connection that one caller may find.
-pub struct Connected(Source);
-
-enum Source {
+pub enum Connected {
     /// The caller may find all repositories of the connection.
     Whole(ConnectedCounts),
     Found(Vec<ConnectedStatus>),
@@ -27,20 +25,20 @@ impl Connected {
     pub async fn read(call: &Call, connection: &Connection) -> Result<Self, Problem> {
         let catalog = call.catalog();
         if finds_everything(&call.state, &call.caller) {
-            return Ok(Self(Source::Whole(catalog.count_connected(connection.id).await?)));
+            return Ok(Self::Whole(catalog.count_connected(connection.id).await?));
         }
         let mut all = catalog.connected_statuses(connection.id).await?;
         call.state.access.refresh_readers().await?;
         let restrictions = catalog.restrictions(&connection.tenant).await?;
         let reader = catalog.forge_reader(connection, &call.caller.principal).await?;
         all.retain(|one| finds(call, &reader, connection, one, &restrictions));
-        Ok(Self(Source::Found(all)))
+        Ok(Self::Found(all))
     }
 
     pub fn counts(&self) -> ConnectedCounts {
-        let all = match &self.0 {
-            Source::Whole(counts) => return counts.clone(),
-            Source::Found(all) => all,
+        let all = match self {
+            Self::Whole(counts) => return counts.clone(),
+            Self::Found(all) => all,
         };
         let count = |is_one: fn(&ConnectedStatus) -> bool| {
             all.iter().filter(|one| is_one(one)).count() as u64
@@ -63,9 +61,9 @@ impl Connected {
         call: &Call,
         connection: &Connection,
     ) -> Result<Vec<RepositoryError>, Problem> {
-        let named = match &self.0 {
-            Source::Whole(_) => call.catalog().problems(connection.id, MAX_ERRORS).await?,
-            Source::Found(all) => {
+        let named = match self {
+            Self::Whole(_) => call.catalog().problems(connection.id, MAX_ERRORS).await?,
+            Self::Found(all) => {
                 let reason =
                     |one: &ConnectedStatus| one.failure.clone().or_else(|| one.problem.clone());
                 let named =
