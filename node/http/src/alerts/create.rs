@@ -45,8 +45,6 @@ pub async fn create(
     check_query(&call.state, &call.caller, query).await?;
     check_paths(&call.state, &call.caller, query).await?;
     check_replaces_no_held(&call, query).await?;
-    let signing_secret = request.webhook_url.as_ref().map(|_| channels::new_signing_secret());
-    let signing_secret = signing_secret.transpose().map_err(no_randomness)?;
     let feed_token = request.feed.then(Secret::random).transpose().map_err(no_randomness)?;
     let now = OffsetDateTime::now_utc();
     let new = stored::Alert {
@@ -63,7 +61,7 @@ pub async fn create(
         since: now,
         last_event_at: None,
     };
-    let channels = channels_of(&call.state, new.id, &request, signing_secret.as_ref()).await?;
+    let (channels, signing_secret) = channels_of(&call.state, new.id, &request).await?;
     let alert = SavedAlert::new(new.clone(), &channels, &call.caller.principal);
     audit(&call, "add", &alert).await?;
     let limits = limits(&call.state);
@@ -109,9 +107,7 @@ pub async fn change(
     to.feed_hash = new_feed.clone().or_else(|| kept_feed.clone());
     let names_email = change.email.is_some();
     let (replaced, wanted) = destinations_of(change, &before);
-    let signing_secret = wanted.webhook_url.as_ref().map(|_| channels::new_signing_secret());
-    let signing_secret = signing_secret.transpose().map_err(no_randomness)?;
-    let channels = channels_of(&call.state, to.id, &wanted, signing_secret.as_ref()).await?;
+    let (channels, signing_secret) = channels_of(&call.state, to.id, &wanted).await?;
     former.retain(|one| one.alert == to.id && !replaced.contains(&&*one.kind));
     // An address that is given again keeps its channel and deliveries, but gets the caller's sign-in.
     let (confirmed, kept): (Vec<_>, Vec<_>) =
@@ -224,12 +220,14 @@ fn checked_name(name: &str) -> Result<String, Problem> {
     Err(Problem::parameter("name", format!("the name {reason}; choose another one")))
 }
 
+/// Returns the channels of a request, and the new signing secret of its webhook.
 async fn channels_of(
     state: &ServerState,
     alert: Uuid,
     request: &AlertRequest,
-    signing_secret: Option<&Secret>,
-) -> Result<Vec<Channel>, Problem> {
+) -> Result<(Vec<Channel>, Option<Secret>), Problem> {
+    let signing_secret = request.webhook_url.as_ref().map(|_| channels::new_signing_secret());
+    let signing_secret = signing_secret.transpose().map_err(no_randomness)?;
     let channel = |kind: &str, target: String| Channel {
         id: Uuid::now_v7(),
         alert,
@@ -245,7 +243,7 @@ async fn channels_of(
         all.push(channel(EMAIL, address.map_err(|reason| invalid("email", reason))?.to_string()));
     }
     for (kind, field, url, signing_secret) in [
-        (WEBHOOK, "webhookUrl", &request.webhook_url, signing_secret),
+        (WEBHOOK, "webhookUrl", &request.webhook_url, signing_secret.as_ref()),
         (SLACK, "slackUrl", &request.slack_url, None),
         (TEAMS, "teamsUrl", &request.teams_url, None),
     ] {
@@ -259,7 +257,7 @@ async fn channels_of(
         channel.sealed = Some(secrets.seal(store, channel.id).await.map_err(ManagerError::from)?);
         all.push(channel);
     }
-    Ok(all)
+    Ok((all, signing_secret))
 }
 
 fn refused(refusal: AlertRefusal, limits: AlertLimits) -> Problem {
