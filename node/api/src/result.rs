@@ -22,8 +22,41 @@ pub use crate::compat::write_result;
 struct JsonWriter;
 
 impl ResultWriter for JsonWriter {
-    fn begin(&self, result: &Finding, into: &mut Vec<u8>) {
-        write_before_chunks(result, into);
+    fn begin(&self, found: &Finding, into: &mut Vec<u8>) {
+        let (ticket, change) = (found.ticket.as_deref(), shown_change(found));
+        let kind = match (ticket, found.kind) {
+            _ if change.is_some_and(|change| change.status.is_some()) => "diff",
+            _ if change.is_some() => "commit",
+            (Some(ticket), _) => ticket.kind.as_str(),
+            (None, MatchKind::Content) => "content",
+            (None, MatchKind::Path) => "path",
+            (None, MatchKind::Symbol) => "symbol",
+            (None, MatchKind::Repository) => "repository",
+        };
+        into.push(b'{');
+        if let Some(pull_request) = found.pull_request.as_deref() {
+            field(into, "\"pullRequest\":", &PullRequest::from(pull_request));
+            into.push(b',');
+        }
+        if let Some(place) = found.submodule.as_deref() {
+            field(into, "\"submodule\":", &Submodule::new(&place.repository, &place.path));
+            into.push(b',');
+        }
+        if !found.dependencies.is_empty() {
+            let all = Vec::from_iter(found.dependencies.iter().map(Dependency::from));
+            field(into, "\"dependencies\":", &all);
+            into.push(b',');
+        }
+        write_string(into, "\"type\":", kind);
+        write_string(into, ",\"repository\":", &found.repository.name);
+        write_string(into, ",\"repositoryId\":", &found.repository.whole().to_string());
+        match ticket {
+            Some(_) => write_ticket_location(found, into),
+            None => write_place(found, into),
+        }
+        field(into, ",\"language\":", &found.language);
+        write_string(into, ",\"indexedAt\":", &time_of(OffsetDateTime::from(found.indexed_at)));
+        into.extend_from_slice(b",\"chunks\":[");
     }
 
     fn chunk(&self, chunk: ChunkView<'_>, into: &mut Vec<u8>) {
@@ -33,8 +66,33 @@ impl ResultWriter for JsonWriter {
         write_chunk(into, chunk);
     }
 
-    fn end(&self, result: &Finding, into: &mut Vec<u8>) {
-        write_after_chunks(result, into);
+    fn end(&self, found: &Finding, into: &mut Vec<u8>) {
+        into.push(b']');
+        if found.ranges_cut {
+            into.extend_from_slice(b",\"rangesCut\":true");
+        }
+        write_number(into, ",\"matchCount\":", found.match_count);
+        if let Some(symbol) = &found.symbol {
+            into.extend_from_slice(b",\"symbol\":");
+            write_symbol(into, symbol);
+        }
+        if let Some(ticket) = found.ticket.as_deref() {
+            field(into, ",\"page\":", &ForgePage::from(ticket.clone()));
+        }
+        if let Some(mut change) = shown_change(found).cloned() {
+            let hunks = std::mem::take(&mut change.hunks).into_iter().map(MatchedHunk::from);
+            let hunks: Vec<MatchedHunk> = hunks.collect();
+            field(into, ",\"change\":", &Change::from(change));
+            if !hunks.is_empty() {
+                field(into, ",\"hunks\":", &hunks);
+            }
+        } else if let Some(values) = &found.values {
+            field(into, ",\"values\":", values);
+        } else if !found.description.is_empty() {
+            write_string(into, ",\"description\":", &found.description);
+        }
+        field(into, ",\"score\":", &found.score);
+        into.push(b'}');
     }
 }
 
@@ -51,72 +109,6 @@ pub fn write_finding(found: &Finding, into: &mut Vec<u8>) {
 /// A result that only counts values does not show its change.
 fn shown_change(found: &Finding) -> Option<&FoundChange> {
     found.change.as_deref().filter(|_| found.values.is_none())
-}
-
-fn write_before_chunks(found: &Finding, into: &mut Vec<u8>) {
-    let (ticket, change) = (found.ticket.as_deref(), shown_change(found));
-    let kind = match (ticket, found.kind) {
-        _ if change.is_some_and(|change| change.status.is_some()) => "diff",
-        _ if change.is_some() => "commit",
-        (Some(ticket), _) => ticket.kind.as_str(),
-        (None, MatchKind::Content) => "content",
-        (None, MatchKind::Path) => "path",
-        (None, MatchKind::Symbol) => "symbol",
-        (None, MatchKind::Repository) => "repository",
-    };
-    into.push(b'{');
-    if let Some(pull_request) = found.pull_request.as_deref() {
-        field(into, "\"pullRequest\":", &PullRequest::from(pull_request));
-        into.push(b',');
-    }
-    if let Some(place) = found.submodule.as_deref() {
-        field(into, "\"submodule\":", &Submodule::new(&place.repository, &place.path));
-        into.push(b',');
-    }
-    if !found.dependencies.is_empty() {
-        let all = Vec::from_iter(found.dependencies.iter().map(Dependency::from));
-        field(into, "\"dependencies\":", &all);
-        into.push(b',');
-    }
-    write_string(into, "\"type\":", kind);
-    write_string(into, ",\"repository\":", &found.repository.name);
-    write_string(into, ",\"repositoryId\":", &found.repository.whole().to_string());
-    match ticket {
-        Some(_) => write_ticket_location(found, into),
-        None => write_place(found, into),
-    }
-    field(into, ",\"language\":", &found.language);
-    write_string(into, ",\"indexedAt\":", &time_of(OffsetDateTime::from(found.indexed_at)));
-    into.extend_from_slice(b",\"chunks\":[");
-}
-
-fn write_after_chunks(found: &Finding, into: &mut Vec<u8>) {
-    into.push(b']');
-    if found.ranges_cut {
-        into.extend_from_slice(b",\"rangesCut\":true");
-    }
-    write_number(into, ",\"matchCount\":", found.match_count);
-    if let Some(symbol) = &found.symbol {
-        into.extend_from_slice(b",\"symbol\":");
-        write_symbol(into, symbol);
-    }
-    if let Some(ticket) = found.ticket.as_deref() {
-        field(into, ",\"page\":", &ForgePage::from(ticket.clone()));
-    }
-    if let Some(mut change) = shown_change(found).cloned() {
-        let hunks = std::mem::take(&mut change.hunks).into_iter().map(MatchedHunk::from);
-        let hunks: Vec<MatchedHunk> = hunks.collect();
-        field(into, ",\"change\":", &Change::from(change));
-        if !hunks.is_empty() {
-            field(into, ",\"hunks\":", &hunks);
-        }
-    } else if let Some(values) = &found.values {
-        field(into, ",\"values\":", values);
-    } else if !found.description.is_empty() {
-        write_string(into, ",\"description\":", &found.description);
-    }
-    field(into, ",\"score\":", &found.score);
-    into.push(b'}');
 }
 
 fn write_place(found: &Finding, into: &mut Vec<u8>) {
