@@ -217,7 +217,7 @@ impl std::ops::Deref for RepositoryReport {
 
 /// A page of repositories, by name.
 #[doc(hidden)]
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = RepositoryList)]
 pub struct RepositoryReports {

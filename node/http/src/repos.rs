@@ -99,11 +99,7 @@ pub async fn list(
     let stage = stage.map_err(|error| Problem::parameter("state", error.to_string()))?;
     if stage == Some(Stage::Removing) {
         // The list omits repositories that are being removed.
-        return Ok(Json(RepositoryReports {
-            repositories: Vec::new(),
-            next_cursor: None,
-            note: None,
-        }));
+        return Ok(Json(RepositoryReports::default()));
     }
     let after = parameters.cursor.as_deref().map(decode_cursor).transpose()?;
     let after = after.map(String::from_utf8).transpose().map_err(|_| {

@@ -38,16 +38,7 @@ impl From<ConnectRequest> for ConnectionChange {
     fn from(request: ConnectRequest) -> Self {
         let ConnectRequest { url, kind, filter, exclude_paths, permissions, show_private } =
             request;
-        Self {
-            url,
-            kind,
-            filter,
-            exclude_paths,
-            branches: None,
-            pull_requests: None,
-            permissions,
-            show_private,
-        }
+        Self { url, kind, filter, exclude_paths, permissions, show_private, ..Self::default() }
     }
 }
 
