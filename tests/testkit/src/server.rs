@@ -63,7 +63,7 @@ impl Request {
 #[derive(Clone, Debug)]
 pub struct Response {
     status: u16,
-    /// Lines with their ends.
+    /// The header lines as they are sent, each ending in CRLF.
     headers: String,
     body: Vec<u8>,
     keeps_alive: bool,
