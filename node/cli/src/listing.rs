@@ -10,7 +10,12 @@ use super::grep_args::GrepArgs;
 use super::search_args::SearchArgs;
 use super::terminal::use_colors;
 
-pub fn listing_for(args: &SearchArgs, limit: Option<u64>, paths: LocalPaths) -> Listing {
+pub fn listing_for(
+    args: &SearchArgs,
+    words: Option<String>,
+    limit: Option<u64>,
+    paths: LocalPaths,
+) -> Listing {
     let form = match (args.files_with_matches, args.count, io::stdout().is_terminal()) {
         _ if args.vimgrep => Form::Vimgrep,
         (true, _, _) => Form::Paths,
@@ -18,13 +23,8 @@ pub fn listing_for(args: &SearchArgs, limit: Option<u64>, paths: LocalPaths) -> 
         (_, _, true) => Form::Grouped,
         (_, _, false) => Form::Plain,
     };
-    Listing::new(
-        (form, lines(args, form)),
-        use_colors(args.color),
-        args.query.join(" "),
-        limit,
-        paths,
-    )
+    let (colors, query) = (use_colors(args.color), args.query.join(" "));
+    Listing::new((form, lines(args, form)), colors, query, words, limit, paths)
 }
 
 fn lines(args: &SearchArgs, form: Form) -> Lines {

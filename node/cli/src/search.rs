@@ -257,7 +257,7 @@ impl Search<'_> {
         let Self { args, client, limit, .. } = *self;
         let is_about = args.facets || args.explain;
         let new_listing = |query: &Query| {
-            listing_for(args, limit, self.paths.for_query(query)).with_words(self.words.clone())
+            listing_for(args, self.words.clone(), limit, self.paths.for_query(query))
         };
         let mut listing = new_listing(typed);
         let mut cursor = args.cursor.clone();

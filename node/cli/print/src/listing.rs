@@ -22,7 +22,6 @@ const OUTPUT_BYTES: usize = 64 << 10;
 
 pub struct Listing {
     printer: Printer<BufWriter<Stdout>>,
-    form: Form,
     limit: Option<u64>,
     shown: u64,
     /// Number of files that are folded into the shown results.
@@ -40,20 +39,20 @@ pub struct Listing {
 }
 
 impl Listing {
+    /// With `words`, each file begins with its best line for that query. The results should then have a line of context.
     pub fn new(
         (form, lines): (Form, Lines),
         colors: bool,
         query: String,
+        words: Option<String>,
         limit: Option<u64>,
         paths: LocalPaths,
     ) -> Self {
-        let terminal = io::stdout().is_terminal();
         let out = BufWriter::with_capacity(OUTPUT_BYTES, io::stdout());
+        let mut printer = Printer::new(out, (form, lines), colors, io::stdout().is_terminal());
+        (printer.local, printer.query, printer.words) = (paths, query, words);
         Self {
-            printer: Printer::new(out, (form, lines), colors, terminal)
-                .with_paths(paths)
-                .with_query(query),
-            form,
+            printer,
             limit,
             shown: 0,
             copies: 0,
@@ -66,14 +65,8 @@ impl Listing {
         }
     }
 
-    /// Begins each file with its best line for a query of several words. The results should have a line of context.
-    #[doc(hidden)]
-    pub fn with_words(self, words: Option<String>) -> Self {
-        Self { printer: self.printer.with_words(words), ..self }
-    }
-
     pub fn is_for_people(&self) -> bool {
-        self.form == Form::Grouped
+        self.printer.form == Form::Grouped
     }
 
     /// Returns whether a printed file has more matches than the server returned.
@@ -127,11 +120,11 @@ impl Listing {
 
     fn add(&mut self, result: &FoundResult) -> Result<(), PrintError> {
         self.kind.get_or_insert(result.kind);
-        if self.form == Form::Vimgrep {
+        if self.printer.form == Form::Vimgrep {
             check_file(result)?;
-            self.repositories.extend(
-                self.printer.names_repositories().then(|| result.outer_repository().to_owned()),
-            );
+            if self.printer.local.is_empty() {
+                self.repositories.insert(result.outer_repository().to_owned());
+            }
             self.pull_requests.extend(result.origin.pull_request.as_ref().map(|one| one.number));
         }
         // With `-l` and `--count` the limit counts files, so further definitions in a listed file do not exceed it.
@@ -144,7 +137,7 @@ impl Listing {
             self.printer.copies(copies)?;
             self.copies += copies.count.value;
         }
-        if result.ranges_cut && !matches!(self.form, Form::Paths | Form::Counts) {
+        if result.ranges_cut && !matches!(self.printer.form, Form::Paths | Form::Counts) {
             self.cut.add(result);
         }
         Ok(())

@@ -63,7 +63,7 @@ const KNOWN_PATHS: usize = 4 << 20;
 #[derive(Debug)]
 pub struct Printer<W> {
     out: W,
-    form: Form,
+    pub(crate) form: Form,
     lines: Lines,
     colors: bool,
     /// Whether escape sequences in results are neutralised, which is required on a terminal.
@@ -75,11 +75,12 @@ pub struct Printer<W> {
     counted: Option<(Vec<u8>, u64)>,
     /// The commit or pull request in the last heading that was printed, so that its heading is not repeated.
     source: String,
-    local: LocalPaths,
+    /// The repositories whose files are printed by their paths on disk.
+    pub(crate) local: LocalPaths,
     /// The typed query, by which the lines of a shortened file are chosen.
-    query: String,
+    pub(crate) query: String,
     /// A query of several words, for which each file begins with its best line.
-    words: Option<String>,
+    pub(crate) words: Option<String>,
 }
 
 struct Line<'a> {
@@ -106,23 +107,6 @@ impl<W: Write> Printer<W> {
             query: String::new(),
             words: None,
         }
-    }
-
-    /// Prints the files of these repositories by their paths on disk.
-    pub fn with_paths(self, local: LocalPaths) -> Self {
-        Self { local, ..self }
-    }
-
-    pub fn with_query(self, query: String) -> Self {
-        Self { query, ..self }
-    }
-
-    pub(crate) fn with_words(self, words: Option<String>) -> Self {
-        Self { words, ..self }
-    }
-
-    pub fn names_repositories(&self) -> bool {
-        self.local.is_empty()
     }
 
     /// Turns shortening off, for an answer with a single file.

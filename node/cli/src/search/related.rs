@@ -30,7 +30,8 @@ impl Search<'_> {
         let args = self.args;
         let default = count(query).is_none().then_some(DEFAULT_RESULTS);
         let wants_all = wants_all(query, self.limit);
-        let mut listing = listing_for(args, self.limit.or(default), self.paths.for_query(query));
+        let mut listing =
+            listing_for(args, None, self.limit.or(default), self.paths.for_query(query));
         let (mut cursor, mut is_first, mut gaps) = (args.cursor.clone(), true, Gaps::default());
         loop {
             let found = self.ask(query, listing.left(), cursor.take()).await?;
@@ -69,7 +70,8 @@ impl Search<'_> {
             paint(&mut out, Style::new().bold(), use_colors(self.args.color), heading.as_bytes())?;
             out.write_all(b"\n\n")?;
         }
-        let mut listing = listing_for(self.args, None, self.paths.for_query(&typed.as_question()));
+        let mut listing =
+            listing_for(self.args, None, None, self.paths.for_query(&typed.as_question()));
         listing.passages(results)?;
         Ok(listing.finish()?)
     }
