@@ -82,6 +82,7 @@ use std::process::ExitCode;
 
 use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_cli_print::PrintError;
+use aeterna_node_cli_print::text::printable_lines;
 
 use self::client::ClientError;
 pub use self::command::Command;
@@ -152,10 +153,7 @@ pub fn finish(outcome: Result<Exit, CommandError>) -> ExitCode {
             Exit::Success.into()
         }
         Err(error) => {
-            let message = error.to_string();
-            let lines: Vec<String> =
-                message.lines().map(|line| printable(line.as_bytes())).collect();
-            eprintln!("aeterna: {}", lines.join("\n"));
+            eprintln!("aeterna: {}", printable_lines(&error.to_string()).join("\n"));
             if let CommandError::Search { problem, query } = &error {
                 explain_problem(problem, query);
             }

@@ -17,7 +17,7 @@ use anstyle::{AnsiColor, Style};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::paths::LocalPaths;
-use super::text::{one_line, paint, printable};
+use super::text::{one_line, paint, printable, printable_lines};
 
 const PATH: Style = AnsiColor::Magenta.on_default().bold();
 const LINE: Style = AnsiColor::Green.on_default();
@@ -178,15 +178,11 @@ impl<W: Write> Printer<W> {
     }
 
     fn end_count(&mut self) -> io::Result<()> {
-        match self.counted.take() {
-            Some((title, count)) => {
-                let count = self.lines.most.map_or(count, |most| most.min(count));
-                self.path(&title)?;
-                let separator = if self.lines.null { "" } else { ":" };
-                writeln!(self.out, "{separator}{count}")
-            }
-            None => Ok(()),
-        }
+        let Some((title, count)) = self.counted.take() else { return Ok(()) };
+        let count = self.lines.most.map_or(count, |most| most.min(count));
+        self.path(&title)?;
+        let separator = if self.lines.null { "" } else { ":" };
+        writeln!(self.out, "{separator}{count}")
     }
 
     pub fn flush(&mut self) -> io::Result<()> {
@@ -406,11 +402,11 @@ impl<W: Write> Printer<W> {
     fn text(&mut self, result: &FoundResult, line: &Line, cut: bool) -> io::Result<()> {
         let mut at = 0;
         for (start, end) in &line.matched {
-            self.escaped(&line.text[at..*start], None)?;
-            self.escaped(&line.text[*start..*end], Some(MATCH))?;
+            self.escaped(&line.text[at..*start], false)?;
+            self.escaped(&line.text[*start..*end], true)?;
             at = *end;
         }
-        self.escaped(&line.text[at..], None)?;
+        self.escaped(&line.text[at..], false)?;
         if cut && self.safe {
             paint(&mut self.out, DIM, self.colors, " […]".as_bytes())?;
         }
@@ -425,18 +421,10 @@ impl<W: Write> Printer<W> {
         self.out.write_all(b"\n")
     }
 
-    fn escaped(&mut self, bytes: &[u8], style: Option<Style>) -> io::Result<()> {
-        let shown;
-        let bytes = if self.safe {
-            shown = printable(bytes);
-            shown.as_bytes()
-        } else {
-            bytes
-        };
-        match style {
-            Some(style) => paint(&mut self.out, style, self.colors, bytes),
-            None => self.out.write_all(bytes),
-        }
+    fn escaped(&mut self, bytes: &[u8], is_match: bool) -> io::Result<()> {
+        let shown = self.safe.then(|| printable(bytes));
+        let bytes = shown.as_ref().map_or(bytes, String::as_bytes);
+        paint(&mut self.out, MATCH, self.colors && is_match, bytes)
     }
 }
 
@@ -584,10 +572,6 @@ pub fn explain(out: &mut impl Write, explain: &Explain) -> io::Result<()> {
         writeln!(out, "  {:<12} {:>9.3} ms", step.step, step.duration_ms)?;
     }
     Ok(())
-}
-
-fn printable_lines(text: &str) -> Vec<String> {
-    text.lines().map(|line| printable(line.as_bytes())).collect()
 }
 
 #[cfg(test)]

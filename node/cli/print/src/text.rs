@@ -30,6 +30,10 @@ pub fn printable(bytes: &[u8]) -> String {
     shown
 }
 
+pub fn printable_lines(text: &str) -> Vec<String> {
+    text.lines().map(|line| printable(line.as_bytes())).collect()
+}
+
 fn push_printable(shown: &mut String, character: char) {
     match character {
         '\t' => shown.push('\t'),
