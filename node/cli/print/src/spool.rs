@@ -194,7 +194,7 @@ fn parse<T: DeserializeOwned>(
         }
     };
     let mut json = serde_json::Deserializer::from_reader(BufReader::new(body));
-    let rest = Members(&mut take).deserialize(&mut json);
+    let rest = json.deserialize_map(Members(&mut take));
     // `from_value` would compile the parsers of all types of an answer once more.
     let answer = rest.and_then(|rest| serde_json::to_vec(&rest));
     match failure {
@@ -205,14 +205,6 @@ fn parse<T: DeserializeOwned>(
 
 /// A visitor that passes each result of an answer to a function, until the function returns false.
 struct Members<'a, T>(&'a mut dyn FnMut(T) -> bool);
-
-impl<'de, T: Deserialize<'de>> DeserializeSeed<'de> for Members<'_, T> {
-    type Value = Map<String, Value>;
-
-    fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<Self::Value, D::Error> {
-        json.deserialize_map(self)
-    }
-}
 
 impl<'de, T: Deserialize<'de>> Visitor<'de> for Members<'_, T> {
     type Value = Map<String, Value>;
