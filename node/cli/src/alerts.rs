@@ -194,11 +194,11 @@ fn print_deliveries(list: &AlertDeliveryList) -> io::Result<()> {
         [
             one.id.clone(),
             one.created_at.clone(),
-            shown(&one.channel.to_string()),
+            one.channel.to_string(),
             one.state.clone(),
             one.attempts.to_string(),
             one.next_attempt_at.clone().unwrap_or_default(),
-            shown(one.error.as_deref().unwrap_or_default()),
+            one.error.clone().unwrap_or_default(),
         ]
     };
     let heading = ["ID", "CREATED", "CHANNEL", "STATE", "ATTEMPTS", "NEXT ATTEMPT", "ERROR"];

@@ -183,13 +183,12 @@ fn state_of(report: &ConnectionReport) -> String {
     let connection = &report.connection;
     match (&connection.last_error, &connection.listed_at) {
         (Some(error), _) if connection.permissions_outdated => format!(
-            "private repositories are hidden, because the forge does not report their permissions: {}",
-            printable(error.as_bytes())
+            "private repositories are hidden, because the forge does not report their permissions: {error}"
         ),
         (None, _) if connection.permissions_outdated => {
             "private repositories are hidden until the forge reports their permissions".to_owned()
         }
-        (Some(error), _) => printable(error.as_bytes()),
+        (Some(error), _) => error.clone(),
         (None, None) => "being listed".to_owned(),
         (None, Some(_)) if connection.failed > 0 => {
             format!("{} cannot be added", connection.failed)
@@ -201,10 +200,8 @@ fn state_of(report: &ConnectionReport) -> String {
             format!("{} with errors; see `aeterna repo list --state error`", connection.broken)
         }
         (None, Some(_)) => match (&connection.issues_error, &report.pull_requests_error) {
-            (Some(error), _) => format!("issues cannot be read: {}", printable(error.as_bytes())),
-            (None, Some(error)) => {
-                format!("pull requests cannot be indexed: {}", printable(error.as_bytes()))
-            }
+            (Some(error), _) => format!("issues cannot be read: {error}"),
+            (None, Some(error)) => format!("pull requests cannot be indexed: {error}"),
             (None, None) => "connected".to_owned(),
         },
     }
@@ -213,7 +210,7 @@ fn state_of(report: &ConnectionReport) -> String {
 fn branches_of(report: &ConnectionReport) -> String {
     let all: Vec<&str> =
         ["default"].into_iter().chain(report.branches.iter().map(String::as_str)).collect();
-    printable(all.join(", ").as_bytes())
+    all.join(", ")
 }
 
 fn print_connections(reports: &[ConnectionReport]) -> io::Result<()> {

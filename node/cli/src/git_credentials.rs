@@ -162,17 +162,11 @@ pub(super) fn read(from: impl Read, name: &str) -> Result<Secret, CommandError> 
 
 fn print_credentials(credentials: &[Credential]) -> io::Result<()> {
     let rows = credentials.iter().map(|one| {
-        [
-            printable(one.prefix.as_bytes()),
-            one.kind.clone(),
-            printable(one.user.as_deref().unwrap_or_default().as_bytes()),
-            printable(one.secret_in.as_bytes()),
-            one.expires_at.clone().unwrap_or_else(|| "unknown".to_owned()),
-            one.changed_at.clone(),
-        ]
+        let user = one.user.as_deref().unwrap_or_default();
+        let expires = one.expires_at.as_deref().unwrap_or("unknown");
+        [&*one.prefix, &*one.kind, user, &*one.secret_in, expires, &*one.changed_at]
+            .map(str::to_owned)
     });
-    print_headed_table(
-        ["PREFIX", "KIND", "USER", "SECRET IN", "EXPIRES", "CHANGED"],
-        rows.collect(),
-    )
+    let heading = ["PREFIX", "KIND", "USER", "SECRET IN", "EXPIRES", "CHANGED"];
+    print_headed_table(heading, rows.collect())
 }

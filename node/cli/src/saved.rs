@@ -109,7 +109,7 @@ fn print_saved(summary: &SavedSummary) -> io::Result<()> {
 
 fn row(summary: &SavedSummary, own: &str) -> [String; 5] {
     let SavedSummary { reference, owner, description, .. } = summary;
-    [reference.as_str(), owner, &summary.audience(), own, description].map(shown)
+    [reference.as_str(), owner, &summary.audience(), own, description].map(str::to_owned)
 }
 
 fn print_sets(list: &RepositorySets) -> io::Result<()> {

@@ -40,20 +40,12 @@ pub(super) fn state_of(repository: &RepositoryReport) -> String {
 }
 
 pub(super) fn table(repositories: &[RepositoryReport]) -> io::Result<()> {
-    let rows: Vec<[String; 5]> = repositories
-        .iter()
-        .map(|repository| {
-            let unindexed = if repository.archive.is_some() { "-" } else { "never" };
-            [
-                printable(repository.name.as_bytes()),
-                state_of(repository),
-                repository.document_count.to_string(),
-                repository.indexed_at.clone().unwrap_or_else(|| unindexed.to_owned()),
-                printable(repository.url.as_bytes()),
-            ]
-        })
-        .collect();
-    print_table(["NAME", "STATE", "FILES", "INDEXED", "URL"], rows)
+    let rows = repositories.iter().map(|one| {
+        let unindexed = if one.archive.is_some() { "-" } else { "never" };
+        let indexed = one.indexed_at.clone().unwrap_or_else(|| unindexed.to_owned());
+        [one.name.clone(), state_of(one), one.document_count.to_string(), indexed, one.url.clone()]
+    });
+    print_table(["NAME", "STATE", "FILES", "INDEXED", "URL"], rows.collect())
 }
 
 pub(super) fn details(repository: &RepositoryReport) -> String {

@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 use super::{RepoCommands, print_json};
 use crate::client::{Client, ClientError};
 use crate::progress::ProgressDisplay;
-use crate::terminal::{aligned, print_headed_table, printable};
+use crate::terminal::{aligned, print_headed_table};
 use crate::{CommandError, Exit};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -83,7 +83,7 @@ impl RepoCommands {
             let sizes = [bytes.on_disk(), bytes.index, bytes.history, bytes.mirrors, bytes.text];
             let [all, index, history, mirrors, text] =
                 sizes.map(|size| DecimalBytes(size).to_string());
-            [printable(name.as_bytes()), all, index, history, mirrors, text]
+            [name.to_owned(), all, index, history, mirrors, text]
         };
         let mut rows = vec![row("all repositories", &usage.total)];
         rows.extend(usage.largest.iter().map(|one| row(&one.name, &one.bytes)));
