@@ -15,7 +15,7 @@ use super::access_args::{
     AuditArgs, AuditCommand, PolicyArgs, PolicyCommand, TokenArgs, TokenCommand,
 };
 use super::client::{Client, ClientError, PAGE};
-use super::output::{print_answer, print_json};
+use super::output::{print_answer, print_done, print_json, print_line};
 use super::preview::preview_text;
 use super::terminal::{print_headed_table, print_table, printable};
 use super::{CommandError, Exit};
@@ -39,13 +39,11 @@ pub async fn token(args: &TokenArgs) -> Result<Exit, CommandError> {
                 expires_in_days: *days,
             };
             let created: CreatedToken = client.submit(Method::POST, &["tokens"], &request).await?;
-            match args.json {
-                true => print_json(&created)?,
-                false => {
-                    writeln!(io::stdout(), "{}", created.secret)?;
-                    eprintln!("token {} was created; it is not shown again", created.token.id);
-                }
-            }
+            print_answer(args.json, created, |created| {
+                writeln!(io::stdout(), "{}", created.secret)?;
+                eprintln!("token {} was created; it is not shown again", created.token.id);
+                Ok(())
+            })
         }
         TokenCommand::List { all } => {
             let list = client
@@ -53,35 +51,29 @@ pub async fn token(args: &TokenArgs) -> Result<Exit, CommandError> {
                     (&mut list.tokens, &mut list.next_cursor)
                 })
                 .await?;
-            print_answer(args.json, list, |list| print_tokens(&list.tokens))?;
+            print_answer(args.json, list, |list| print_tokens(&list.tokens))
         }
         TokenCommand::Revoke { id } => {
             client.delete(&["tokens", id]).await?;
-            if !args.json {
-                writeln!(io::stdout(), "revoked {}", printable(id.as_bytes()))?;
-            }
+            print_done(args.json, &format!("revoked {id}"))
         }
         TokenCommand::RevokeAll { principal, tenant } => {
             let request = SignOutRequest { principal: principal.clone(), tenant: tenant.clone() };
             let ended: SignOutCounts = client.submit(Method::POST, &["sign-out"], &request).await?;
             let SignOutCounts { sessions, tokens, alerts } = ended;
-            match args.json {
-                true => print_json(&ended)?,
-                false => writeln!(
-                    io::stdout(),
-                    "signed {} out; sessions ended: {sessions}, tokens revoked: {tokens}, alerts paused: {alerts}",
-                    printable(principal.as_bytes())
-                )?,
-            }
+            let done = format!(
+                "signed {principal} out; sessions ended: {sessions}, tokens revoked: {tokens}, alerts paused: {alerts}"
+            );
+            print_answer(args.json, ended, |_| print_line(&done))?;
             if [sessions, tokens, alerts] == [0; 3] {
                 eprintln!(
                     "warning: this principal had no sessions, tokens or alerts; check its name, which is \
                      `github:LOGIN` for people who sign in with GitHub"
                 );
             }
+            Ok(Exit::Success)
         }
     }
-    Ok(Exit::Success)
 }
 
 fn print_tokens(tokens: &[Token]) -> io::Result<()> {
@@ -114,9 +106,7 @@ pub async fn policy(args: &PolicyArgs) -> Result<Exit, CommandError> {
                 true => print_json(&policies)?,
                 // A file or pipe gets the exact text, so that it can be stored again.
                 false if io::stdout().is_terminal() => {
-                    for line in policy_text(&policies).lines() {
-                        writeln!(io::stdout(), "{}", printable(line.as_bytes()))?;
-                    }
+                    policy_text(&policies).lines().try_for_each(print_line)?;
                 }
                 false => io::stdout().write_all(policy_text(&policies).as_bytes())?,
             }
@@ -163,8 +153,7 @@ pub async fn policy(args: &PolicyArgs) -> Result<Exit, CommandError> {
             };
             let checked: CheckReport =
                 client.submit(Method::POST, &["policies", "check"], &request).await?;
-            let text = printable(checked.explanation.as_bytes());
-            print_answer(args.json, &checked, |_| writeln!(io::stdout(), "{text}"))?;
+            print_answer(args.json, &checked, |_| print_line(&checked.explanation))?;
             return Ok(Exit::found(checked.allowed));
         }
     }
@@ -253,8 +242,7 @@ pub async fn audit(args: &AuditArgs) -> Result<Exit, CommandError> {
                     verified.map_err(|error| CommandError::Unverified(Box::new(error.into())))?
                 }
             };
-            let text = verified_text(&verified);
-            print_answer(args.json, verified, |_| writeln!(io::stdout(), "{text}"))?;
+            print_answer(args.json, &verified, |_| print_line(&verified_text(&verified)))?;
         }
         AuditCommand::Export => {
             each_record(&client, |record| {

@@ -1,15 +1,15 @@
 //! `aeterna account`.
 
-use std::io::{self, Write};
+use std::io;
 
 use aeterna_node_api::account_links::{AccountLink, AccountLinkList, AccountLinkRequest};
 use clap::{Args, Subcommand};
 use reqwest::Method;
 
 use super::client::Client;
-use super::output::print_answer;
+use super::output::{print_answer, print_done, print_line};
 use super::server_args::ServerArgs;
-use super::terminal::{print_headed_table, printable};
+use super::terminal::print_headed_table;
 use super::{CommandError, Exit};
 
 #[derive(Debug, Args)]
@@ -73,8 +73,7 @@ pub async fn run(args: &AccountArgs) -> Result<Exit, CommandError> {
             let link: AccountLink =
                 client.submit(Method::POST, &["account-links"], &request).await?;
             let done = format!("linked {} to {} on {}", link.principal, link.login, link.forge);
-            let done = printable(done.as_bytes());
-            print_answer(args.json, link, |_| writeln!(io::stdout(), "{done}"))?;
+            print_answer(args.json, link, |_| print_line(&done))
         }
         AccountCommand::List { all } => {
             let query = (("all", all), ("tenant", &args.tenant));
@@ -83,17 +82,14 @@ pub async fn run(args: &AccountArgs) -> Result<Exit, CommandError> {
                     (&mut list.links, &mut list.next_cursor)
                 })
                 .await?;
-            print_answer(args.json, list, |list| print_links(&list.links))?;
+            print_answer(args.json, list, |list| print_links(&list.links))
         }
         AccountCommand::Unlink { principal, forge } => {
             let query = [("principal", principal), ("forge", forge), ("tenant", &args.tenant)];
             client.bytes(client.api(Method::DELETE, &["account-links"]).query(&query)).await?;
-            if !args.json {
-                writeln!(io::stdout(), "removed the link")?;
-            }
+            print_done(args.json, "removed the link")
         }
     }
-    Ok(Exit::Success)
 }
 
 fn print_links(links: &[AccountLink]) -> io::Result<()> {

@@ -17,51 +17,46 @@ use super::alert_args::{
 };
 use super::client::Client;
 use super::git_credentials::{read, secret_of};
-use super::output::{print_answer, print_facts};
+use super::output::{note, print_answer, print_done, print_facts, print_line};
 use super::saved::find_search;
 use super::search::reading::note_watched;
-use super::terminal::{print_headed_table, printable};
+use super::terminal::print_headed_table;
 use super::{CommandError, Exit};
 
 pub async fn run(args: &AlertArgs) -> Result<Exit, CommandError> {
     let (client, json) = (&Client::new(&args.server.server)?, args.json);
     match &args.command {
-        AlertCommand::Add(new) => print_answer(json, &add(client, new).await?, print_created)?,
-        AlertCommand::Set(change) => {
-            print_answer(json, &set(client, change).await?, print_created)?
-        }
+        AlertCommand::Add(new) => print_answer(json, &add(client, new).await?, print_created),
+        AlertCommand::Set(change) => print_answer(json, &set(client, change).await?, print_created),
         AlertCommand::List { all } => {
             let all = all.to_string();
-            print_answer(json, &client.get(&["alerts"], &[("all", &all)]).await?, print_list)?;
+            print_answer(json, &client.get(&["alerts"], &[("all", &all)]).await?, print_list)
         }
         AlertCommand::Show(NamedAlert { alert }) => {
-            print_answer(json, &client.get(&["alerts", alert], &[]).await?, print_alert)?;
+            print_answer(json, &client.get(&["alerts", alert], &[]).await?, print_alert)
         }
         AlertCommand::Events(of) => {
-            print_answer(json, &newest(client, of, "events").await?, print_events)?
+            print_answer(json, &newest(client, of, "events").await?, print_events)
         }
         AlertCommand::Deliveries(of) => {
-            print_answer(json, &newest(client, of, "deliveries").await?, print_deliveries)?;
+            print_answer(json, &newest(client, of, "deliveries").await?, print_deliveries)
         }
         AlertCommand::Test(of) => {
             let sent: AlertDeliveryList = act(client, of, "test").await?;
             print_answer(json, &sent, print_deliveries)?;
-            return Ok(Exit::found(sent.deliveries.iter().all(|one| one.state == "delivered")));
+            Ok(Exit::found(sent.deliveries.iter().all(|one| one.state == "delivered")))
         }
         AlertCommand::Pause(of) => {
-            print_answer(json, &act(client, of, "pause").await?, print_state)?
+            print_answer(json, &act(client, of, "pause").await?, print_state)
         }
         AlertCommand::Resume(of) => {
-            print_answer(json, &act(client, of, "resume").await?, print_state)?
+            print_answer(json, &act(client, of, "resume").await?, print_state)
         }
         AlertCommand::Remove(NamedAlert { alert }) => {
             client.delete(&["alerts", alert]).await?;
-            if !json {
-                writeln!(io::stdout(), "removed {}", shown(alert))?;
-            }
+            print_done(json, &format!("removed {alert}"))
         }
     }
-    Ok(Exit::Success)
 }
 
 async fn add(client: &Client, args: &AddAlertArgs) -> Result<CreatedAlert, CommandError> {
@@ -126,10 +121,6 @@ async fn newest<T: DeserializeOwned>(
     Ok(client.get(&["alerts", &of.alert, what], &[("limit", &of.limit.to_string())]).await?)
 }
 
-fn shown(text: &str) -> String {
-    printable(text.as_bytes())
-}
-
 fn print_created(created: &CreatedAlert) -> io::Result<()> {
     let secrets = [("signing secret", &created.signing_secret), ("feed URL", &created.feed_url)];
     let secrets = secrets.map(|(name, secret)| (name, secret.as_ref().map(Secret::expose)));
@@ -161,7 +152,7 @@ fn print_details(alert: &SavedAlert, more: &[(&str, Option<&str>)]) -> io::Resul
 }
 
 fn print_state(alert: &SavedAlert) -> io::Result<()> {
-    writeln!(io::stdout(), "{}  {}", shown(&alert.name), alert.state)
+    print_line(&format!("{}  {}", alert.name, alert.state))
 }
 
 fn print_list(list: &AlertList) -> io::Result<()> {
@@ -175,7 +166,7 @@ fn print_list(list: &AlertList) -> io::Result<()> {
 
 fn print_events(list: &AlertEventReports) -> io::Result<()> {
     if let Some(stale) = &list.stale {
-        eprintln!("note: {}", shown(stale));
+        note(stale);
     }
     list.events.iter().try_for_each(|report| {
         let summary = Summary::of_report(report, usize::MAX);

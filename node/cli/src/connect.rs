@@ -11,7 +11,7 @@ use reqwest::Method;
 
 use super::client::Client;
 use super::connect_args::{AddForgeArgs, ConnectArgs, ConnectCommand, ConnectOptions};
-use super::output::{print_answer, print_facts};
+use super::output::{print_answer, print_done, print_facts};
 use super::terminal::{print_headed_table, printable};
 use super::{CommandError, Exit};
 
@@ -32,8 +32,7 @@ pub async fn run(args: &ConnectArgs, options: &ConnectOptions) -> Result<Exit, C
         }
         Some(ConnectCommand::List) => {
             let list: ConnectionReports = client.get(&["connections"], &[]).await?;
-            print_answer(args.json, list, |list| print_connections(&list.connections))?;
-            return Ok(Exit::Success);
+            return print_answer(args.json, list, |list| print_connections(&list.connections));
         }
         Some(ConnectCommand::Show { which }) => {
             let found = find(&client, which).await?;
@@ -48,13 +47,8 @@ pub async fn run(args: &ConnectArgs, options: &ConnectOptions) -> Result<Exit, C
         Some(ConnectCommand::Remove { which }) => {
             let found = find(&client, which).await?;
             client.delete(&["connections", &found.connection.id]).await?;
-            if !args.json {
-                let url = printable(found.connection.url.as_bytes());
-                writeln!(
-                    io::stdout(),
-                    "disconnected {url}; its repositories stay, without issues, pull requests and wikis"
-                )?;
-            }
+            let kept = "its repositories stay, without issues, pull requests and wikis";
+            print_done(args.json, &format!("disconnected {}; {kept}", found.connection.url))?;
             if found.configured {
                 eprintln!(
                     "note: the server connects it again at its next start, unless you delete its `[[connections]]` entry"

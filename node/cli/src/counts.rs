@@ -16,7 +16,7 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 
 use super::client::{Client, ClientError};
 use super::outcome::exit_status;
-use super::output::{print_answer, print_json};
+use super::output::{note, print_answer, print_json};
 use super::query::{index_needs, typed_query};
 use super::search::reading::counted;
 use super::search::skipped_line;
@@ -250,6 +250,6 @@ fn print(
         }
     }
     skipped.iter().for_each(|one| eprintln!("{}", skipped_line(one)));
-    alerts.iter().for_each(|one| eprintln!("note: {}", printable(one.message.as_bytes())));
+    alerts.iter().for_each(|one| note(&one.message));
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! `aeterna credential`: manages the secrets with which the server fetches private repositories.
 
 use std::fs;
-use std::io::{self, IsTerminal, Read, Write};
+use std::io::{self, IsTerminal, Read};
 use std::path::Path;
 
 use aeterna_access::credential::Prefix;
@@ -14,7 +14,7 @@ use reqwest::Method;
 
 use super::client::Client;
 use super::credential_args::{AddArgs, CredentialArgs, CredentialCommand, SecretArgs};
-use super::output::{print_answer, print_json};
+use super::output::{print_answer, print_done, print_line};
 use super::terminal::{print_headed_table, printable};
 use super::{CommandError, Exit};
 
@@ -28,11 +28,11 @@ pub async fn run(args: &CredentialArgs) -> Result<Exit, CommandError> {
             let request = request(add)?;
             let changed: CredentialChanged =
                 client.submit(Method::POST, &["credentials"], &request).await?;
-            print_outcome(&changed, "added", args.json)?;
+            print_answer(args.json, &changed, |changed| print_outcome(changed, "added"))
         }
         CredentialCommand::List => {
             let list: CredentialList = client.get(&["credentials"], &[]).await?;
-            print_answer(args.json, list, |list| print_credentials(&list.credentials))?;
+            print_answer(args.json, list, |list| print_credentials(&list.credentials))
         }
         CredentialCommand::Test { which, url } => {
             let (id, request) =
@@ -40,9 +40,9 @@ pub async fn run(args: &CredentialArgs) -> Result<Exit, CommandError> {
             let tested: CredentialTested =
                 client.submit(Method::POST, &["credentials", &id, "test"], &request).await?;
             let accepts = || format!("{} accepts the credential", tested.url);
-            let text = printable(tested.error.clone().unwrap_or_else(accepts).as_bytes());
-            print_answer(args.json, &tested, |_| writeln!(io::stdout(), "{text}"))?;
-            return Ok(Exit::found(tested.accepted));
+            let text = tested.error.clone().unwrap_or_else(accepts);
+            print_answer(args.json, &tested, |_| print_line(&text))?;
+            Ok(Exit::found(tested.accepted))
         }
         CredentialCommand::Rotate { which, secret, known_hosts } => {
             let credential = find(&client, which).await?;
@@ -62,31 +62,23 @@ pub async fn run(args: &CredentialArgs) -> Result<Exit, CommandError> {
                 true => "replaced the host's keys of",
                 false => "replaced the secret of",
             };
-            print_outcome(&changed, what, args.json)?;
+            print_answer(args.json, &changed, |changed| print_outcome(changed, what))
         }
         CredentialCommand::Remove { which } => {
             let credential = find(&client, which).await?;
             client.delete(&["credentials", &credential.id]).await?;
-            if !args.json {
-                writeln!(io::stdout(), "removed {}", printable(credential.prefix.as_bytes()))?;
-            }
+            print_done(args.json, &format!("removed {}", credential.prefix))
         }
     }
-    Ok(Exit::Success)
 }
 
-fn print_outcome(changed: &CredentialChanged, what: &str, json: bool) -> Result<(), CommandError> {
-    if json {
-        return print_json(changed);
-    }
-    let prefix = printable(changed.credential.prefix.as_bytes());
-    writeln!(io::stdout(), "{what} {prefix}")?;
+fn print_outcome(changed: &CredentialChanged, what: &str) -> io::Result<()> {
+    print_line(&format!("{what} {}", changed.credential.prefix))?;
     match changed.retried {
-        0 => {}
-        1 => writeln!(io::stdout(), "1 repository that was refused is fetched again")?,
-        more => writeln!(io::stdout(), "{more} repositories that were refused are fetched again")?,
+        0 => Ok(()),
+        1 => print_line("1 repository that was refused is fetched again"),
+        more => print_line(&format!("{more} repositories that were refused are fetched again")),
     }
-    Ok(())
 }
 
 /// Finds a credential by its id, or by its prefix in any form that `credential add` accepts.

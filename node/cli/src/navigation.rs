@@ -1,7 +1,7 @@
 //! `aeterna definitions`, `references` and `implementations`: look up a name, or the name at a position in a file.
 
 use std::collections::HashSet;
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, IsTerminal};
 
 use aeterna_node_api::navigation::{
     DEFAULT_FILES, Lookup, MAX_FILES, Navigation, Place, PositionParameters, add_gap,
@@ -13,9 +13,8 @@ use super::client::Client;
 use super::navigation_args::PositionArgs;
 use super::navigation_names::{definitions, only_position};
 use super::outcome::exit_status;
-use super::output::print_json;
+use super::output::{note, print_json, print_line};
 use super::search::skipped_line;
-use super::terminal::printable;
 use super::{CommandError, Exit};
 
 pub async fn run(lookup: Lookup, args: &PositionArgs) -> Result<Exit, CommandError> {
@@ -57,19 +56,14 @@ fn print(answer: &Navigation, args: &PositionArgs) -> Result<Exit, CommandError>
         print_json(answer)?;
         return Ok(exit_status(!answer.results.is_empty(), completeness));
     }
-    let mut out = io::stdout().lock();
     for Place { repository, path, line, column, confidence, text, .. } in &answer.results {
         let (group, text) = (confidence.label(), text.trim());
-        let row = format!("{repository}:{path}:{line}:{column}: {group}: {text}");
-        writeln!(out, "{}", printable(row.as_bytes()))?;
+        print_line(&format!("{repository}:{path}:{line}:{column}: {group}: {text}"))?;
     }
     let mut named = HashSet::new();
     for Place { repository, revision, commit, .. } in &answer.results {
         if revision == commit && args.rev.as_ref() != Some(commit) && named.insert(repository) {
-            let note = format!(
-                "note: the lines of {repository} are those of the pinned commit {commit:.12}"
-            );
-            eprintln!("{}", printable(note.as_bytes()));
+            note(&format!("the lines of {repository} are those of the pinned commit {commit:.12}"));
         }
     }
     if answer.name.is_none() {

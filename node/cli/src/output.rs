@@ -4,8 +4,8 @@ use std::io::{self, Write};
 
 use serde::Serialize;
 
-use crate::CommandError;
-use crate::terminal::aligned;
+use crate::terminal::{aligned, printable};
+use crate::{CommandError, Exit};
 
 /// Prints a value as JSON, in the format of the API.
 pub fn print_json(value: &impl Serialize) -> Result<(), CommandError> {
@@ -18,8 +18,30 @@ pub fn print_answer<T: Serialize>(
     json: bool,
     answer: T,
     for_people: impl FnOnce(T) -> io::Result<()>,
-) -> Result<(), CommandError> {
-    if json { print_json(&answer) } else { Ok(for_people(answer)?) }
+) -> Result<Exit, CommandError> {
+    match json {
+        true => print_json(&answer)?,
+        false => for_people(answer)?,
+    }
+    Ok(Exit::Success)
+}
+
+/// Confirms a change that the server answers without JSON.
+pub fn print_done(json: bool, text: &str) -> Result<Exit, CommandError> {
+    if !json {
+        print_line(text)?;
+    }
+    Ok(Exit::Success)
+}
+
+/// Escapes the text, which may be untrusted.
+pub fn print_line(text: &str) -> io::Result<()> {
+    writeln!(io::stdout(), "{}", printable(text.as_bytes()))
+}
+
+/// Like [`print_line`], for a note on standard error.
+pub fn note(text: &str) {
+    eprintln!("note: {}", printable(text.as_bytes()));
 }
 
 /// Prints the facts that have a value, in two columns.

@@ -20,10 +20,9 @@ use self::paths::existing_repository;
 pub(crate) use self::status::note_pending;
 use super::client::{Client, ClientError};
 use super::client_config::command_for;
-use super::output::print_answer;
 pub use super::output::print_json;
+use super::output::{print_answer, print_done, print_line};
 use super::similar::with_similar;
-use super::terminal::printable;
 use super::{CommandError, Exit, clones};
 use crate::repo_args::{RepoArgs, RepoCommand};
 
@@ -150,9 +149,7 @@ impl RepoCommands {
         let repository = existing_repository(typed);
         let request = self.client.api(method, &["repos", &repository, flag]);
         let repository: RepositoryReport = self.client.json(request).await?;
-        let name = printable(repository.name.as_bytes());
-        print_answer(self.json, repository, |_| writeln!(io::stdout(), "{name}  {state}"))?;
-        Ok(Exit::Success)
+        print_answer(self.json, repository, |one| print_line(&format!("{}  {state}", one.name)))
     }
 
     async fn get(&self, repository: &str) -> Result<RepositoryReport, ClientError> {
@@ -161,17 +158,11 @@ impl RepoCommands {
 
     async fn show(&self, repository: &str) -> Result<Exit, CommandError> {
         let repository = self.get(repository).await?;
-        print_answer(self.json, &repository, |one| {
-            io::stdout().write_all(details(one).as_bytes())
-        })?;
-        Ok(Exit::Success)
+        print_answer(self.json, &repository, |one| io::stdout().write_all(details(one).as_bytes()))
     }
 
     async fn remove(&self, repository: &str) -> Result<Exit, CommandError> {
         self.client.delete(&["repos", repository]).await?;
-        if !self.json {
-            writeln!(io::stdout(), "removed {}", printable(repository.as_bytes()))?;
-        }
-        Ok(Exit::Success)
+        print_done(self.json, &format!("removed {repository}"))
     }
 }

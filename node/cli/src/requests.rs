@@ -1,16 +1,16 @@
 //! `aeterna request`: asks for a repository to be added, and decides on such requests.
 
-use std::io::{self, Write};
+use std::io;
 use std::time::Duration;
 
 use aeterna_node_api::requests::{CreateRequest, DecisionRequest, RepositoryRequest, RequestList};
 use reqwest::Method;
 
 use super::client::Client;
-use super::output::{print_answer, print_facts};
+use super::output::{print_answer, print_facts, print_line};
 use super::repos::{absolute, follow};
 use super::request_args::{DecisionArgs, RequestArgs, RequestCommand};
-use super::terminal::{print_headed_table, printable};
+use super::terminal::print_headed_table;
 use super::{CommandError, Exit};
 
 /// Polling interval of `--wait`.
@@ -35,12 +35,11 @@ pub async fn run(args: &RequestArgs) -> Result<Exit, CommandError> {
                     (&mut list.requests, &mut list.next_cursor)
                 })
                 .await?;
-            print_answer(args.json, list, |list| print_requests(&list.requests))?;
-            return Ok(Exit::Success);
+            return print_answer(args.json, list, |list| print_requests(&list.requests));
         }
         RequestCommand::Show { id } => {
-            print_answer(args.json, &client.get(&["requests", id], &[]).await?, print_details)?;
-            return Ok(Exit::Success);
+            let request: RepositoryRequest = client.get(&["requests", id], &[]).await?;
+            return print_answer(args.json, &request, print_details);
         }
         RequestCommand::Approve { decision, wait } => {
             let approved = decide(&client, "approve", decision).await?;
@@ -52,8 +51,7 @@ pub async fn run(args: &RequestArgs) -> Result<Exit, CommandError> {
         RequestCommand::Reject(decision) => decide(&client, "reject", decision).await?,
         RequestCommand::Cancel(decision) => decide(&client, "cancel", decision).await?,
     };
-    print(&request, args.json)?;
-    Ok(Exit::Success)
+    print_answer(args.json, &request, print_state)
 }
 
 async fn decide(
@@ -84,19 +82,18 @@ async fn wait_for(
         // The repository was removed since, or the policies hide it from the approver.
         None => Exit::Success,
     };
-    print(&client.get(&["requests", &id], &[]).await?, json)?;
+    print_answer(json, &client.get(&["requests", &id], &[]).await?, print_state)?;
     Ok(exit)
 }
 
-fn print(request: &RepositoryRequest, json: bool) -> Result<(), CommandError> {
-    let (url, state) = (printable(request.url.as_bytes()), state_of(request));
-    print_answer(json, request, |_| writeln!(io::stdout(), "{url}  {state}  {}", request.id))
+fn print_state(request: &RepositoryRequest) -> io::Result<()> {
+    print_line(&format!("{}  {}  {}", request.url, state_of(request), request.id))
 }
 
 /// Formats the state with the name of the person who decided.
 fn state_of(request: &RepositoryRequest) -> String {
     match &request.decided_by {
-        Some(by) => format!("{} by {}", request.state, printable(by.as_bytes())),
+        Some(by) => format!("{} by {by}", request.state),
         None => request.state.clone(),
     }
 }

@@ -1,7 +1,7 @@
 //! `aeterna set` and `aeterna saved`: manage and share repository sets and saved searches.
 
 use std::collections::BTreeSet;
-use std::io::{self, Write};
+use std::io;
 
 use aeterna_node_api::saved::{
     DefaultSet, RepositorySet, RepositorySets, SavedSearch, SavedSearchRequest, SavedSearches,
@@ -11,11 +11,11 @@ use aeterna_query::{Qualifier, all_of};
 use reqwest::Method;
 
 use super::client::{Client, ClientError};
-use super::output::{print_facts, print_json};
+use super::output::{print_answer, print_facts, print_line};
 use super::saved_args::{
     CommonCommand, DetailArgs, SavedArgs, SavedCommand, SetsArgs, SetsCommand,
 };
-use super::terminal::{print_table, printable};
+use super::terminal::print_table;
 use super::{CommandError, Exit};
 
 const SETS: &str = "sets";
@@ -33,24 +33,24 @@ pub async fn sets(args: &SetsArgs) -> Result<Exit, CommandError> {
             let (description, shared_with) = described(details);
             let body = SetRequest { definition, description, shared_with };
             let set: RepositorySet = client.submit(Method::PUT, &[SETS, name], &body).await?;
-            if details.json { print_json(&set)? } else { print_saved(&set.summary)? }
+            print_answer(details.json, set, |set| print_saved(&set.summary))
         }
         SetsCommand::Default { name } => {
             let body = DefaultSet { name: name.clone() };
             let chosen: DefaultSet = client.submit(Method::PUT, &["default-set"], &body).await?;
-            writeln!(io::stdout(), "your default set is {}", shown(&chosen.name))?;
+            print_line(&format!("your default set is {}", chosen.name))?;
+            Ok(Exit::Success)
         }
         SetsCommand::Common(CommonCommand::List { json }) => {
             let list: RepositorySets = client.get(&[SETS], &[]).await?;
-            if *json { print_json(&list)? } else { print_sets(&list)? }
+            print_answer(*json, &list, print_sets)
         }
         SetsCommand::Common(CommonCommand::Show { name, json }) => {
             let set: RepositorySet = client.get(&[SETS, name], &[]).await?;
-            if *json { print_json(&set)? } else { print_set(set)? }
+            print_answer(*json, set, print_set)
         }
-        SetsCommand::Common(CommonCommand::Delete { name }) => delete(&client, SETS, name).await?,
+        SetsCommand::Common(CommonCommand::Delete { name }) => delete(&client, SETS, name).await,
     }
-    Ok(Exit::Success)
 }
 
 pub async fn searches(args: &SavedArgs) -> Result<Exit, CommandError> {
@@ -60,33 +60,32 @@ pub async fn searches(args: &SavedArgs) -> Result<Exit, CommandError> {
             let (description, shared_with) = described(details);
             let body = SavedSearchRequest { query: query.clone(), description, shared_with };
             let search: SavedSearch = client.submit(Method::PUT, &[SEARCHES, name], &body).await?;
-            if details.json { print_json(&search)? } else { print_saved(&search.summary)? }
+            print_answer(details.json, search, |search| print_saved(&search.summary))
         }
         SavedCommand::Common(CommonCommand::List { json }) => {
             let list: SavedSearches = client.get(&[SEARCHES], &[]).await?;
-            if *json { print_json(&list)? } else { print_searches(&list)? }
+            print_answer(*json, &list, print_searches)
         }
         SavedCommand::Common(CommonCommand::Show { name, json }) => {
             let search = find_search(&client, name).await?;
-            match json {
-                true => print_json(&search)?,
-                false => print_details(&search.summary, vec![("query", search.query.clone())])?,
-            }
+            print_answer(*json, search, |one| {
+                print_details(&one.summary, vec![("query", one.query)])
+            })
         }
         SavedCommand::Common(CommonCommand::Delete { name }) => {
-            delete(&client, SEARCHES, name).await?;
+            delete(&client, SEARCHES, name).await
         }
     }
-    Ok(Exit::Success)
 }
 
 pub async fn find_search(client: &Client, name: &str) -> Result<SavedSearch, ClientError> {
     client.get(&[SEARCHES, name], &[]).await
 }
 
-async fn delete(client: &Client, list: &str, name: &str) -> Result<(), CommandError> {
+async fn delete(client: &Client, list: &str, name: &str) -> Result<Exit, CommandError> {
     client.delete(&[list, name]).await?;
-    Ok(writeln!(io::stdout(), "deleted {}", shown(name))?)
+    print_line(&format!("deleted {name}"))?;
+    Ok(Exit::Success)
 }
 
 fn described(details: &DetailArgs) -> (String, Sharing) {
@@ -98,13 +97,8 @@ fn described(details: &DetailArgs) -> (String, Sharing) {
     (details.description.clone().unwrap_or_default(), sharing)
 }
 
-fn shown(text: &str) -> String {
-    printable(text.as_bytes())
-}
-
 fn print_saved(summary: &SavedSummary) -> io::Result<()> {
-    let (name, audience) = (shown(&summary.full_name()), shown(&summary.audience()));
-    writeln!(io::stdout(), "saved {name}, shared with {audience}")
+    print_line(&format!("saved {}, shared with {}", summary.full_name(), summary.audience()))
 }
 
 fn row(summary: &SavedSummary, own: &str) -> [String; 5] {

@@ -7,6 +7,7 @@ use reqwest::Method;
 
 use super::{RepoCommands, print_json};
 use crate::client::ClientError;
+use crate::output::note;
 use crate::terminal::printable;
 use crate::{CommandError, Exit, clones};
 
@@ -99,17 +100,16 @@ impl RepoCommands {
             }
         }
         let repository = added?;
-        if let Some(note) = clones::enclosing(&request.url, &repository.url) {
-            eprintln!("note: {}", printable(note.as_bytes()));
+        if let Some(text) = clones::enclosing(&request.url, &repository.url) {
+            note(&text);
         }
         if let Some(reason) = &repository.hidden {
-            let note = format!("{} is hidden: {reason}", repository.name);
-            eprintln!("note: {}", printable(note.as_bytes()));
+            note(&format!("{} is hidden: {reason}", repository.name));
         }
         if !repository.url.starts_with("http")
             && self.notices(&repository.id, "").await.iter().any(|one| one == OPEN_TO_VISITORS)
         {
-            eprintln!("note: {OPEN_TO_VISITORS}");
+            note(OPEN_TO_VISITORS);
         }
         let (id, name) = (repository.id.clone(), printable(repository.name.as_bytes()));
         // The repository already existed, and its last sync failed. Retry, as the cause may have been fixed.

@@ -1,6 +1,5 @@
 //! Starts the jobs of repositories, and waits for them.
 
-use std::io::{self, Write};
 use std::time::{Duration, Instant};
 
 use aeterna_node_api::repos::{EventList, RepositoryReport};
@@ -10,6 +9,7 @@ use reqwest::Method;
 use super::format::{ready_line, state_of};
 use super::{RepoCommands, print_json};
 use crate::client::ClientError;
+use crate::output::print_line;
 use crate::progress::{Outcome, ProgressDisplay, outcome};
 use crate::terminal::printable;
 use crate::{CommandError, Exit};
@@ -81,8 +81,8 @@ impl RepoCommands {
         if self.json {
             print_json(repository)?;
         } else if !has_waited {
-            let name = printable(repository.name.as_bytes());
-            writeln!(io::stdout(), "{name}  {}  {}", state_of(repository), repository.id)?;
+            let (name, state) = (&repository.name, state_of(repository));
+            print_line(&format!("{name}  {state}  {}", repository.id))?;
         }
         Ok(())
     }
@@ -95,7 +95,7 @@ impl RepoCommands {
         let mut follower = ProgressDisplay::new();
         let first_job = repository.indexed_at.is_none().then_some(&repository.created_at);
         let since = before.unwrap_or(first_job.unwrap_or(&repository.updated_at)).to_owned();
-        loop {
+        let exit = loop {
             match outcome(&repository, before) {
                 Outcome::Working => follower.update(&repository),
                 Outcome::Ready => {
@@ -105,22 +105,18 @@ impl RepoCommands {
                         .filter(|one| *one != OPEN_TO_VISITORS)
                         .for_each(|one| follower.note(one));
                     follower.finish(&ready_line(&repository));
-                    if self.json {
-                        print_json(&repository)?;
-                    }
-                    return Ok(Exit::Success);
+                    break Exit::Success;
                 }
                 Outcome::Failed(reason) => {
                     let name = printable(repository.name.as_bytes());
                     follower.finish(&format!("{name}: failed: {}", printable(reason.as_bytes())));
-                    if self.json {
-                        print_json(&repository)?;
-                    }
-                    return Ok(Exit::Error);
+                    break Exit::Error;
                 }
             }
             repository = self.poll(&repository.id).await?;
-        }
+        };
+        self.print_result(&repository, true)?;
+        Ok(exit)
     }
 
     async fn poll(&self, id: &str) -> Result<RepositoryReport, ClientError> {

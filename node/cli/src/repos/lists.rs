@@ -4,7 +4,8 @@ use aeterna_node_api::repos::{EventList, NotIndexedList, RepositoryReports, Tran
 
 use super::format::table;
 use super::{RepoCommands, print_answer};
-use crate::terminal::{print_table, printable};
+use crate::output::note;
+use crate::terminal::print_table;
 use crate::{CommandError, Exit};
 
 impl RepoCommands {
@@ -20,11 +21,10 @@ impl RepoCommands {
                 (&mut list.repositories, &mut list.next_cursor)
             })
             .await?;
-        if let Some(note) = &list.note {
-            eprintln!("note: {}", printable(note.as_bytes()));
+        if let Some(text) = &list.note {
+            note(text);
         }
-        print_answer(self.json, list, |list| table(&list.repositories))?;
-        Ok(Exit::Success)
+        print_answer(self.json, list, |list| table(&list.repositories))
     }
 
     pub(super) async fn not_indexed(
@@ -49,8 +49,7 @@ impl RepoCommands {
             }
             let rows = files.map(|one| [one.path, one.reason, one.message]);
             print_table(["PATH", "REASON", "MESSAGE"], rows.collect())
-        })?;
-        Ok(Exit::Success)
+        })
     }
 
     pub(super) async fn events(&self, repository: &str, limit: u32) -> Result<Exit, CommandError> {
@@ -59,8 +58,7 @@ impl RepoCommands {
         print_answer(self.json, list, |list| {
             let rows = list.events.into_iter().map(|event| [event.at, event.kind, event.message]);
             print_table(["TIME", "EVENT", "MESSAGE"], rows.collect())
-        })?;
-        Ok(Exit::Success)
+        })
     }
 
     pub(super) async fn transitions(
@@ -76,7 +74,6 @@ impl RepoCommands {
                 [one.at, one.from, one.to, by, one.reason]
             });
             print_table(["TIME", "FROM", "TO", "BY", "REASON"], rows.collect())
-        })?;
-        Ok(Exit::Success)
+        })
     }
 }

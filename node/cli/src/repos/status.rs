@@ -7,7 +7,7 @@ use aeterna_node_api::indexing::{DiskBytes, DiskUsage, IndexingStatus, LACKS_SHA
 use indicatif::DecimalBytes;
 use serde::de::DeserializeOwned;
 
-use super::{RepoCommands, print_json};
+use super::{RepoCommands, print_answer, print_json};
 use crate::client::{Client, ClientError};
 use crate::progress::ProgressDisplay;
 use crate::terminal::{aligned, print_headed_table};
@@ -75,10 +75,6 @@ impl RepoCommands {
 
     pub(super) async fn disk(&self) -> Result<Exit, CommandError> {
         let usage: DiskUsage = read(&self.client, "disk").await?;
-        if self.json {
-            print_json(&usage)?;
-            return Ok(exit_of(usage.complete));
-        }
         let row = |name: &str, bytes: &DiskBytes| {
             let sizes = [bytes.on_disk(), bytes.index, bytes.history, bytes.mirrors, bytes.text];
             let [all, index, history, mirrors, text] =
@@ -87,10 +83,8 @@ impl RepoCommands {
         };
         let mut rows = vec![row("all repositories", &usage.total)];
         rows.extend(usage.largest.iter().map(|one| row(&one.name, &one.bytes)));
-        print_headed_table(
-            ["NAME", "ON DISK", "INDEX", "HISTORY", "MIRROR", "INDEXED TEXT"],
-            rows,
-        )?;
+        let heading = ["NAME", "ON DISK", "INDEX", "HISTORY", "MIRROR", "INDEXED TEXT"];
+        print_answer(self.json, &usage, |_| print_headed_table(heading, rows))?;
         Ok(exit_of(usage.complete))
     }
 }

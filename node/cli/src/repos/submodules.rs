@@ -12,6 +12,7 @@ use reqwest::Method;
 
 use super::RepoCommands;
 use crate::client::ClientError;
+use crate::output::note;
 use crate::terminal::printable;
 use crate::{CommandError, Exit};
 
@@ -271,8 +272,4 @@ fn print_entries(entries: &[&SubmoduleEntry]) {
     if entries.len() > MAX_NAMED {
         eprintln!("  and {} more", entries.len() - MAX_NAMED);
     }
-}
-
-fn note(text: &str) {
-    eprintln!("note: {}", printable(text.as_bytes()));
 }

@@ -5,7 +5,7 @@ use aeterna_query::{Qualifier, TokenKind, tokens};
 
 use super::reading::files;
 use crate::client::Client;
-use crate::terminal::printable;
+use crate::output::note;
 
 pub(super) async fn note_removed(client: &Client, arguments: &[String]) {
     let is_only = arguments.len() == 1;
@@ -16,10 +16,9 @@ pub(super) async fn note_removed(client: &Client, arguments: &[String]) {
         if is_only && !files(client, &alone).await.is_ok_and(|files| files.value > 0) {
             continue;
         }
-        let note = format!(
+        note(&format!(
             "in `{argument}` the value ends at the first space; if the shell removed its quotes, write '{term}'"
-        );
-        eprintln!("note: {}", printable(note.as_bytes()));
+        ));
     }
 }
 

@@ -8,8 +8,8 @@ use aeterna_query::{Qualifier, Query};
 use reqwest::Method;
 
 use crate::client::{Client, ClientError};
+use crate::output::note;
 use crate::query::typed_query;
-use crate::terminal::printable;
 
 async fn sample(client: &Client, query: Query) -> Result<SearchAnswer, ClientError> {
     let parameters = SearchParameters {
@@ -36,10 +36,7 @@ async fn instead_of(client: &Client, typed: &Query) -> Option<Query> {
 /// Returns the query to count, so that the numbers agree with a search. JSON is always that of the typed query.
 pub async fn counted(client: &Client, typed: &Query, is_json: bool) -> Query {
     if !is_json && let Some(shown) = instead_of(client, typed).await {
-        eprintln!(
-            "note: counting the query that a search shows: {}",
-            printable(shown.text().as_bytes())
-        );
+        note(&format!("counting the query that a search shows: {}", shown.text()));
         return shown;
     }
     typed.clone()
@@ -48,9 +45,7 @@ pub async fn counted(client: &Client, typed: &Query, is_json: bool) -> Query {
 /// An alert may wait for text that no file has yet, so its query is never replaced.
 pub async fn note_watched(client: &Client, typed: &str) {
     if let Some(shown) = instead_of(client, &typed_query(typed)).await {
-        let shown = printable(shown.text().as_bytes());
-        eprintln!(
-            "note: the alert watches the query as typed, but a search shows the results of: {shown}"
-        );
+        let cause = "the alert watches the query as typed, but a search shows the results of";
+        note(&format!("{cause}: {}", shown.text()));
     }
 }
