@@ -29,29 +29,24 @@ use crate::repo_args::{RepoArgs, RepoCommand};
 pub async fn run(args: &RepoArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     let commands = RepoCommands { client, json: args.json };
-    match (commands.run(&args.command).await, args.command.repository()) {
-        (Err(error), Some(typed)) => Err(with_similar(&commands.client, typed, error).await),
-        (Ok(Exit::Success), _)
-            if matches!(args.command, RepoCommand::Add { wait: false, submodules: false, .. })
-                && !args.json
-                && io::stdout().is_terminal() =>
+    let exit = match (commands.run(&args.command).await, args.command.repository()) {
+        (Err(error), Some(typed)) => return Err(with_similar(&commands.client, typed, error).await),
+        (result, _) => result?,
+    };
+    match args.command {
+        RepoCommand::Add { wait: false, submodules: false, .. }
+            if exit == Exit::Success && !args.json && io::stdout().is_terminal() =>
         {
             let command = |words| command_for(words, &args.server.server);
             eprintln!("indexing runs in the background; wait for it, and then search:");
             eprintln!("  {}\n  {} WORD", command("repo status --wait"), command("search"));
-            Ok(Exit::Success)
         }
-        (Ok(exit), None)
-            if matches!(
-                args.command,
-                RepoCommand::List { .. } | RepoCommand::Add { wait: true, .. }
-            ) =>
-        {
+        RepoCommand::List { .. } | RepoCommand::Add { wait: true, .. } => {
             note_pending(&commands.client).await;
-            Ok(exit)
         }
-        (result, _) => result,
+        _ => {}
     }
+    Ok(exit)
 }
 
 /// Shows the progress of a repository's job until it ends.
@@ -67,6 +62,7 @@ struct RepoCommands {
 
 impl RepoCommands {
     async fn run(&self, command: &RepoCommand) -> Result<Exit, CommandError> {
+        let repository = &existing_repository(command.repository().unwrap_or_default());
         match command {
             RepoCommand::Add { url, name, branches, exclude_paths, submodules, wait } => {
                 let request = |url| AddRequest {
@@ -79,47 +75,31 @@ impl RepoCommands {
                 self.add_all(&requests, *wait, *submodules).await
             }
             RepoCommand::Set(change) => {
-                let before = self.get(&existing_repository(&change.repository)).await?;
+                let before = self.get(repository).await?;
                 self.change(&before, &change.request(), change.wait).await
             }
             RepoCommand::List { name, state } => self.list(name.as_deref(), state.as_deref()).await,
             RepoCommand::Status { wait } => self.status(*wait).await,
             RepoCommand::Disk => self.disk().await,
-            RepoCommand::Show { repository } => self.show(&existing_repository(repository)).await,
-            RepoCommand::Sync { repository, wait } => {
-                self.start_job(&existing_repository(repository), "sync", *wait).await
+            RepoCommand::Show { .. } => self.show(repository).await,
+            RepoCommand::Sync { wait, .. } => self.start_job(repository, "sync", *wait).await,
+            RepoCommand::Reindex { wait, .. } => self.start_job(repository, "reindex", *wait).await,
+            RepoCommand::Archive { wait, .. } => self.archive(repository, *wait).await,
+            RepoCommand::Restore { wait, .. } => self.start_job(repository, "restore", *wait).await,
+            RepoCommand::Pin { .. } => self.switch(Method::PUT, "pin", repository, "pinned").await,
+            RepoCommand::Unpin { .. } => {
+                self.switch(Method::DELETE, "pin", repository, "not pinned").await
             }
-            RepoCommand::Reindex { repository, wait } => {
-                self.start_job(&existing_repository(repository), "reindex", *wait).await
+            RepoCommand::Follow { .. } => {
+                self.switch(Method::PUT, "follow", repository, "followed").await
             }
-            RepoCommand::Archive { repository, wait } => {
-                self.archive(&existing_repository(repository.typed()), *wait).await
+            RepoCommand::Unfollow { .. } => {
+                self.switch(Method::DELETE, "follow", repository, "not followed").await
             }
-            RepoCommand::Restore { repository, wait } => {
-                self.start_job(&existing_repository(repository.typed()), "restore", *wait).await
-            }
-            RepoCommand::Pin { repository } => {
-                self.switch(Method::PUT, "pin", repository.typed(), "pinned").await
-            }
-            RepoCommand::Unpin { repository } => {
-                self.switch(Method::DELETE, "pin", repository.typed(), "not pinned").await
-            }
-            RepoCommand::Follow { repository } => {
-                self.switch(Method::PUT, "follow", repository.typed(), "followed").await
-            }
-            RepoCommand::Unfollow { repository } => {
-                self.switch(Method::DELETE, "follow", repository.typed(), "not followed").await
-            }
-            RepoCommand::Rm { repository } => self.remove(&existing_repository(repository)).await,
-            RepoCommand::NotIndexed { repository, history } => {
-                self.not_indexed(&existing_repository(repository), *history).await
-            }
-            RepoCommand::Events { repository, limit } => {
-                self.events(&existing_repository(repository), *limit).await
-            }
-            RepoCommand::Transitions { repository, limit } => {
-                self.transitions(&existing_repository(repository), *limit).await
-            }
+            RepoCommand::Rm { .. } => self.remove(repository).await,
+            RepoCommand::NotIndexed { history, .. } => self.not_indexed(repository, *history).await,
+            RepoCommand::Events { limit, .. } => self.events(repository, *limit).await,
+            RepoCommand::Transitions { limit, .. } => self.transitions(repository, *limit).await,
         }
     }
 
@@ -143,11 +123,10 @@ impl RepoCommands {
         &self,
         method: Method,
         flag: &str,
-        typed: &str,
+        repository: &str,
         state: &str,
     ) -> Result<Exit, CommandError> {
-        let repository = existing_repository(typed);
-        let request = self.client.api(method, &["repos", &repository, flag]);
+        let request = self.client.api(method, &["repos", repository, flag]);
         let repository: RepositoryReport = self.client.json(request).await?;
         print_answer(self.json, repository, |one| print_line(&format!("{}  {state}", one.name)))
     }

@@ -232,10 +232,7 @@ impl RepoCommands {
                 after => after?,
             };
             note(&format!("fetching the commit {commit:.12} of {name}, which {path} pins"));
-            if !matches!(
-                self.started(after, Some(&repository.updated_at), true).await?,
-                Exit::Success
-            ) {
+            if self.started(after, Some(&repository.updated_at), true).await? != Exit::Success {
                 return give_up(&format!("the sync of {name} failed"));
             }
             walk.requested.extend(body.commits.into_iter().map(|commit| (id.clone(), commit)));
