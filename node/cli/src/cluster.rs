@@ -1,17 +1,17 @@
 //! `aeterna cluster status`, and the tables of nodes and shards.
 
-use std::fmt::Write as _;
 use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
 use aeterna_node_api::cluster::{
-    ClusterReport, ClusterStatus, Health, Node, Restore, Shard, ShardList,
+    ClusterReport, ClusterStatus, Health, Move, Node, Restore, Shard, ShardList,
 };
 use aeterna_node_api::cluster_events::ClusterFacts;
 use indicatif::HumanBytes;
 
 use super::client::{Client, ClientError};
 use super::cluster_args::ClusterStatusArgs;
+use super::output::json_line;
 use super::terminal::{columns, printable};
 use super::{CommandError, Exit};
 
@@ -75,11 +75,6 @@ fn exit_of(health: Health) -> Exit {
     }
 }
 
-fn json_line(report: &ClusterReport) -> Result<String, CommandError> {
-    let text = serde_json::to_string(report).map_err(CommandError::other)?;
-    Ok(format!("{text}\n"))
-}
-
 /// Replaces the previous output on a terminal, and appends to it elsewhere.
 pub fn redraw(before: &str, now: &str) -> io::Result<()> {
     let mut out = io::stdout().lock();
@@ -134,10 +129,10 @@ fn report_table(report: &ClusterReport) -> String {
         joined(row, held.unwrap_or_else(|| ["-"; 3].map(str::to_owned)))
     });
     let heading = joined(NODE_HEADING, ["COPIES", "SIZE", "WRITABLE"]);
-    let note = |note: &String| format!("  note: {}\n", printable(note.as_bytes()));
-    let mut lines: Vec<String> = report.notes.iter().map(note).collect();
+    let mut lines =
+        Vec::from_iter(report.notes.iter().map(|note| line(&format!("  note: {note}"))));
     if let Some(at) = &report.last_upkeep {
-        lines.push(format!("  last upkeep of storage ended at {}\n", printable(at.as_bytes())));
+        lines.push(line(&format!("  last upkeep of storage ended at {at}")));
     }
     lines.push(columns(heading, rows.collect()));
     let is_searched = |one: &Restore| report.is_searched_while_restoring(&one.node, one.shard);
@@ -153,57 +148,34 @@ fn table_with(
     nodes: &str,
     is_searched: impl Fn(&Restore) -> bool,
 ) -> String {
-    let mut text = String::new();
-    let raft = &status.raft;
+    let ClusterStatus { cluster_id, map_version, raft, shards, .. } = status;
+    let (health, term) = (status.status.as_str(), raft.term);
     let leader = raft.leader.as_deref().unwrap_or("none");
-    // Writing to a String cannot fail.
-    let _ = writeln!(
-        text,
-        "cluster {}  {}  map {}  leader {}  term {}  shards {}",
-        status.cluster_id,
-        status.status.as_str(),
-        status.map_version,
-        printable(leader.as_bytes()),
-        raft.term,
-        status.shards,
-    );
+    let mut text = line(&format!(
+        "cluster {cluster_id}  {health}  map {map_version}  leader {leader}  term {term}  shards {shards}"
+    ));
     for reason in &status.reasons {
-        let _ = writeln!(text, "  ! {}", printable(reason.as_bytes()));
+        text += &line(&format!("  ! {reason}"));
     }
     if let Some(failure) = &status.last_failure {
-        let message = printable(failure.message.as_bytes());
-        let _ = writeln!(text, "  last failure, {}: {message}", failure.at);
+        text += &line(&format!("  last failure, {}: {}", failure.at, failure.message));
     }
-    text.push_str(nodes);
+    text += nodes;
     for restore in &status.restores {
-        let _ = writeln!(
-            text,
-            "shard {} is being restored on {}: {} of {}{}{}",
-            restore.shard,
-            printable(restore.node.as_bytes()),
-            HumanBytes(restore.bytes_done),
-            HumanBytes(restore.bytes_total),
-            left(restore.remaining_ms),
-            if is_searched(restore) { "; meanwhile it is searched" } else { "" }
-        );
+        let Restore { shard, node, .. } = restore;
+        let done = copied(restore.bytes_done, restore.bytes_total, restore.remaining_ms);
+        let searched = if is_searched(restore) { "; meanwhile it is searched" } else { "" };
+        text += &line(&format!("shard {shard} is being restored on {node}: {done}{searched}"));
     }
-    for moved in &status.moves {
-        let _ = writeln!(
-            text,
-            "shard {} moves from {} to {}: {} of {}{}",
-            moved.shard,
-            printable(moved.from.as_bytes()),
-            printable(moved.to.as_bytes()),
-            HumanBytes(moved.bytes_done),
-            HumanBytes(moved.bytes),
-            left(moved.remaining_ms)
-        );
+    for Move { shard, from, to, bytes, bytes_done, remaining_ms, .. } in &status.moves {
+        let done = copied(*bytes_done, *bytes, *remaining_ms);
+        text += &line(&format!("shard {shard} moves from {from} to {to}: {done}"));
     }
     if !status.unhealthy_shards.is_empty() {
         let listed = status.unhealthy_shards.len().min(LISTED_SHARDS);
-        text.push_str(&columns(SHARD_HEADING, shard_rows(&status.unhealthy_shards[..listed])));
+        text += &columns(SHARD_HEADING, shard_rows(&status.unhealthy_shards[..listed]));
         if listed < status.unhealthy_shards.len() {
-            let _ = writeln!(text, "… and {} more", status.unhealthy_shards.len() - listed);
+            text += &line(&format!("… and {} more", status.unhealthy_shards.len() - listed));
         }
     }
     text
@@ -249,8 +221,13 @@ pub fn shard_rows(shards: &[Shard]) -> Vec<[String; 9]> {
     shards.iter().map(row).collect()
 }
 
-fn left(remaining_ms: Option<u64>) -> String {
-    remaining_ms.map_or_else(String::new, |left| format!(", {} s left", left.div_ceil(1_000)))
+fn line(text: &str) -> String {
+    printable(text.as_bytes()) + "\n"
+}
+
+fn copied(done: u64, total: u64, remaining_ms: Option<u64>) -> String {
+    let left = remaining_ms.map(|left| format!(", {} s left", left.div_ceil(1_000)));
+    format!("{} of {}{}", HumanBytes(done), HumanBytes(total), left.unwrap_or_default())
 }
 
 /// Returns `-` for a node that has not gossiped its disk size yet.

@@ -14,6 +14,10 @@ pub fn print_json(value: &impl Serialize) -> Result<(), CommandError> {
     Ok(writeln!(io::stdout(), "{text}")?)
 }
 
+pub fn json_line(value: &impl Serialize) -> Result<String, CommandError> {
+    Ok(serde_json::to_string(value).map_err(CommandError::other)? + "\n")
+}
+
 pub fn print_answer<T: Serialize>(
     json: bool,
     answer: T,

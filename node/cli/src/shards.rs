@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use super::client::Client;
 use super::cluster::{NODE_HEADING, SHARD_HEADING, node_rows, shard_rows};
 use super::cluster_args::{NodeArgs, NodeCommand, ShardArgs, ShardCommand};
+use super::output::json_line;
 use super::terminal::headed_table;
 use super::{CommandError, Exit};
 
@@ -64,12 +65,7 @@ fn show<T: serde::Serialize>(
     answer: &T,
     text: impl FnOnce(&T) -> String,
 ) -> Result<Exit, CommandError> {
-    let text = if as_json {
-        let json = serde_json::to_string(answer).map_err(CommandError::other)?;
-        format!("{json}\n")
-    } else {
-        text(answer)
-    };
+    let text = if as_json { json_line(answer)? } else { text(answer) };
     io::stdout().write_all(text.as_bytes())?;
     Ok(Exit::Success)
 }
