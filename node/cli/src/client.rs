@@ -12,7 +12,7 @@ use aeterna_access::token::Secret;
 use aeterna_node_api::access::{Credential, LoginSession};
 use aeterna_node_api::counts::{CountProgress, CountReader, Counts, PREFER_PROGRESS};
 use aeterna_node_api::problem::{PROBLEM_TYPE, ProblemBody};
-use aeterna_node_control::{Needs, SocketPath};
+use aeterna_node_control::{Home, Needs, Session, SocketPath};
 use parking_lot::Mutex;
 use reqwest::header::{CONTENT_TYPE, HeaderValue};
 use reqwest::{Method, RequestBuilder, Response, StatusCode};
@@ -22,6 +22,7 @@ use serde::de::DeserializeOwned;
 use tempfile::{SpooledTempFile, spooled_tempfile};
 use url::Url;
 
+use super::CommandError;
 use super::credentials::{self, CredentialsError, TOKEN_VARIABLE};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -69,7 +70,7 @@ pub struct Client {
     stored_for: Option<String>,
     /// The socket of the local server, if requests go there.
     socket: Option<Arc<SocketPath>>,
-    /// The folder and the needs of the local session, if it can be opened again.
+    /// The folder and the needs of the local session, with which it is opened again.
     session: Option<(PathBuf, Needs)>,
 }
 
@@ -91,18 +92,20 @@ impl Client {
         Self::anonymous(server, None).inspect(|client| client.set_token(token))
     }
 
-    pub(crate) fn over_socket(
-        socket: SocketPath,
-        server: &str,
-        token: &str,
-    ) -> Result<Self, ClientError> {
-        Self::anonymous(server, Some(socket)).inspect(|client| client.set_token(token))
-    }
-
-    /// Lets a request start the local server again, once, if that dies before its answer is complete. A file of its
-    /// cache that is truncated while it is mapped has this effect, and the next server sets the file aside.
-    pub(crate) fn reopening(self, folder: &Path, needs: Needs) -> Self {
-        Self { session: Some((folder.to_owned(), needs)), ..self }
+    /// Creates a client for a session of the local server. A request starts that server again, once, if it dies before its
+    /// answer is complete. A file of its cache that is truncated while it is mapped has this effect, and the next server
+    /// sets the file aside.
+    pub(crate) fn local(
+        session: &Session,
+        folder: &Path,
+        needs: Needs,
+    ) -> Result<Self, CommandError> {
+        let home = Home::of_user();
+        let socket =
+            home.http_socket().map_err(|error| CommandError::other(home.unusable(error)))?;
+        let client = Self::anonymous(&session.url, Some(socket))?;
+        client.set_token(&session.token);
+        Ok(Self { session: Some((folder.to_owned(), needs)), ..client })
     }
 
     /// Returns whether the client has a new local session.

@@ -69,7 +69,7 @@ pub async fn trend(args: &TrendArgs) -> Result<Exit, CommandError> {
         true => {
             let needs = index_needs(&typed);
             let session = local::session(Path::new("."), needs, (false, true)).await?;
-            local::client(&session)?.reopening(Path::new("."), needs)
+            Client::local(&session, Path::new("."), needs)?
         }
         false => Client::new(&args.server.server)?,
     };

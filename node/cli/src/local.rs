@@ -13,7 +13,6 @@ use indicatif::ProgressBar;
 use serde::de::DeserializeOwned;
 use url::Url;
 
-use super::client::Client;
 use super::terminal::printable;
 use super::{CommandError, Exit};
 
@@ -79,12 +78,6 @@ pub async fn call<T: DeserializeOwned + Send + 'static>(
         .await
         .map_err(CommandError::other)?
         .map_err(CommandError::other)
-}
-
-pub fn client(session: &Session) -> Result<Client, CommandError> {
-    let home = Home::of_user();
-    let socket = home.http_socket().map_err(|error| CommandError::other(home.unusable(error)))?;
-    Ok(Client::over_socket(socket, &session.url, &session.token)?)
 }
 
 /// Returns the address for a browser. A server that a command in a sandbox has started has no port that a browser

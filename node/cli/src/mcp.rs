@@ -70,8 +70,7 @@ impl Local {
     }
 
     async fn client(&self, needs: Needs) -> Result<Client, Failure> {
-        let client = local::client(&self.session(needs).await?);
-        Ok(client.map_err(failure)?.reopening(&self.0, needs))
+        Client::local(&self.session(needs).await?, &self.0, needs).map_err(failure)
     }
 }
 

@@ -92,7 +92,7 @@ async fn connect(
     let mut needs = query.map(index_needs).unwrap_or_default();
     needs.history |= args.facets;
     let session = local::session(Path::new("."), needs, (false, true)).await?;
-    Ok((local::client(&session)?.reopening(Path::new("."), needs), LocalPaths::of(&session)?))
+    Ok((Client::local(&session, Path::new("."), needs)?, LocalPaths::of(&session)?))
 }
 
 /// The start of every serialised answer.
