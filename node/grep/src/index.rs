@@ -11,7 +11,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_node_control::{ControlError, Directory, Listed, MAX_REQUEST_BYTES, Select, Selected};
+use aeterna_node_control::{
+    ControlError, Directory, Home, Listed, MAX_REQUEST_BYTES, Select, Selected,
+};
 use ignore::gitignore::gitconfig_excludes_path;
 
 use crate::messages::Messages;
@@ -46,13 +48,7 @@ impl Answer {
     }
 }
 
-pub struct Index<'a> {
-    pub options: &'a Options,
-    pub messages: &'a Messages,
-    pub walk: &'a Walk<'a>,
-}
-
-impl Index<'_> {
+impl Walk<'_> {
     /// Asks for the files that may match one of the alternatives. If that may be any file, the server's list of files
     /// still saves the walk.
     pub fn ask_for_matches(&self, alternatives: Option<Vec<String>>) -> Answer {
@@ -60,7 +56,7 @@ impl Index<'_> {
             return self.unused(&format!("{flag} needs all files"));
         }
         // The walk skips the file that receives the output, but the list has it.
-        let can_list = || self.walk.threads() > 1 && !is_output_a_file() && self.can_list();
+        let can_list = || self.threads() > 1 && !is_output_a_file() && self.can_list();
         let Some(alternatives) = alternatives else {
             let unused = self.unused("the PCRE2 pattern has no text that each match needs");
             return if can_list() { self.list("list of files") } else { unused };
@@ -92,13 +88,12 @@ impl Index<'_> {
 
     /// Returns whether the walk would find all listed files but those that globs and types exclude, in any order.
     fn can_list(&self) -> bool {
-        let Self { options, walk, .. } = self;
         // Ignore files can match differently below a path with `..` or a link.
         let is_direct =
-            |path: &Path| path.canonicalize().is_ok_and(|real| real == walk.start.join(path));
-        walk.keeps_default_files()
-            && !options.quiet
-            && matches!(&walk.paths[..], [only] if is_direct(only))
+            |path: &Path| path.canonicalize().is_ok_and(|real| real == self.start.join(path));
+        self.keeps_default_files()
+            && !self.options.quiet
+            && matches!(&self.paths[..], [only] if is_direct(only))
     }
 
     fn list(&self, source: &str) -> Answer {
@@ -113,12 +108,11 @@ impl Index<'_> {
 
     /// Returns the directories of the arguments as they were typed, and a request for them.
     fn request(&self) -> Result<(Vec<&PathBuf>, Select), &'static str> {
-        let walk = self.walk;
         let (typed, directories): (Vec<&PathBuf>, Vec<Directory>) =
-            walk.paths.iter().filter_map(|path| Some((path, directory(path)?))).unzip();
+            self.paths.iter().filter_map(|path| Some((path, directory(path)?))).unzip();
         // The walk must not skip a directory for one argument that it has to enter for another.
         let is_nested = |inner: &PathBuf| {
-            walk.paths.iter().filter(|outer| inner.starts_with(outer)).count() > 1
+            self.paths.iter().filter(|outer| inner.starts_with(outer)).count() > 1
         };
         if !(1..=MAX_DIRECTORIES).contains(&directories.len())
             || typed.iter().any(|path| is_nested(path))
@@ -131,9 +125,9 @@ impl Index<'_> {
         }
         let mut select = Select::default();
         select.directories = directories;
-        select.start = walk.start.clone();
+        select.start = self.start.clone();
         select.global_rules = gitconfig_excludes_path();
-        select.wants_excluded = walk.widens() || walk.has_selection();
+        select.wants_excluded = self.widens() || self.has_selection();
         select.mounts = mounts.map(|table| String::from_utf8_lossy(&table).into_owned());
         Ok((typed, select))
     }
@@ -141,7 +135,7 @@ impl Index<'_> {
     /// `source` names the server's knowledge in the messages of `--debug`.
     fn ask(&self, typed: &[&PathBuf], select: &Select, source: &str) -> Answer {
         let paths = select.directories.iter().map(|directory| directory.path.clone());
-        let Selected { places, listed, .. } = match server::select(select) {
+        let Selected { places, listed, .. } = match Home::of_user().select(select) {
             Ok(selected) if selected.places.len() == typed.len() => selected,
             Ok(_) => return self.unused("the server has answered for other folders"),
             Err(error) => {
@@ -152,7 +146,7 @@ impl Index<'_> {
                 };
             }
         };
-        let (mut visits, mut unindexed) = (Visits::everything(self.walk), Vec::new());
+        let (mut visits, mut unindexed) = (Visits::everything(self), Vec::new());
         for ((directory, path), places) in typed.iter().zip(paths).zip(places) {
             let shown = directory.display();
             let Some(places) = places else {
@@ -163,7 +157,7 @@ impl Index<'_> {
             let what = if select.lists_files { "entries to walk" } else { "candidates" };
             let count = places.candidates.len();
             self.messages.debug(format_args!("{source} used for {shown}: {count} {what}"));
-            visits.narrow(self.walk, directory, &places);
+            visits.narrow(self, directory, &places);
         }
         let visits = (unindexed.len() < typed.len()).then(|| Arc::new(visits));
         Answer { visits, listed, unindexed, has_server: true }

@@ -45,8 +45,8 @@ pub struct Format<'a> {
 }
 
 impl<'a> Format<'a> {
-    pub fn new(options: &'a Options, walk: &Walk<'_>) -> Self {
-        let is_terminal = io::stdout().is_terminal();
+    pub fn new(walk: &Walk<'a>) -> Self {
+        let (options, is_terminal) = (walk.options, io::stdout().is_terminal());
         let is_for_people =
             is_terminal && !matches!(&walk.paths[..], [only] if only == STANDARD_INPUT);
         let by_default = match options.output {

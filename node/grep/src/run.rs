@@ -12,7 +12,7 @@ use ignore::{WalkBuilder, WalkState};
 use parking_lot::Mutex;
 
 use crate::flags::text;
-use crate::index::{Answer, Index};
+use crate::index::Answer;
 use crate::listing::Files;
 use crate::matcher::Compiled;
 use crate::messages::Messages;
@@ -76,13 +76,7 @@ fn with_options(mut options: Options, arguments: &[OsString]) -> Result<u8, Fail
     let has_input = options.searches() && !has_read_input && grep_cli::is_readable_stdin();
     let (options, messages) = (&options, &Messages::new(&options));
     let walk = &Walk::new(options, messages, paths, has_input)?;
-    let run = Run {
-        options,
-        messages,
-        walk,
-        format: Format::new(options, walk),
-        outcome: Outcome::default(),
-    };
+    let run = Run { walk, format: Format::new(walk), outcome: Outcome::default() };
     match options.output {
         Output::Types => run.list_types()?,
         Output::Files => run.list_files()?,
@@ -140,24 +134,18 @@ struct Outcome {
 }
 
 struct Run<'a> {
-    options: &'a Options,
-    messages: &'a Messages,
     walk: &'a Walk<'a>,
     format: Format<'a>,
     outcome: Outcome,
 }
 
 impl Run<'_> {
-    fn index(&self) -> Index<'_> {
-        Index { options: self.options, messages: self.messages, walk: self.walk }
-    }
-
     fn builder(&self, answer: &Answer) -> WalkBuilder {
         let (mut builder, errors) = self.walk.builder();
-        errors.iter().for_each(|error| self.messages.invalid_rules(error));
+        errors.iter().for_each(|error| self.walk.messages.invalid_rules(error));
         if let Some(visits) = answer.visits.as_ref().map(Arc::clone) {
             // To say why entries are skipped, the walk has to enter every directory.
-            let explains = self.options.log_level.is_some();
+            let explains = self.walk.options.log_level.is_some();
             builder.filter_entry(move |entry| {
                 explains && entry.file_type().is_some_and(|kind| !kind.is_file())
                     || visits.includes(entry.path())
@@ -176,7 +164,7 @@ impl Run<'_> {
 
     fn list_types(&self) -> io::Result<()> {
         let mut out = self.format.stream();
-        for definition in self.walk.types().definitions() {
+        for definition in self.walk.types.definitions() {
             self.outcome.has_match.store(true, Ordering::Relaxed);
             writeln!(out, "{}: {}", definition.name(), definition.globs().join(", "))?;
         }
@@ -184,9 +172,9 @@ impl Run<'_> {
     }
 
     fn list_files(&self) -> io::Result<()> {
-        let answer = self.index().ask_for_names();
+        let answer = self.walk.ask_for_names();
         let (builder, started) = (self.builder(&answer), Instant::now());
-        let printed = match self.options.sort {
+        let printed = match self.walk.options.sort {
             Some((_, is_descending)) if answer.visits.is_some() => {
                 let listed = self.listed(&answer).flat_map(Files::into_targets);
                 self.print_sorted(
@@ -198,7 +186,7 @@ impl Run<'_> {
         };
         let files = self.outcome.files.load(Ordering::Relaxed);
         self.outcome.has_match.store(files > 0, Ordering::Relaxed);
-        answer.index_if_useful(files, started.elapsed(), self.messages);
+        answer.index_if_useful(files, started.elapsed(), self.walk.messages);
         printed
     }
 
@@ -236,7 +224,7 @@ impl Run<'_> {
             (Mutex::new(self.format.path_printer(&mut out)), Mutex::new(Ok(())));
         let print = |target: Target| {
             self.outcome.files.fetch_add(1, Ordering::Relaxed);
-            !self.options.quiet
+            !self.walk.options.quiet
                 && printer
                     .lock()
                     .write(target.path())
@@ -251,12 +239,12 @@ impl Run<'_> {
     }
 
     fn search(&self, patterns: &[String]) -> Result<(), Failure> {
-        let Self { options, messages, walk, format, outcome } = self;
-        let started = Instant::now();
+        let Self { walk, format, outcome } = self;
+        let (options, messages, started) = (walk.options, walk.messages, Instant::now());
         let matcher = Compiled::new(options, patterns)?;
         let alternatives = matcher.alternatives(options, patterns);
-        let mut search = Search::new(options, walk, matcher, format.has_line_numbers)?;
-        let answer = self.index().ask_for_matches(alternatives);
+        let mut search = Search::new(walk, matcher, format.has_line_numbers)?;
+        let answer = walk.ask_for_matches(alternatives);
         let (builder, scan_started) = (self.builder(&answer), Instant::now());
         let print_stats = |out: &mut dyn Write| match options.has_stats() {
             true => format.stats(&outcome.stats.lock(), started.elapsed(), out),
@@ -308,7 +296,7 @@ impl Run<'_> {
                     self.outcome.has_match.store(true, Ordering::Relaxed);
                 }
                 stats.into_iter().for_each(|stats| *self.outcome.stats.lock() += stats);
-                !(has_match && self.options.quiet && !self.options.has_stats())
+                !(has_match && self.walk.options.quiet && !self.walk.options.has_stats())
             }
             // The reader has closed the pipe, so it has got some output.
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {
@@ -316,7 +304,7 @@ impl Run<'_> {
                 false
             }
             Err(error) => {
-                self.messages.error(format_args!("{}: {error}", target.path().display()));
+                self.walk.messages.error(format_args!("{}: {error}", target.path().display()));
                 true
             }
         }

@@ -37,12 +37,8 @@ pub struct Found {
 }
 
 impl<'a> Search<'a> {
-    pub fn new(
-        options: &'a Options,
-        walk: &Walk<'_>,
-        matcher: Compiled,
-        has_line_numbers: bool,
-    ) -> Result<Self, String> {
+    pub fn new(walk: &Walk<'a>, matcher: Compiled, has_line_numbers: bool) -> Result<Self, String> {
+        let options = walk.options;
         let decompression = options
             .search_zip
             .then(|| DecompressionReaderBuilder::new().async_stderr(true).clone());

@@ -1,11 +1,11 @@
-//! Asks the local server, and decides whether it is to index a folder.
+//! Decides whether the local server is to index a folder.
 //!
 //! An index has copies of the files. So a search asks for one only in a git working tree, and only if it was slow.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use aeterna_node_control::{ControlError, Home, IndexedFolder, Request, Select, Selected};
+use aeterna_node_control::{Home, IndexedFolder, Request};
 use aeterna_repo_folder::project_of;
 
 use crate::messages::Messages;
@@ -25,10 +25,6 @@ pub struct Scan<'a> {
     pub has_server: bool,
     pub files: usize,
     pub elapsed: Duration,
-}
-
-pub fn select(select: &Select) -> Result<Selected, ControlError> {
-    Home::of_user().select(select)
 }
 
 /// Has the working trees of a slow scan indexed, and starts a server for folders that already have an index.

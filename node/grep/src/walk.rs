@@ -17,14 +17,14 @@ pub const STANDARD_INPUT: &str = "-";
 const MAX_THREADS: usize = 12;
 
 pub struct Walk<'a> {
-    options: &'a Options,
-    messages: &'a Messages,
+    pub options: &'a Options,
+    pub messages: &'a Messages,
     pub paths: Vec<PathBuf>,
     /// Whether no path was given.
     pub is_implicit: bool,
     pub start: PathBuf,
     globs: Override,
-    types: Types,
+    pub types: Types,
 }
 
 /// A file to search.
@@ -65,10 +65,6 @@ impl<'a> Walk<'a> {
         let globs = glob_set(&start, &globs).map_err(|error| error.to_string())?;
         let types = types(options).map_err(|error| error.to_string())?;
         Ok(Self { options, messages, paths, is_implicit, start, globs, types })
-    }
-
-    pub fn types(&self) -> &Types {
-        &self.types
     }
 
     pub fn is_one_file(&self) -> bool {
