@@ -17,7 +17,7 @@ use aeterna_repo::manager::{UpdateError, WorkingFolder};
 use aeterna_repo_folder::{FolderError, Options, Unlisted, project_of};
 use futures_util::future::join_all;
 use parking_lot::Mutex;
-use tokio::sync::{OwnedRwLockReadGuard, RwLock, Semaphore};
+use tokio::sync::{OwnedRwLockReadGuard, RwLock};
 use tokio::task::spawn_blocking;
 
 use crate::cache::blocking;
@@ -41,6 +41,7 @@ const REMOVED: &str = "it was removed from the cache meanwhile; try again";
 /// Folders by root and name of their repository, with the time of their last use.
 type Followed = BTreeMap<(PathBuf, String), (Arc<WorkingFolder>, Instant)>;
 
+#[derive(Default)]
 pub(crate) struct Projects {
     followed: Mutex<Followed>,
     /// A request holds a repository's lock for reading, and for writing while it changes the default folder.
@@ -48,18 +49,7 @@ pub(crate) struct Projects {
     /// Earliest time of a directory's next update in the background; `None` while one is due.
     resting: Mutex<HashMap<PathBuf, Option<Instant>>>,
     /// Updates in the background take turns.
-    background: Semaphore,
-}
-
-impl Default for Projects {
-    fn default() -> Self {
-        Self {
-            followed: Mutex::default(),
-            locks: Mutex::default(),
-            resting: Mutex::default(),
-            background: Semaphore::new(1),
-        }
-    }
+    background: tokio::sync::Mutex<()>,
 }
 
 /// The working trees of a project, as the default branches of their repositories until this is dropped.
@@ -304,7 +294,7 @@ impl LocalServer {
         resting.insert(directory.clone(), None);
         let (server, busy) = (Arc::clone(self), self.busy());
         tokio::spawn(async move {
-            let _turn = server.projects.background.acquire().await;
+            let _turn = server.projects.background.lock().await;
             let started = Instant::now();
             let indexed = server.index(&directory).await;
             let rest = started.elapsed() * REST_FACTOR;
