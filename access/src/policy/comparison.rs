@@ -173,7 +173,7 @@ impl<'a> Comparison<'a> {
         // The rule was made from the first side that has it.
         let side = usize::from(!rule.sides[0]);
         let (evaluator, principal) = (self.sides[side], &case.principals[side]);
-        if !rule.layer.subject.includes(&principal.folded) {
+        if !rule.layer.applies_to(principal) {
             return Ok(());
         }
         let (kind, action) = (actions[0].resource(), evaluator.types.action(actions[0]));

@@ -11,7 +11,7 @@ use cedar_policy::{Effect, Policy};
 use serde_json::{Value, json};
 
 use super::error::PolicyError;
-use super::layer::Subject;
+use super::layer::subject_of;
 use crate::names::{Name, NameKind, folded};
 
 /// The schema lacks this attribute, so written policies cannot read it.
@@ -33,7 +33,7 @@ pub(super) struct Folding {
 impl Folding {
     pub(super) fn rewrite(&mut self, policy: &Policy) -> Result<Policy, PolicyError> {
         let forbids = policy.effect() == Effect::Forbid;
-        let in_scope = Subject::of(policy).into_name();
+        let in_scope = subject_of(policy);
         let folds_scope = forbids && in_scope.is_some();
         self.names.extend(in_scope);
         if !folds_scope && !policy.has_non_scope_constraint() {

@@ -11,12 +11,11 @@ use cedar_policy::{
 };
 
 use super::class::{AttributeView, Reads, predicates, reduce, string_literals};
-use super::entities::{DecisionInput, EntityTypes};
+use super::entities::{DecisionInput, EntityTypes, Principal};
 use super::error::PolicyError;
 use super::folding::Folding;
 use super::predicate::Predicate;
 use crate::action::{Action, ResourceKind};
-use crate::caller::Actor;
 use crate::names::{Name, NameKind, folded};
 
 pub(super) struct ActionPolicies {
@@ -29,24 +28,14 @@ pub(super) struct ActionPolicies {
 
 /// Policies of one action that name the same principals and read the same attributes of a repository.
 pub(super) struct Layer {
-    /// With a folded name. The policies decide whether the spelling matters.
-    pub(super) subject: Subject,
+    /// The folded name in the policies' scope. The policies decide whether the spelling matters.
+    subject: Option<Name>,
     pub(super) view: AttributeView,
     /// The greatest [`Outcome`] that the layer's policies can produce.
     pub(super) strongest: Outcome,
     policies: PolicySet,
     /// The name under which explanations refer to each policy.
     names: HashMap<PolicyId, String>,
-}
-
-/// Principals that a policy's scope names.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Subject {
-    /// The scope names no principal, or has a form that only Cedar can evaluate.
-    Everyone,
-    User(String),
-    Role(String),
-    Group(String),
 }
 
 /// Result of evaluating policies. Of several outcomes, the greatest counts: a `forbid` overrides a `permit`.
@@ -71,7 +60,7 @@ pub(super) struct Verdict {
 /// one analysis.
 pub(super) struct AnalysedPolicy {
     policy: Policy,
-    subject: Subject,
+    subject: Option<Name>,
     reads: Reads,
     literals: Vec<String>,
     predicates: Vec<Predicate>,
@@ -82,7 +71,8 @@ impl AnalysedPolicy {
         let reads = Reads::of(written);
         let predicates =
             if reads.includes(Reads::PREDICATES) { predicates(written) } else { Vec::new() };
-        let (policy, subject) = (folding.rewrite(written)?, Subject::of(written).folded());
+        let policy = folding.rewrite(written)?;
+        let subject = subject_of(written).map(|name| Name { text: folded(&name.text), ..name });
         Ok(Self { policy, subject, reads, literals: string_literals(written), predicates })
     }
 
@@ -154,7 +144,11 @@ impl ActionPolicies {
 }
 
 impl Layer {
-    fn new(reads: Reads, subject: Subject, all: &[&AnalysedPolicy]) -> Result<Self, PolicyError> {
+    fn new(
+        reads: Reads,
+        subject: Option<Name>,
+        all: &[&AnalysedPolicy],
+    ) -> Result<Self, PolicyError> {
         let mut policies = PolicySet::new();
         for one in all {
             policies.add(one.policy.clone()).map_err(PolicyError::internal)?;
@@ -166,6 +160,15 @@ impl Layer {
         let predicates = all.iter().flat_map(|one| one.predicates.iter().cloned()).collect();
         let view = AttributeView::new(reads, literals, predicates);
         Ok(Self { subject, view, strongest, policies, names })
+    }
+
+    pub(super) fn applies_to(&self, principal: &Principal) -> bool {
+        let Some(Name { kind, text }) = &self.subject else { return true };
+        match kind {
+            NameKind::User => *text == principal.folded.principal,
+            NameKind::Role => principal.folded.roles.contains(text),
+            NameKind::Group => principal.folded.groups.contains(text),
+        }
     }
 
     pub(super) fn has_permit(&self) -> bool {
@@ -213,48 +216,21 @@ fn name(policy: &Policy) -> String {
     id.unwrap_or_else(|| policy.id().as_ref()).to_owned()
 }
 
-impl Subject {
-    pub(super) fn of(policy: &Policy) -> Self {
-        let named = match policy.principal_constraint() {
-            PrincipalConstraint::Any | PrincipalConstraint::Is(_) => return Self::Everyone,
-            PrincipalConstraint::In(uid)
-            | PrincipalConstraint::Eq(uid)
-            | PrincipalConstraint::IsIn(_, uid) => uid,
-        };
-        let id = named.id().unescaped().to_owned();
-        match named.type_name().basename() {
-            "User" => Self::User(id),
-            "Role" => Self::Role(id),
-            "Group" => Self::Group(id),
-            _ => Self::Everyone,
-        }
-    }
-
-    fn folded(mut self) -> Self {
-        if let Self::User(name) | Self::Role(name) | Self::Group(name) = &mut self {
-            *name = folded(name);
-        }
-        self
-    }
-
-    pub(super) fn into_name(self) -> Option<Name> {
-        let (kind, text) = match self {
-            Self::Everyone => return None,
-            Self::User(text) => (NameKind::User, text),
-            Self::Role(text) => (NameKind::Role, text),
-            Self::Group(text) => (NameKind::Group, text),
-        };
-        Some(Name { kind, text })
-    }
-
-    pub(super) fn includes(&self, caller: &Actor) -> bool {
-        match self {
-            Self::Everyone => true,
-            Self::User(name) => *name == caller.principal,
-            Self::Role(name) => caller.roles.contains(name),
-            Self::Group(name) => caller.groups.contains(name),
-        }
-    }
+/// Returns `None` if the policy's scope names no principal, or has a form that only Cedar can evaluate.
+pub(super) fn subject_of(policy: &Policy) -> Option<Name> {
+    let named = match policy.principal_constraint() {
+        PrincipalConstraint::Any | PrincipalConstraint::Is(_) => return None,
+        PrincipalConstraint::In(uid)
+        | PrincipalConstraint::Eq(uid)
+        | PrincipalConstraint::IsIn(_, uid) => uid,
+    };
+    let kind = match named.type_name().basename() {
+        "User" => NameKind::User,
+        "Role" => NameKind::Role,
+        "Group" => NameKind::Group,
+        _ => return None,
+    };
+    Some(Name { kind, text: named.id().unescaped().to_owned() })
 }
 
 impl Verdict {

@@ -8,10 +8,11 @@ use uuid::Uuid;
 
 use super::PolicyEvaluator;
 use super::comparison::Comparison;
-use super::layer::Subject;
+use super::layer::subject_of;
 use super::resource::{RepositoryAttributes, RequestAttributes, Resource};
 use crate::action::{Action, ResourceKind};
 use crate::caller::{ADMINISTRATOR, Actor, DEVELOPER, LEAD, OPERATOR, SignInMethod, VISITOR};
+use crate::names::NameKind;
 
 /// Maximum number of roles and groups that are compared.
 const MAX_HOLDERS: usize = 50;
@@ -74,13 +75,13 @@ impl Vocabulary {
     pub(super) fn of(policies: &[Policy]) -> Self {
         let mut all = Self::default();
         for policy in policies {
-            match Subject::of(policy) {
-                Subject::Role(name) => _ = all.holders.insert(Holder::Role(name)),
-                Subject::Group(name) => _ = all.holders.insert(Holder::Group(name)),
-                Subject::User(name) => {
+            match subject_of(policy).map(|name| (name.kind, name.text)) {
+                Some((NameKind::Role, name)) => _ = all.holders.insert(Holder::Role(name)),
+                Some((NameKind::Group, name)) => _ = all.holders.insert(Holder::Group(name)),
+                Some((NameKind::User, name)) => {
                     all.has_visitor |= name == VISITOR && policy.effect() == Effect::Permit;
                 }
-                Subject::Everyone => {}
+                None => {}
             }
             let Ok(tree) = policy.to_pst() else { continue };
             for clause in tree.body().clauses() {
@@ -258,9 +259,7 @@ impl PolicyEvaluator {
         let is_included = |caller: &Actor| {
             self.known.of(caller, |caller| self.types.principal(caller)).is_ok_and(|known| {
                 let mut layers = policies.layers.iter();
-                layers.any(|layer| {
-                    layer.subject.includes(&known.principal.folded) && layer.has_permit()
-                })
+                layers.any(|layer| layer.applies_to(&known.principal) && layer.has_permit())
             })
         };
         match caller.required_memberships() {

@@ -233,7 +233,7 @@ impl PolicyEvaluator {
         };
         let mut all = Verdict::silent();
         for (number, layer) in policies.layers.iter().enumerate() {
-            if !layer.subject.includes(&known.principal.folded) {
+            if !layer.applies_to(&known.principal) {
                 continue;
             }
             let judge = || {
@@ -301,8 +301,7 @@ impl PolicyEvaluator {
         repositories: impl IntoIterator<Item = RepositoryAttributes<'a>>,
     ) -> Result<VisibleRepositories, PolicyError> {
         let principal = self.types.principal(caller)?;
-        let layers =
-            policies.layers.iter().filter(|layer| layer.subject.includes(&principal.folded));
+        let layers = policies.layers.iter().filter(|layer| layer.applies_to(&principal));
         let mut layers: Vec<_> = layers.map(|layer| (layer, HashMap::new())).collect();
         let mut visible = VisibleRepositories::default();
         for repository in repositories {

@@ -7,7 +7,8 @@ use cedar_policy::pst::{BinaryOp, Clause, Expr, Literal, UnaryOp};
 use cedar_policy::{Effect, Policy};
 
 use super::PolicyEvaluator;
-use super::layer::Subject;
+use super::layer::subject_of;
+use crate::names::{Name, NameKind};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Restricting {
@@ -34,9 +35,9 @@ impl Restricting {
 
     fn of_policy(policy: &Policy) -> Self {
         let denies = policy.effect() == Effect::Forbid;
-        let in_scope = match Subject::of(policy) {
-            Subject::Role(name) if denies => Self::role(name),
-            Subject::Group(_) if denies => Self::groups(),
+        let in_scope = match subject_of(policy) {
+            Some(Name { kind: NameKind::Role, text }) if denies => Self::role(text),
+            Some(Name { kind: NameKind::Group, .. }) if denies => Self::groups(),
             _ => Self::default(),
         };
         let Ok(tree) = policy.to_pst() else { return in_scope.and(Self::groups()) };
