@@ -257,7 +257,7 @@ impl PolicyEvaluator {
     pub fn has_permit_for(&self, caller: &Actor, action: Action) -> bool {
         let Some(policies) = self.actions.get(&action) else { return false };
         let is_included = |caller: &Actor| {
-            self.known.of(caller, |caller| self.types.principal(caller)).is_ok_and(|known| {
+            self.cached(caller).is_ok_and(|known| {
                 let mut layers = policies.layers.iter();
                 layers.any(|layer| layer.applies_to(&known.principal) && layer.has_permit())
             })

@@ -49,7 +49,7 @@ use self::folding::Folding;
 use self::layer::{ActionPolicies, AnalysedPolicy, Outcome, Verdict};
 use self::matrix::Vocabulary;
 use self::restricting::Restricting;
-use self::verdict_cache::{VerdictCache, VerdictKey};
+use self::verdict_cache::{ResourceKey, VerdictCache};
 use crate::action::{Action, ResourceKind};
 use crate::any_actor;
 use crate::caller::Actor;
@@ -227,7 +227,7 @@ impl PolicyEvaluator {
         let Some(policies) = self.actions.get(&action) else {
             return Decision::denied(action, Reason::NotPermitted([].into()));
         };
-        let known = match self.known.of(caller, |caller| self.types.principal(caller)) {
+        let known = match self.cached(caller) {
             Ok(known) => known,
             Err(error) => return Decision::failed(action, &error),
         };
@@ -241,8 +241,8 @@ impl PolicyEvaluator {
                 let question = known.principal.decision_input(&policies.uid, resource)?;
                 Ok(layer.evaluate(&self.authorizer, &question))
             };
-            let verdict = match VerdictKey::new((action, number), caller, resource, &layer.view) {
-                Some(key) => known.verdict(key, judge),
+            let verdict = match ResourceKey::of(caller, resource, &layer.view) {
+                Some(key) => known.verdict((action, number, key), judge),
                 None => judge(),
             };
             match verdict {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use super::PolicyEvaluator;
 use super::class::{AttributeView, Class};
 use super::entities::Principal;
 use super::error::PolicyError;
@@ -18,8 +19,7 @@ const MAX_VERDICTS: usize = 512;
 
 /// Verdicts for recent callers under one set of policies. The cache needs no invalidation, because a set of policies
 /// never changes.
-#[derive(Default)]
-pub(super) struct VerdictCache(PerActor<(), Result<Arc<CachedCaller>, Arc<PolicyError>>>);
+pub(super) type VerdictCache = PerActor<(), Result<Arc<CachedCaller>, PolicyError>>;
 
 pub(super) struct CachedCaller {
     pub(super) principal: Principal,
@@ -28,49 +28,36 @@ pub(super) struct CachedCaller {
 
 /// Everything that a verdict depends on besides the caller: a layer of an action's policies, and the attributes it
 /// reads.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct VerdictKey {
-    action: Action,
-    layer: usize,
-    about: ResourceKey,
-}
+type VerdictKey = (Action, usize, ResourceKey);
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum ResourceKey {
+pub(super) enum ResourceKey {
     Repository(Class<String, Vec<String>>),
     Tenant(String),
     Cluster,
 }
 
-impl VerdictKey {
+impl ResourceKey {
     /// Returns `None` for resources that are seldom looked up twice.
-    pub(super) fn new(
-        (action, layer): (Action, usize),
+    pub(super) fn of(
         caller: &Actor,
         resource: &Resource<'_>,
         view: &AttributeView,
     ) -> Option<Self> {
-        let about = match resource {
-            Resource::Repository(_) if view.distinguishes_all() => return None,
-            Resource::Repository(one) => {
-                ResourceKey::Repository(view.class(caller, one).to_owned())
-            }
-            Resource::Tenant(name) => ResourceKey::Tenant((*name).to_owned()),
-            Resource::Cluster => ResourceKey::Cluster,
-            Resource::Request(_) => return None,
-        };
-        Some(Self { action, layer, about })
+        match resource {
+            Resource::Repository(_) if view.distinguishes_all() => None,
+            Resource::Repository(one) => Some(Self::Repository(view.class(caller, one).to_owned())),
+            Resource::Tenant(name) => Some(Self::Tenant((*name).to_owned())),
+            Resource::Cluster => Some(Self::Cluster),
+            Resource::Request(_) => None,
+        }
     }
 }
 
-impl VerdictCache {
-    pub(super) fn of(
-        &self,
-        caller: &Actor,
-        find: impl FnOnce(&Actor) -> Result<Principal, PolicyError>,
-    ) -> Result<Arc<CachedCaller>, Arc<PolicyError>> {
-        self.0.get(caller, (), |caller, ()| {
-            let principal = find(caller)?;
+impl PolicyEvaluator {
+    pub(super) fn cached(&self, caller: &Actor) -> Result<Arc<CachedCaller>, PolicyError> {
+        self.known.get(caller, (), |caller, ()| {
+            let principal = self.types.principal(caller)?;
             Ok(Arc::new(CachedCaller { principal, verdicts: Mutex::default() }))
         })
     }
