@@ -1,6 +1,7 @@
 //! Callers whose requests must be allowed for several sets of roles and groups: those of a token's owner, and those
 //! that the token names. The token's sets alone are not enough, because a caller with fewer groups escapes a `forbid`.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
@@ -59,5 +60,12 @@ impl Actor {
     /// caller is a narrowed token. An empty list allows nothing.
     pub fn required_memberships(&self) -> Option<&[Memberships]> {
         self.restrictions.as_deref()
+    }
+
+    /// Returns the callers for which a request must be allowed: this one, or one for each of its required memberships.
+    pub(crate) fn cases(&self) -> impl Iterator<Item = Cow<'_, Self>> {
+        let own = self.restrictions.is_none().then_some(Cow::Borrowed(self));
+        let required = self.restrictions.iter().flatten();
+        required.map(move |one| Cow::Owned(self.with_memberships(one.clone()))).chain(own)
     }
 }

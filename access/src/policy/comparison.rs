@@ -4,6 +4,7 @@
 //! and the shared ones only on the resources that they have matched. Each policy is evaluated alone, because a single
 //! one divides the repositories into few classes, while a list of them distinguishes every repository that it names.
 
+use std::borrow::Cow;
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Instant;
@@ -148,14 +149,8 @@ impl<'a> Comparison<'a> {
 
     /// A narrowed token has several cases. An action is allowed only if every case allows it.
     fn cases(&self, caller: &Actor) -> Result<Vec<Case<'_>>, PolicyError> {
-        let callers = match caller.required_memberships() {
-            Some(required) => {
-                required.iter().map(|one| caller.with_memberships(one.clone())).collect()
-            }
-            None => vec![caller.clone()],
-        };
         let mut cases = Vec::new();
-        for caller in callers {
+        for caller in caller.cases().map(Cow::into_owned) {
             let [before, after] = self.sides.map(|side| side.types.principal(&caller));
             cases.push(Case { principals: [before?, after?], caller, matches: Vec::new() });
         }

@@ -256,18 +256,11 @@ impl PolicyEvaluator {
     #[doc(hidden)]
     pub fn has_permit_for(&self, caller: &Actor, action: Action) -> bool {
         let Some(policies) = self.actions.get(&action) else { return false };
-        let is_included = |caller: &Actor| {
-            self.cached(caller).is_ok_and(|known| {
-                let mut layers = policies.layers.iter();
-                layers.any(|layer| layer.applies_to(&known.principal) && layer.has_permit())
-            })
-        };
-        match caller.required_memberships() {
-            Some(required) => {
-                required.iter().all(|one| is_included(&caller.with_memberships(one.clone())))
-            }
-            None => is_included(caller),
-        }
+        caller.cases().all(|caller| {
+            let Ok(known) = self.cached(&caller) else { return false };
+            let mut layers = policies.layers.iter();
+            layers.any(|layer| layer.applies_to(&known.principal) && layer.has_permit())
+        })
     }
 
     /// Returns whether a `permit` names the visitor, or lets visitors find one of the sample repositories.

@@ -206,13 +206,9 @@ impl PolicyEvaluator {
     }
 
     fn decide_as(&self, caller: &Actor, action: Action, resource: &Resource<'_>) -> Decision {
-        let Some(required) = caller.required_memberships() else {
-            return self.decide_for(caller, action, resource);
-        };
         let mut decision = Decision::denied(action, Reason::Failed);
-        for memberships in required {
-            decision =
-                self.decide_for(&caller.with_memberships(memberships.clone()), action, resource);
+        for caller in caller.cases() {
+            decision = self.decide_for(&caller, action, resource);
             if !decision.allowed {
                 break;
             }
