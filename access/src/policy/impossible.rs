@@ -6,6 +6,7 @@ use cedar_policy::{Policy, ResourceConstraint};
 use uuid::Uuid;
 
 use super::class::reduce;
+use super::predicate::attribute_of;
 
 /// All values of `context.signIn`.
 const SIGN_INS: [&str; 8] =
@@ -65,14 +66,7 @@ pub(super) fn compared(expression: &Expr) -> Vec<(&str, &str)> {
 
 /// Returns the attribute of the resource or context that an expression reads.
 pub(super) fn attribute(expression: &Expr) -> Option<&str> {
-    match expression {
-        Expr::GetAttr { expr, attr }
-            if matches!(**expr, Expr::Var(Var::Resource | Var::Context)) =>
-        {
-            Some(attr.as_str())
-        }
-        _ => None,
-    }
+    attribute_of(expression, &Var::Resource).or_else(|| attribute_of(expression, &Var::Context))
 }
 
 /// Returns the value of a string literal, or the string literals of a set.

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use cedar_policy::pst::{Clause, Expr, Literal, PatternElem};
+use cedar_policy::pst::{Expr, Literal, PatternElem};
 use cedar_policy::{Effect, Policy};
 use uuid::Uuid;
 
 use super::PolicyEvaluator;
+use super::class::reduce;
 use super::comparison::Comparison;
 use super::layer::subject_of;
 use super::resource::{RepositoryAttributes, RequestAttributes, Resource};
@@ -83,12 +84,8 @@ impl Vocabulary {
                 }
                 None => {}
             }
-            let Ok(tree) = policy.to_pst() else { continue };
-            for clause in tree.body().clauses() {
-                let (Clause::When(condition) | Clause::Unless(condition)) = clause;
-                let found = condition.reduce(&Self::of_expression, &Self::and, Self::default());
-                all = all.and(found);
-            }
+            let found = reduce(policy, &Self::of_expression, &Self::and, Self::default());
+            all = all.and(found.unwrap_or_default());
         }
         all
     }
@@ -161,13 +158,7 @@ impl<'a> Samples<'a> {
     }
 
     fn caller(&self, holder: &Holder) -> Actor {
-        let mut caller = Actor {
-            principal: CALLER.to_owned(),
-            tenant: self.tenant.to_owned(),
-            roles: BTreeSet::new(),
-            sign_in: SignInMethod::OpenId,
-            ..Actor::local()
-        };
+        let mut caller = Actor::new(self.tenant, CALLER, SignInMethod::OpenId);
         match holder.clone() {
             Holder::Role(name) => caller.roles.insert(name),
             Holder::Group(name) => caller.groups.insert(name),

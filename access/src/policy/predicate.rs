@@ -101,7 +101,7 @@ impl Text {
     }
 }
 
-fn attribute_of<'a>(expression: &'a Expr, variable: &Var) -> Option<&'a str> {
+pub(super) fn attribute_of<'a>(expression: &'a Expr, variable: &Var) -> Option<&'a str> {
     let Expr::GetAttr { expr, attr } = expression else { return None };
     matches!(&**expr, Expr::Var(found) if found == variable).then_some(attr.as_str())
 }
