@@ -29,7 +29,7 @@ static VALIDATOR: LazyLock<Result<Validator, String>> = LazyLock::new(|| {
     Ok(Validator::new(schema))
 });
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Documents {
     /// The id of each policy is its position: `document:line:column`.
     pub(super) policies: Vec<Policy>,
@@ -50,12 +50,7 @@ impl Documents {
             return Err(PolicyError::TooLarge(bytes));
         }
         let validator = VALIDATOR.as_ref().map_err(PolicyError::internal)?;
-        let mut documents = Self {
-            policies: Vec::new(),
-            warnings: Vec::new(),
-            impossible: Vec::new(),
-            sets: BTreeSet::new(),
-        };
+        let mut documents = Self::default();
         for (id, text) in texts {
             documents.add(id, text, validator)?;
         }
@@ -72,12 +67,9 @@ impl Documents {
         })?;
         if let Some(template) = parsed.templates().next() {
             let at = text.find(&template.to_cedar()).unwrap_or_default();
-            let (line, column) = position(text, at);
             let message =
                 "templates are not supported; write the role, group or user in place of the slot";
-            let first =
-                Finding { document: id.to_owned(), line, column, message: message.to_owned() };
-            return Err(PolicyError::Invalid { first, others: 0 });
+            return Err(invalid(vec![Finding::at(id, text, at, message.to_owned())]));
         }
         let result = validator.validate(&parsed, ValidationMode::Strict);
         if !result.validation_passed() {
@@ -94,20 +86,16 @@ impl Documents {
             let source = text.get(start..end).unwrap_or_default();
             for impossible in impossible::of(policy) {
                 let at = source.find(&format!("\"{}\"", impossible.value)).unwrap_or(0);
-                let (line, column) = position(text, start + at);
-                let (document, message) = (id.to_owned(), impossible.message);
-                let finding = Finding { document, line, column, message };
+                let finding = Finding::at(id, text, start + at, impossible.message);
                 self.warnings.push(finding.clone());
                 self.impossible.push((impossible.value, finding));
             }
-            let (line, column) = position(text, start);
-            let refused = |message: String| {
-                invalid(vec![Finding { document: id.to_owned(), line, column, message }])
-            };
+            let refused = |message: String| invalid(vec![Finding::at(id, text, start, message)]);
             self.sets.extend(sets::named_by(policy).map_err(refused)?);
             if self.sets.len() > MAX_SETS {
                 return Err(refused(format!("policies can name at most {MAX_SETS} sets")));
             }
+            let (line, column) = position(text, start);
             self.policies.push(policy.new_id(PolicyId::new(format!("{id}:{line}:{column}"))));
         }
         Ok(())

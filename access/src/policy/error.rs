@@ -64,7 +64,6 @@ impl fmt::Display for Finding {
 impl Finding {
     pub(super) fn new(document: &str, text: &str, report: DetailedError) -> Self {
         let label = report.source_locations.first();
-        let (line, column) = position(text, label.map_or(0, |label| label.loc.start));
         let mut message = without_policy(&report.message).to_owned();
         for detail in
             [label.and_then(|label| label.label.clone()), report.help].into_iter().flatten()
@@ -72,6 +71,11 @@ impl Finding {
             message.push_str("; ");
             message.push_str(&detail);
         }
+        Self::at(document, text, label.map_or(0, |label| label.loc.start), message)
+    }
+
+    pub(super) fn at(document: &str, text: &str, byte: usize, message: String) -> Self {
+        let (line, column) = position(text, byte);
         Self { document: document.to_owned(), line, column, message }
     }
 }
