@@ -9,11 +9,11 @@ mod event;
 
 use std::fmt;
 
-use aws_lc_rs::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
 pub use self::broken::{BrokenChain, BrokenLog};
 pub use self::event::{AuditEvent, Detail, Entitlements, Object};
+use crate::token::sha256;
 
 #[doc(hidden)]
 pub use crate::compat::audit::*;
@@ -150,9 +150,7 @@ impl AuditRecord {
     }
 
     fn computed_hash(&self) -> Digest {
-        let mut hash = [0; 32];
-        hash.copy_from_slice(digest(&SHA256, &self.canonical_bytes()).as_ref());
-        Digest(hash)
+        Digest(sha256(&self.canonical_bytes()))
     }
 }
 

@@ -13,11 +13,11 @@ use std::fmt;
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
 use aws_lc_rs::error::Unspecified;
-use aws_lc_rs::{digest, hkdf};
+use aws_lc_rs::hkdf;
 use zeroize::Zeroizing;
 
 use super::error::CredentialError;
-use crate::token::Secret;
+use crate::token::{Secret, sha256};
 
 const MAGIC: &[u8; 8] = b"aecred\x00\x01";
 const KEY_ID: usize = 4;
@@ -139,12 +139,9 @@ impl SealingKey {
         if line.len() < MIN_KEY_BYTES {
             return Err(SealingKeyError::Short(line.len()));
         }
-        let id = digest::digest(
-            &digest::SHA256,
-            &[b"aeterna credentials key id", line.as_bytes()].concat(),
-        );
+        let id = sha256(&[b"aeterna credentials key id".as_slice(), line.as_bytes()].concat());
         let mut short = [0; KEY_ID];
-        short.copy_from_slice(&id.as_ref()[..KEY_ID]);
+        short.copy_from_slice(&id[..KEY_ID]);
         let mut bytes = Zeroizing::new([0; 32]);
         let derived = hkdf::Salt::new(hkdf::HKDF_SHA256, &[]).extract(line.as_bytes());
         let purpose = [b"aeterna credentials 1".as_slice()];

@@ -1,10 +1,8 @@
 //! Parsing and validation of policy documents.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
 use std::sync::LazyLock;
 
-use aws_lc_rs::digest::{Context, SHA256};
 use cedar_policy::ffi::DetailedError;
 use cedar_policy::{Policy, PolicyId, PolicySet, Schema, ValidationMode, Validator};
 
@@ -12,6 +10,8 @@ use super::SCHEMA;
 use super::error::{Finding, PolicyError, position};
 use super::impossible;
 use super::sets::{self, MAX_SETS};
+use crate::audit::Digest;
+use crate::token::sha256;
 
 pub const MAX_DOCUMENTS: usize = 500;
 /// Largest size of all documents in a set with their ids, in bytes.
@@ -126,15 +126,11 @@ fn skip_comments(text: &str, mut at: usize) -> usize {
 
 /// Returns the SHA-256 of all ids and texts, in hexadecimal digits.
 pub(super) fn fingerprint(texts: &BTreeMap<String, String>) -> String {
-    let mut digest = Context::new(&SHA256);
+    let mut bytes = Vec::new();
     for part in texts.iter().flat_map(|(id, text)| [id, text]) {
         // Prefixing each part with its length distinguishes "a" + "bc" from "ab" + "c".
-        digest.update(&(part.len() as u64).to_le_bytes());
-        digest.update(part.as_bytes());
+        bytes.extend_from_slice(&(part.len() as u64).to_le_bytes());
+        bytes.extend_from_slice(part.as_bytes());
     }
-    digest.finish().as_ref().iter().fold(String::new(), |mut hex, byte| {
-        // Writing to a string does not fail.
-        let _ = write!(hex, "{byte:02x}");
-        hex
-    })
+    Digest(sha256(&bytes)).to_string()
 }
