@@ -222,8 +222,7 @@ impl Proxy {
         token: &str,
     ) -> Result<Proxied, SignInError> {
         let settings = &self.settings;
-        let claims = settings.verify(keys, token, &[&settings.client_id], true).await?;
-        settings.check_authorized_party(&claims)?;
+        let claims = settings.verify(keys, token, None, true).await?;
         // Proxies drop claims that make a token too large, so a missing one is unknown. Few proxies know roles at all,
         // so these are only expected if the operator has named their claim.
         let mut unknown = settings.missing(&claims);

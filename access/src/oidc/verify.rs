@@ -23,9 +23,7 @@ impl Provider {
         token: &str,
         nonce: Option<&str>,
     ) -> Result<Claims, SignInError> {
-        let claims =
-            self.settings.verify(&self.metadata, token, &[&self.settings.client_id], true).await?;
-        self.settings.check_authorized_party(&claims)?;
+        let claims = self.settings.verify(&self.metadata, token, None, true).await?;
         if nonce.is_some() && claims.get("nonce").and_then(Value::as_str) != nonce {
             return Err(TokenRefusal::Nonce.into());
         }
@@ -34,32 +32,22 @@ impl Provider {
 
     /// Verifies a bearer token: an ID token, or an access token for the configured audience.
     pub(super) async fn verify_bearer(&self, token: &str) -> Result<Claims, SignInError> {
-        let own = self.settings.client_id.as_str();
-        let Some(service) = self.settings.audience.as_deref() else {
-            return self.verify_id_token(token, None).await;
-        };
-        let claims = self.settings.verify(&self.metadata, token, &[own, service], true).await?;
-        if !contains(claims.get("aud"), service) {
-            self.settings.check_authorized_party(&claims)?;
-        }
-        Ok(claims)
+        self.settings.verify(&self.metadata, token, self.settings.audience.as_deref(), true).await
     }
 
     /// Verifies an ID token for this client, except for its expiry.
     pub(super) async fn verify_expired(&self, token: &str) -> Result<Claims, SignInError> {
-        let claims =
-            self.settings.verify(&self.metadata, token, &[&self.settings.client_id], false).await?;
-        self.settings.check_authorized_party(&claims)?;
-        Ok(claims)
+        self.settings.verify(&self.metadata, token, None, false).await
     }
 }
 
 impl Settings {
+    /// Verifies a token whose audience is this client or `service`.
     pub(super) async fn verify<S: KeySource>(
         &self,
         keys: &MetadataCache<S>,
         token: &str,
-        audiences: &[&str],
+        service: Option<&str>,
         expires: bool,
     ) -> Result<Claims, SignInError> {
         if token.len() > MAX_TOKEN {
@@ -81,18 +69,17 @@ impl Settings {
         rules.validate_nbf = true;
         rules.validate_exp = expires;
         rules.set_issuer(&[&self.issuer]);
-        rules.set_audience(audiences);
+        let own = self.client_id.as_str();
+        rules.set_audience(&[own, service.unwrap_or(own)]);
         rules.set_required_spec_claims(&["iss", "sub", "aud", "exp"]);
         let decoded = decode::<Claims>(token, &key, &rules);
-        Ok(decoded.map_err(|error| refusal(error.into_kind()))?.claims)
-    }
-
-    /// Refuses ID tokens that another client requested.
-    pub(super) fn check_authorized_party(&self, claims: &Claims) -> Result<(), TokenRefusal> {
-        match claims.get("azp") {
-            Some(party) if party.as_str() != Some(&self.client_id) => Err(TokenRefusal::Audience),
-            _ => Ok(()),
+        let claims = decoded.map_err(|error| refusal(error.into_kind()))?.claims;
+        // Any client may request an access token for the service, but only this one an ID token.
+        let is_for_service = service.is_some_and(|service| contains(claims.get("aud"), service));
+        if !is_for_service && claims.get("azp").is_some_and(|party| party.as_str() != Some(own)) {
+            return Err(TokenRefusal::Audience.into());
         }
+        Ok(claims)
     }
 }
 
