@@ -39,13 +39,9 @@ pub fn client_config(file: Option<&Path>, folder: Option<&Path>) -> Result<Clien
     if let Some((_, config)) = read().get(&key) {
         return Ok(config.clone());
     }
-    let config = read_config(file, folder)?;
+    let config = trusting([of_system(), named(file, folder)].concat())?;
     read().insert(key, (Instant::now(), config.clone()));
     Ok(config)
-}
-
-fn read_config(file: Option<&Path>, folder: Option<&Path>) -> Result<ClientConfig, Error> {
-    trusting([of_system(), named(file, folder)].concat())
 }
 
 pub(crate) fn of_system() -> Vec<CertificateDer<'static>> {

@@ -40,7 +40,7 @@ pub struct Tokens {
     /// Token for [`Provider::refresh_login`]; many providers require the scope `offline_access`.
     #[serde(default)]
     pub refresh_token: Option<RefreshToken>,
-    subject: String,
+    pub(super) subject: String,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -57,12 +57,6 @@ struct TokenResponse {
     expires_in: Option<Value>,
     /// The granted scopes, separated by spaces.
     scope: Option<Value>,
-}
-
-impl Tokens {
-    pub(super) fn subject(&self) -> &str {
-        &self.subject
-    }
 }
 
 impl Provider {

@@ -25,7 +25,7 @@ impl Provider {
             return Err(SignInError::Refused { code, description });
         };
         let claims: Claims = self.http.get_as(endpoint, access_token).await?.document()?;
-        if claims.get("sub").and_then(Value::as_str) != Some(tokens.subject()) {
+        if claims.get("sub").and_then(Value::as_str) != Some(tokens.subject.as_str()) {
             return Err(TokenRefusal::Subject.into());
         }
         // A caller without groups would evade policies that forbid something to a group.

@@ -1,6 +1,5 @@
 //! Extracts parameters and bodies of requests, with errors that name the invalid field.
 
-use axum::extract::rejection::JsonRejection;
 use axum::extract::{FromRequest, FromRequestParts, OptionalFromRequest, Request};
 use axum::http::request::Parts;
 use axum::http::{StatusCode, header};
@@ -46,7 +45,7 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for JsonBody<T> {
     async fn from_request(request: Request, state: &S) -> Result<Self, Problem> {
         match <axum::Json<T> as FromRequest<S>>::from_request(request, state).await {
             Ok(axum::Json(value)) => Ok(Self(value)),
-            Err(rejection) => Err(refused(&rejection)),
+            Err(rejection) => Err(unread(rejection.status(), rejection.body_text())),
         }
     }
 }
@@ -61,10 +60,6 @@ impl<T: DeserializeOwned, S: Send + Sync> OptionalFromRequest<S> for JsonBody<T>
             false => Ok(None),
         }
     }
-}
-
-fn refused(rejection: &JsonRejection) -> Problem {
-    unread(rejection.status(), rejection.body_text())
 }
 
 pub fn unread(status: StatusCode, reason: String) -> Problem {
