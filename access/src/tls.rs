@@ -51,15 +51,13 @@ pub(crate) fn of_system() -> Vec<CertificateDer<'static>> {
 /// Returns the system's usable certificates as PEM, for a library that takes no TLS configuration.
 #[doc(hidden)]
 pub fn system_pem() -> String {
-    let mut pem = String::new();
-    for certificate in of_system() {
-        if RootCertStore::empty().add(certificate.clone()).is_ok() {
-            pem.push_str("-----BEGIN CERTIFICATE-----\n");
-            STANDARD.encode_string(&certificate, &mut pem);
-            pem.push_str("\n-----END CERTIFICATE-----\n");
-        }
-    }
-    pem
+    let is_usable = |one: &CertificateDer<'static>| RootCertStore::empty().add(one.clone()).is_ok();
+    of_system().into_iter().filter(is_usable).map(to_pem).collect()
+}
+
+pub(crate) fn to_pem(certificate: CertificateDer<'static>) -> String {
+    let text = STANDARD.encode(certificate);
+    format!("-----BEGIN CERTIFICATE-----\n{text}\n-----END CERTIFICATE-----\n")
 }
 
 /// Reads the certificates in a file and in a folder. Those that cannot be read are logged.

@@ -3,8 +3,6 @@
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use rustls::ClientConfig;
 use rustls::pki_types::CertificateDer;
 
@@ -46,10 +44,7 @@ pub fn added() -> Vec<CertificateDer<'static>> {
 /// Returns the system's and the [`added`] certificates in the PEM format; `None` if none are added.
 pub fn bundle() -> Option<Vec<u8>> {
     let added = Some(added()).filter(|added| !added.is_empty())?;
-    let all = tls::of_system().into_iter().chain(added).map(|certificate| {
-        let text = STANDARD.encode(certificate);
-        format!("-----BEGIN CERTIFICATE-----\n{text}\n-----END CERTIFICATE-----\n")
-    });
+    let all = tls::of_system().into_iter().chain(added).map(tls::to_pem);
     Some(all.collect::<String>().into_bytes())
 }
 
