@@ -36,6 +36,21 @@ pub struct Credential {
     pub(super) exchanged: Option<SharedToken>,
 }
 
+impl Credential {
+    pub(super) fn new(tenant: &str, new: NewCredential, by: &str) -> Result<Self, CredentialError> {
+        let now = OffsetDateTime::now_utc();
+        Ok(Self {
+            id: Uuid::now_v7(),
+            tenant: tenant.to_owned(),
+            given: new.checked()?,
+            created_at: now,
+            created_by: by.to_owned(),
+            changed_at: now,
+            exchanged: None,
+        })
+    }
+}
+
 /// An access token, which all nodes share.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct SharedToken {

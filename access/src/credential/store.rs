@@ -176,16 +176,7 @@ impl IdentityStore {
         new: NewCredential,
         by: &str,
     ) -> Result<Credential, CredentialError> {
-        let now = OffsetDateTime::now_utc();
-        let added = Credential {
-            id: Uuid::now_v7(),
-            tenant: tenant.to_owned(),
-            given: new.checked()?,
-            created_at: now,
-            created_by: by.to_owned(),
-            changed_at: now,
-            exchanged: None,
-        };
+        let added = Credential::new(tenant, new, by)?;
         self.check_location(&added.given).await?;
         self.change(|credentials| {
             let is_same = |one: &&Credential| {

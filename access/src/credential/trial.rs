@@ -2,9 +2,6 @@
 
 use std::sync::Arc;
 
-use time::OffsetDateTime;
-use uuid::Uuid;
-
 use super::error::CredentialError;
 use super::kind::{Credential, Kind, NewCredential, SecretLocation};
 use super::prefix::Prefix;
@@ -27,17 +24,8 @@ impl Trial {
         allow_http: bool,
     ) -> Result<Self, CredentialError> {
         let (kind, secret) = (Kind::Password { user }, SecretLocation::Stored(secret));
-        let now = OffsetDateTime::now_utc();
-        let credential = Credential {
-            id: Uuid::now_v7(),
-            tenant: tenant.to_owned(),
-            given: NewCredential { prefix, kind, secret, allow_http, expires_at: None }
-                .checked()?,
-            created_at: now,
-            created_by: String::new(),
-            changed_at: now,
-            exchanged: None,
-        };
+        let new = NewCredential { prefix, kind, secret, allow_http, expires_at: None };
+        let credential = Credential::new(tenant, new, "")?;
         Ok(Self(Arc::new(Document { credentials: vec![credential] })))
     }
 
