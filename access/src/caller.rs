@@ -29,7 +29,8 @@ pub const VISITOR: &str = "(visitor)";
 /// The caller of an operation. Created when a request arrives, and passed to every operation that the request causes.
 ///
 /// It is serialised in the format of earlier releases, which `compat.rs` defines.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(from = "EncodedActor", into = "EncodedActor")]
 #[non_exhaustive]
 pub struct Actor {
     /// Name of the person or service, unique in its tenant.

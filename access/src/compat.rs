@@ -47,7 +47,7 @@ pub mod caller {
     use std::borrow::Cow;
     use std::collections::BTreeSet;
 
-    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+    use serde::{Deserialize, Serialize};
     use uuid::Uuid;
 
     use crate::action::Scope;
@@ -145,7 +145,7 @@ pub mod caller {
 
     /// The fields of [`Caller`], with all sign-in methods.
     #[derive(Serialize, Deserialize)]
-    struct EncodedActor {
+    pub(crate) struct EncodedActor {
         // The catalog finds a principal's sessions by the start of their JSON: the first two fields keep their order.
         principal: String,
         tenant: String,
@@ -222,18 +222,6 @@ pub mod caller {
 
         fn principal(&self) -> &str {
             &self.principal
-        }
-    }
-
-    impl Serialize for Actor {
-        fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-            EncodedActor::from(self.clone()).serialize(serializer)
-        }
-    }
-
-    impl<'de> Deserialize<'de> for Actor {
-        fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-            EncodedActor::deserialize(deserializer).map(Self::from)
         }
     }
 }

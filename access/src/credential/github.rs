@@ -21,24 +21,21 @@ struct JwtClaims {
     iss: String,
 }
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
+#[serde(default)]
 struct Installation {
-    #[serde(default)]
     id: Option<u64>,
     /// New URL of a repository that was renamed or transferred.
-    #[serde(default)]
     url: Option<Url>,
-    #[serde(default)]
     message: Option<String>,
 }
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
+#[serde(default)]
 struct InstallationToken {
-    #[serde(default)]
     token: Option<Secret>,
-    #[serde(default, with = "time::serde::rfc3339::option")]
+    #[serde(with = "time::serde::rfc3339::option")]
     expires_at: Option<OffsetDateTime>,
-    #[serde(default)]
     message: Option<String>,
 }
 

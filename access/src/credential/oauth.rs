@@ -23,15 +23,12 @@ const MAX_POLLS: usize = 160;
 /// Lifetime of an access token in seconds if the provider does not state it.
 const DEFAULT_LIFETIME_SECONDS: i64 = 3600;
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
+#[serde(default)]
 struct TokenResponse {
-    #[serde(default)]
     access_token: Option<Secret>,
-    #[serde(default)]
     refresh_token: Option<Secret>,
-    #[serde(default)]
     expires_in: Option<i64>,
-    #[serde(default)]
     error: Option<String>,
 }
 
