@@ -1,6 +1,6 @@
 //! The components of a server that a permission check reads.
 
-use std::sync::Arc;
+use std::ops::Deref;
 
 use aeterna_node_service::access::Access;
 use aeterna_repo::RepoManager;
@@ -17,30 +17,20 @@ pub trait Server: Send + Sync {
     }
 }
 
-impl<T: Server + ?Sized> Server for Arc<T> {
+impl<P> Server for P
+where
+    P: Deref + Send + Sync,
+    P::Target: Server,
+{
     fn manager(&self) -> &RepoManager {
-        T::manager(self)
+        <P::Target as Server>::manager(self)
     }
 
     fn access(&self) -> &Access {
-        T::access(self)
+        <P::Target as Server>::access(self)
     }
 
     fn is_isolated(&self) -> bool {
-        T::is_isolated(self)
-    }
-}
-
-impl<T: Server + ?Sized> Server for &T {
-    fn manager(&self) -> &RepoManager {
-        T::manager(self)
-    }
-
-    fn access(&self) -> &Access {
-        T::access(self)
-    }
-
-    fn is_isolated(&self) -> bool {
-        T::is_isolated(self)
+        <P::Target as Server>::is_isolated(self)
     }
 }
