@@ -75,10 +75,7 @@ impl InProcess {
         let uri = format!("{}{}", links::api(repository, "/file"), links::api_path(path, revision));
         let answer = self.ask(Method::GET, &uri, None).await?;
         let file = blocking::run(move || serde_json::from_slice(&answer)).await?;
-        file.map_err(|error| {
-            tracing::error!(%error, "cannot parse a file response of the API");
-            Problem::internal()
-        })
+        file.map_err(|error| unparsable("a file response", &error))
     }
 
     /// Returns whether the commit with this full id, in hex, can be read.
@@ -88,10 +85,8 @@ impl InProcess {
             Err(problem) if problem.status() == StatusCode::NOT_FOUND => return Ok(false),
             answer => answer?,
         };
-        let commit: CommitDetails = serde_json::from_slice(&answer).map_err(|error| {
-            tracing::error!(%error, "cannot parse a commit response of the API");
-            Problem::internal()
-        })?;
+        let commit: CommitDetails = serde_json::from_slice(&answer)
+            .map_err(|error| unparsable("a commit response", &error))?;
         // A branch may have the id as its name.
         Ok(commit.id == id)
     }
@@ -133,10 +128,7 @@ impl InProcess {
             tracing::error!(%error, uri, "invalid URL in an in-process request");
             Problem::internal()
         })?;
-        let response = match self.api.clone().oneshot(request).await {
-            Ok(response) => response,
-            Err(never) => match never {},
-        };
+        let Ok(response) = self.api.clone().oneshot(request).await;
         if let Some(problem) = response.extensions().get::<Problem>() {
             return Err(problem.clone());
         }
@@ -150,10 +142,8 @@ impl InProcess {
         if is_problem {
             let body = read_whole(response.into_body()).await?;
             // The response was forwarded from the shard's owner, so it has no `Problem` extension.
-            let body = serde_json::from_slice::<ProblemBody>(&body).map_err(|error| {
-                tracing::error!(%error, "cannot parse an error response of the API");
-                Problem::internal()
-            })?;
+            let body = serde_json::from_slice::<ProblemBody>(&body)
+                .map_err(|error| unparsable("an error response", &error))?;
             let refusal = Refusal { body: Box::new(body), retry_after_seconds };
             return Err(refusal.into());
         }
@@ -163,6 +153,11 @@ impl InProcess {
         }
         Ok(response.into_body())
     }
+}
+
+pub(crate) fn unparsable(what: &str, error: &serde_json::Error) -> Problem {
+    tracing::error!(%error, "cannot parse {what} of the API");
+    Problem::internal()
 }
 
 async fn read_whole(body: Body) -> Result<Bytes, Problem> {

@@ -10,7 +10,7 @@ pub use aeterna_repo::manager::ResolvedSubmodule;
 use axum::http::{Method, StatusCode};
 
 use crate::Server;
-use crate::in_process::InProcess;
+use crate::in_process::{InProcess, unparsable};
 use crate::problem::Problem;
 
 /// Maximum number of nested levels.
@@ -68,10 +68,7 @@ impl InProcess {
         let uri = links::api(repository, &format!("/submodules?rev={}", links::value(revision)));
         let list =
             serde_json::from_slice::<SubmoduleList>(&self.ask(Method::GET, &uri, None).await?);
-        list.map(|list| list.submodules).map_err(|error| {
-            tracing::error!(%error, "cannot parse a list of submodules of the API");
-            Problem::internal()
-        })
+        Ok(list.map_err(|error| unparsable("a list of submodules", &error))?.submodules)
     }
 
     /// Follows a path whose read has failed into the innermost submodule. Returns the `failure` if it leads into none.
