@@ -64,10 +64,8 @@ impl<T: DeserializeOwned, S: Send + Sync> OptionalFromRequest<S> for JsonBody<T>
 
 pub fn unread(status: StatusCode, reason: String) -> Problem {
     let (status, code) = match status {
-        StatusCode::PAYLOAD_TOO_LARGE => (StatusCode::PAYLOAD_TOO_LARGE, "body-too-large"),
-        StatusCode::UNSUPPORTED_MEDIA_TYPE => {
-            (StatusCode::UNSUPPORTED_MEDIA_TYPE, "unsupported-media-type")
-        }
+        StatusCode::PAYLOAD_TOO_LARGE => (status, "body-too-large"),
+        StatusCode::UNSUPPORTED_MEDIA_TYPE => (status, "unsupported-media-type"),
         _ => (StatusCode::BAD_REQUEST, "invalid-body"),
     };
     Problem::new(status, code, reason)

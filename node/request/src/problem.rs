@@ -86,8 +86,7 @@ impl Problem {
             "the search is incomplete, but a complete answer was required",
         );
         problem.body.skipped = skipped;
-        problem.retry_after_seconds = Some(5);
-        problem
+        problem.retry_after(5)
     }
 
     /// 500 for an unexpected failure. Its cause goes to the log and not to the client.
@@ -109,9 +108,7 @@ impl Problem {
     }
 
     pub fn unavailable(code: &str, detail: impl Into<String>) -> Self {
-        let mut problem = Self::new(StatusCode::SERVICE_UNAVAILABLE, code, detail);
-        problem.retry_after_seconds = Some(2);
-        problem
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, code, detail).retry_after(2)
     }
 
     pub fn shard_unavailable(detail: impl Into<String>) -> Self {
@@ -180,38 +177,27 @@ fn is_plain_error(response: &Response) -> bool {
 }
 
 fn framework_error(status: StatusCode) -> Problem {
-    match status {
-        StatusCode::NOT_FOUND => Problem::new(
-            status,
-            "not-found",
-            "there is nothing at this path; /openapi.json lists all routes",
-        ),
-        StatusCode::METHOD_NOT_ALLOWED => Problem::new(
-            status,
+    let (code, detail) = match status {
+        StatusCode::NOT_FOUND => {
+            ("not-found", "there is nothing at this path; /openapi.json lists all routes")
+        }
+        StatusCode::METHOD_NOT_ALLOWED => (
             "method-not-allowed",
             "method not allowed for this path; the Allow header lists the allowed methods",
         ),
-        StatusCode::PAYLOAD_TOO_LARGE => Problem::new(
-            status,
-            "body-too-large",
-            "the body has more bytes than `http.max_body_bytes` allows",
-        ),
-        StatusCode::REQUEST_TIMEOUT => Problem::new(
-            status,
+        StatusCode::PAYLOAD_TOO_LARGE => {
+            ("body-too-large", "the body has more bytes than `http.max_body_bytes` allows")
+        }
+        StatusCode::REQUEST_TIMEOUT => (
             "request-timeout",
             "the body did not arrive in the time that `http.read_timeout_seconds` allows",
         ),
-        StatusCode::UNSUPPORTED_MEDIA_TYPE => Problem::new(
-            status,
-            "unsupported-media-type",
-            "the body must be JSON, with Content-Type: application/json",
-        ),
-        other => Problem::new(
-            other,
-            "request-failed",
-            other.canonical_reason().unwrap_or("the request failed"),
-        ),
-    }
+        StatusCode::UNSUPPORTED_MEDIA_TYPE => {
+            ("unsupported-media-type", "the body must be JSON, with Content-Type: application/json")
+        }
+        _ => ("request-failed", status.canonical_reason().unwrap_or("the request failed")),
+    };
+    Problem::new(status, code, detail)
 }
 
 impl From<SearchFailure> for Problem {
