@@ -38,14 +38,6 @@ pub struct Names {
     dry_run: bool,
 }
 
-impl Names {
-    /// Returns the tenant and the principal, by default the caller's.
-    fn principal_or<'a>(&'a self, caller: &'a Actor) -> (&'a str, &'a str) {
-        let tenant = self.tenant.as_deref().unwrap_or(&caller.tenant);
-        (tenant, self.principal.as_deref().unwrap_or(&caller.principal))
-    }
-}
-
 /// Reads the names in a request's body, and returns the request intact.
 pub async fn names(request: Request) -> (Request, Result<Names, Problem>) {
     let kind = request.headers().get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
@@ -118,24 +110,19 @@ pub async fn object(
     let parameters = request.extract_parts::<RawPathParams>().await.ok();
     let parameter = parameters.as_ref().and_then(|all| all.iter().next()).map(|(_, value)| value);
     let path = || Object::from(request.uri().path());
+    let tenant = names.tenant.as_deref().unwrap_or(&caller.tenant);
+    let principal = names.principal.as_deref().unwrap_or(&caller.principal);
     match (route, parameter) {
         ("/api/v1/repos", None) => match names.url {
             Some(url) => repository(state, caller, &url, names.name).await,
             None => path(),
         },
         ("/api/v1/tokens", None) => {
-            let roles = names.roles.clone().unwrap_or_else(|| caller.memberships().roles);
-            let (tenant, principal) = names.principal_or(caller);
-            token(None, tenant, principal, &roles)
+            let roles = names.roles.as_ref().unwrap_or(&caller.roles);
+            token(None, tenant, principal, roles)
         }
-        ("/api/v1/sign-out", None) => {
-            let (tenant, principal) = names.principal_or(caller);
-            sign_out(tenant, principal)
-        }
-        ("/api/v1/account-links", None) => {
-            let (tenant, principal) = names.principal_or(caller);
-            account_links(tenant, principal)
-        }
+        ("/api/v1/sign-out", None) => sign_out(tenant, principal),
+        ("/api/v1/account-links", None) => account_links(tenant, principal),
         ("/api/v1/tokens/{id}", Some(id)) => {
             match state.manager().catalog().token(Uuid::parse_str(id).unwrap_or_default()).await {
                 Ok(Some(record)) if record.tenant == caller.tenant => stored_token(&record),
