@@ -336,30 +336,19 @@ async fn check_and_run(
         // The forwarding node has already counted the request.
         Some(caller) => (caller, None),
         None => {
-            let known = match SignedInActor::find(request.extensions()) {
-                None => {
-                    proxy::api_caller(state.access(), request.headers(), request.extensions()).await
-                }
+            let (headers, extensions) = (request.headers(), request.extensions());
+            let known = match SignedInActor::find(extensions) {
+                None => proxy::api_caller(state.access(), headers, extensions).await,
                 in_process => Ok(in_process),
             };
-            let known = match known {
-                Ok(known) => known,
+            let signed_in = match known {
+                Ok(Some(caller)) => Ok(caller),
+                Ok(None) => authenticate(state.access(), headers).await,
                 Err(failure) => return proxy::refused(&failure),
             };
-            let caller = match known {
-                Some(caller) => caller,
-                None => {
-                    let signed_in = authenticate(state.access(), request.headers()).await;
-                    match or_visitor(
-                        signed_in,
-                        state.access(),
-                        request.headers(),
-                        request.extensions(),
-                    ) {
-                        Ok(caller) => caller,
-                        Err(failure) => return refused_at(state.access(), &failure),
-                    }
-                }
+            let caller = match or_visitor(signed_in, state.access(), headers, extensions) {
+                Ok(caller) => caller,
+                Err(failure) => return refused_at(state.access(), &failure),
             };
             let is_counted = request.extensions().get::<Uncounted>().is_none();
             match if is_counted { state.access().begin(&caller) } else { Ok(None) } {
