@@ -101,6 +101,8 @@ macro_rules! with_id {
 
 impl CheckedRepository {
     with_id! {
+        /// Reads the repository's entry from the catalog again.
+        fn get() -> Repository;
         fn pin_commits(commits: &[String]) -> ();
         fn archive() -> ();
         fn restore() -> ();
@@ -150,11 +152,6 @@ impl CheckedRepository {
 
     fn operations(&self) -> Operations<'_> {
         self.state.manager().for_caller(&self.caller)
-    }
-
-    /// Reads the repository's entry from the catalog again.
-    pub async fn get(&self) -> Result<Repository, ManagerError> {
-        self.operations().get(self.id).await
     }
 
     pub async fn update_repository(&self, to: RepositoryChanges) -> Result<(), ManagerError> {
