@@ -8,7 +8,6 @@ use aeterna_index::search::{FilePosition, RankKey, Ranked};
 use aeterna_node_api::lines::FILE_ORDER;
 use aeterna_node_request::search::Request;
 use aeterna_node_request::search::position::Position;
-use aeterna_query::ErrorCode;
 use axum::http::HeaderMap;
 
 use crate::run::{Next, Outcome, Search};
@@ -28,30 +27,21 @@ pub(crate) fn if_preferred(headers: &HeaderMap, request: Request) -> Request {
     }
 }
 
-/// A first page is in rank order if the resolved query or a node does not support the file order.
+/// The results are in rank order if the resolved query does not support the file order.
 pub(crate) fn order_files(search: Search<'_>, sink: &mut dyn Sink, next: Next<'_>) -> Outcome {
     let request = search.request;
     let Some(after) = request.file_order() else { return next.run(request, sink) };
-    if FilePosition::suits(&request.query()) {
-        let ordered = request.clone().after(None).with_file_order(Some(after.clone()));
-        let mut last: Option<RankKey> = None;
-        let mut track = |ranked: &mut Vec<Ranked>| {
-            last = ranked.last().map(|one| one.key.clone()).or(last.take());
-        };
-        let outcome = next.run(&ordered, &mut Inspected(&mut *sink, &mut track));
-        match outcome {
-            Ok(mut response) => {
-                let last = last.as_ref().and_then(RankKey::file_position).cloned();
-                let position = response.next.and(last).map(Position::File);
-                response.next = position.and_then(|at| at.encode(&next.typed.request.query));
-                return Ok(response);
-            }
-            Err(problem)
-                if request.is_first_page()
-                    && last.is_none()
-                    && problem.body().code == ErrorCode::NotSupportedHere.as_str() => {}
-            Err(problem) => return Err(problem),
-        }
+    if !FilePosition::suits(&request.query()) {
+        return next.run(&request.clone().with_file_order(None), sink);
     }
-    next.run(&request.clone().with_file_order(None), sink)
+    let ordered = request.clone().after(None).with_file_order(Some(after.clone()));
+    let mut last: Option<RankKey> = None;
+    let mut track = |ranked: &mut Vec<Ranked>| {
+        last = ranked.last().map(|one| one.key.clone()).or(last.take());
+    };
+    let mut response = next.run(&ordered, &mut Inspected(&mut *sink, &mut track))?;
+    let last = last.as_ref().and_then(RankKey::file_position).cloned();
+    let position = response.next.and(last).map(Position::File);
+    response.next = position.and_then(|at| at.encode(&next.typed.request.query));
+    Ok(response)
 }

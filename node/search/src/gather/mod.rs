@@ -29,8 +29,8 @@ use std::time::{Duration, Instant};
 use aeterna_access::Actor;
 use aeterna_cluster::name::NodeName;
 use aeterna_index::search::{
-    Gap, GapCause, GapReason, Gatherer, Held, Place, Progress, RankKey, Ranked, SearchFailure,
-    SearchOutcome, SourceEnd, Step, cursor_at,
+    Gap, GapReason, Gatherer, Held, Place, Progress, RankKey, Ranked, SearchFailure, SearchOutcome,
+    SourceEnd, Step, cursor_at,
 };
 use aeterna_node_api::result::unite_results;
 use aeterna_node_request::search::Request;
@@ -210,14 +210,6 @@ pub(crate) fn find(
     }
     let gathered = gather.finish(started.elapsed());
     let mut response = gathered.response;
-    // Nodes of earlier releases do not refuse for an archived repository.
-    if request.require_complete
-        && let Some(gap) =
-            response.caveats.iter().find(|one| one.cause == Some(GapCause::Archived)).cloned()
-    {
-        response.complete = false;
-        response.skipped.push(gap);
-    }
     if request.require_complete && !response.complete {
         return Err(SearchFailure::Incomplete(response.skipped).into());
     }
