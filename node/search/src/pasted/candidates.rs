@@ -5,7 +5,7 @@ use std::ops::Range;
 use aeterna_node_api::pasted::Certainty;
 use aeterna_node_api::search::{Chunk, SearchResult};
 
-use super::evidence::{self, Context, WEIGHTS, is_quoting, is_same_file};
+use super::evidence::{self, AGREEMENT, CLEAR, Context, LIKELY, WEAK, is_quoting, is_same_file};
 use super::excerpt::{excerpt, marks};
 use super::fit::{Fit, fit};
 use super::message::Message;
@@ -48,7 +48,7 @@ pub(super) struct Line {
 
 impl Line {
     pub(super) fn is_clear(&self) -> bool {
-        self.result.score >= WEIGHTS.clear
+        self.result.score >= CLEAR
     }
 
     fn is_at(&self, other: &Self) -> bool {
@@ -117,7 +117,7 @@ pub(super) fn read(
                 let score = of_text
                     + evidence::of_statement(&one.message, start, template.is_string, chunk.cut)
                     + context.of_place(&one.message, &file, number);
-                if score < WEIGHTS.weak {
+                if score < WEAK {
                     continue;
                 }
                 let around = side.search.request.context_lines;
@@ -189,7 +189,7 @@ pub(super) fn ranked(mut sought: Vec<Sought<'_>>) -> Vec<Line> {
         for Line { result, .. } in &mut one.lines {
             let mut others = repositories.iter().enumerate().filter(|(other, _)| *other != index);
             if others.any(|(_, id)| id.as_ref() == Some(&result.repository_id)) {
-                result.score += WEIGHTS.agreement;
+                result.score += AGREEMENT;
             }
         }
         one.sort();
@@ -200,7 +200,7 @@ pub(super) fn ranked(mut sought: Vec<Sought<'_>>) -> Vec<Line> {
         let start = all.len();
         for line in lines {
             let score = line.result.score;
-            let is_supported = score >= WEIGHTS.likely
+            let is_supported = score >= LIKELY
                 && repositories.iter().flatten().any(|id| *id == line.result.repository_id);
             let mut better = all[start..].iter().map(|(_, _, better)| better);
             let tier = match better.find(|better| better.shares_words(&line, &message)) {

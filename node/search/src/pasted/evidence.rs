@@ -13,85 +13,53 @@ use aeterna_node_scoring::is_comment;
 use super::fit::Fit;
 use super::message::Message;
 
-pub(super) struct Weights {
-    /// Logarithm of the fit's score, relative to that of three short words.
-    length: f32,
-    /// Share of the message that the line has, and of the clauses that it touches.
-    share: f32,
-    clause_share: f32,
-    /// Share of the line's literals that the message lacks.
-    lacking: f32,
-    whole: f32,
-    /// The line has a hole wherever the message has other text.
-    tight: f32,
-    /// The message begins with the line's text, and the rest may be a cause that it quotes.
-    leading: f32,
-    clause_start: f32,
-    single_word: f32,
-    outside_strings: f32,
-    comment: f32,
-    /// The statement compares a message, as an assertion does.
-    comparing: f32,
-    printing: f32,
-    /// The statement has a word of the header, such as its level or the class of its exception.
-    header_word: f32,
-    minified: f32,
-    /// Tests and manuals quote messages together with their values.
-    quoting_file: f32,
-    translation: f32,
-    data_file: f32,
-    foreign_file: f32,
-    /// A logger or a frame names the file, and its line number is near.
-    named_file: f32,
-    near_line: f32,
-    /// The text names the repository, or has frames in it.
-    named_repository: f32,
-    /// The text names places, but none in this repository.
-    elsewhere: f32,
-    /// Another message of the text was found in the repository.
-    pub agreement: f32,
-    /// Minimum scores of a clear fit, of one that is shown beside it, and of one that is shown at all.
-    pub clear: f32,
-    pub likely: f32,
-    pub weak: f32,
-}
-
-pub(super) const WEIGHTS: Weights = Weights {
-    length: 1.0,
-    share: 1.0,
-    clause_share: 0.5,
-    lacking: -1.5,
-    whole: 0.15,
-    tight: 0.3,
-    leading: 0.3,
-    clause_start: 0.2,
-    single_word: -0.4,
-    outside_strings: -0.5,
-    comment: -1.0,
-    comparing: -0.8,
-    printing: 0.1,
-    header_word: 0.1,
-    minified: -0.6,
-    quoting_file: -1.8,
-    translation: -0.6,
-    data_file: -0.4,
-    foreign_file: -0.2,
-    named_file: 0.6,
-    near_line: 0.2,
-    named_repository: 0.3,
-    elsewhere: -0.5,
-    agreement: 0.3,
-    clear: 1.6,
-    likely: 1.2,
-    weak: 0.5,
-};
+/// Logarithm of the fit's score, relative to that of three short words.
+const LENGTH: f32 = 1.0;
+/// Share of the message that the line has, and of the clauses that it touches.
+const SHARE: f32 = 1.0;
+const CLAUSE_SHARE: f32 = 0.5;
+/// Share of the line's literals that the message lacks.
+const LACKING: f32 = -1.5;
+const WHOLE: f32 = 0.15;
+/// The line has a hole wherever the message has other text.
+const TIGHT: f32 = 0.3;
+/// The message begins with the line's text, and the rest may be a cause that it quotes.
+const LEADING: f32 = 0.3;
+const CLAUSE_START: f32 = 0.2;
+const SINGLE_WORD: f32 = -0.4;
+const OUTSIDE_STRINGS: f32 = -0.5;
+const COMMENT: f32 = -1.0;
+/// The statement compares a message, as an assertion does.
+const COMPARING: f32 = -0.8;
+const PRINTING: f32 = 0.1;
+/// The statement has a word of the header, such as its level or the class of its exception.
+const HEADER_WORD: f32 = 0.1;
+const MINIFIED: f32 = -0.6;
+/// Tests and manuals quote messages together with their values.
+const QUOTING_FILE: f32 = -1.8;
+const TRANSLATION: f32 = -0.6;
+const DATA_FILE: f32 = -0.4;
+const FOREIGN_FILE: f32 = -0.2;
+/// A logger or a frame names the file, and its line number is near.
+const NAMED_FILE: f32 = 0.6;
+const NEAR_LINE: f32 = 0.2;
+/// The text names the repository, or has frames in it.
+const NAMED_REPOSITORY: f32 = 0.3;
+/// The text names places, but none in this repository.
+const ELSEWHERE: f32 = -0.5;
+/// Another message of the text was found in the repository.
+pub(super) const AGREEMENT: f32 = 0.3;
+/// Minimum scores of a clear fit, of one that is shown beside it, and of one that is shown at all.
+pub(super) const CLEAR: f32 = 1.6;
+pub(super) const LIKELY: f32 = 1.2;
+pub(super) const WEAK: f32 = 0.5;
 
 const THREE_WORDS: f32 = 20.0;
 /// A line number counts half at this distance.
 const NEAR_LINES: f32 = 50.0;
 /// Factor for an origin or a frame other than the likeliest.
 const LATER_PLACE: f32 = 0.6;
-const COMPARING: [&str; 9] = [
+const COMPARING_MARKS: [&str; 9] = [
     "assert_eq",
     "assertequal",
     "contains(",
@@ -102,7 +70,7 @@ const COMPARING: [&str; 9] = [
     "=~",
     "strcmp(",
 ];
-const PRINTING: [&str; 9] =
+const PRINTING_WORDS: [&str; 9] =
     ["log", "print", "throw", "raise", "err", "warn", "panic", "exception", "fatal"];
 const TRANSLATIONS: [&str; 9] =
     ["po", "pot", "xlf", "xliff", "locale", "locales", "i18n", "l10n", "translations"];
@@ -134,7 +102,7 @@ impl Context<'_> {
         let places = origins.enumerate().chain(frames.enumerate());
         let scores = places.filter(|(_, (is_named, _))| *is_named).map(|(index, (_, printed))| {
             let near = |printed: u32| NEAR_LINES / (NEAR_LINES + printed.abs_diff(line) as f32);
-            let score = WEIGHTS.named_file + WEIGHTS.near_line * printed.map_or(0.0, near);
+            let score = NAMED_FILE + NEAR_LINE * printed.map_or(0.0, near);
             if index == 0 { score } else { LATER_PLACE * score }
         });
         scores.fold(0.0, f32::max)
@@ -144,8 +112,8 @@ impl Context<'_> {
         let position = self.of_position(message, file, line);
         let has_places = self.has_trace || !message.log.origins.is_empty();
         match self.names_repository(file) {
-            true => position + WEIGHTS.named_repository,
-            false if has_places && position == 0.0 => WEIGHTS.elsewhere,
+            true => position + NAMED_REPOSITORY,
+            false if has_places && position == 0.0 => ELSEWHERE,
             false => position,
         }
     }
@@ -154,15 +122,15 @@ impl Context<'_> {
 pub(super) fn of_text(fit: &Fit) -> f32 {
     // A short prefix such as `app: error:` only passes on the message.
     let substance = ((fit.score - THREE_WORDS / 2.0) / THREE_WORDS).max(fit.share).min(1.0);
-    WEIGHTS.length * (fit.score.max(1.0) / THREE_WORDS).ln()
-        + WEIGHTS.share * fit.share
-        + WEIGHTS.clause_share * fit.clause_share
-        + WEIGHTS.lacking * fit.lacking
-        + WEIGHTS.whole * f32::from(fit.is_whole)
-        + WEIGHTS.tight * substance * f32::from(fit.is_tight)
-        + WEIGHTS.leading * substance * f32::from(fit.is_leading)
-        + WEIGHTS.clause_start * f32::from(fit.is_leading || fit.begins_clause)
-        + WEIGHTS.single_word * f32::from(fit.words < 2)
+    LENGTH * (fit.score.max(1.0) / THREE_WORDS).ln()
+        + SHARE * fit.share
+        + CLAUSE_SHARE * fit.clause_share
+        + LACKING * fit.lacking
+        + WHOLE * f32::from(fit.is_whole)
+        + TIGHT * substance * f32::from(fit.is_tight)
+        + LEADING * substance * f32::from(fit.is_leading)
+        + CLAUSE_START * f32::from(fit.is_leading || fit.begins_clause)
+        + SINGLE_WORD * f32::from(fit.words < 2)
 }
 
 /// `start` is the statement up to the text that fits.
@@ -177,25 +145,25 @@ pub(super) fn of_statement(
     let before = line.trim_end_matches(|c: char| !c.is_alphanumeric() && !"(\"~".contains(c));
     // In `if a.contains(b) { fail("…") }`, the text is no part of the comparison.
     let call = before.rsplit(['{', ')']).next().unwrap_or_default();
-    let is_comparing = COMPARING.iter().any(|mark| call.contains(mark));
+    let is_comparing = COMPARING_MARKS.iter().any(|mark| call.contains(mark));
     let has_header_word = message.header_words.iter().any(|word| start.contains(word));
-    WEIGHTS.outside_strings * f32::from(!is_string)
-        + WEIGHTS.comment * f32::from(is_comment(line))
-        + WEIGHTS.comparing * f32::from(is_comparing)
-        + WEIGHTS.printing * f32::from(PRINTING.iter().any(|word| start.contains(word)))
-        + WEIGHTS.header_word * f32::from(has_header_word)
-        + WEIGHTS.minified * f32::from(is_cut)
+    OUTSIDE_STRINGS * f32::from(!is_string)
+        + COMMENT * f32::from(is_comment(line))
+        + COMPARING * f32::from(is_comparing)
+        + PRINTING * f32::from(PRINTING_WORDS.iter().any(|word| start.contains(word)))
+        + HEADER_WORD * f32::from(has_header_word)
+        + MINIFIED * f32::from(is_cut)
 }
 
 /// Returns 0 for the code of a program, and less for other files.
 pub(super) fn of_file(file: &SearchResult) -> f32 {
     if is_quoting(file) {
-        return WEIGHTS.quoting_file;
+        return QUOTING_FILE;
     }
     let path = file.path.as_bytes();
-    WEIGHTS.translation * f32::from(is_translation(file))
-        + WEIGHTS.data_file * f32::from(!is_code(file))
-        + WEIGHTS.foreign_file * f32::from(is_vendored(path) || is_example(path))
+    TRANSLATION * f32::from(is_translation(file))
+        + DATA_FILE * f32::from(!is_code(file))
+        + FOREIGN_FILE * f32::from(is_vendored(path) || is_example(path))
 }
 
 pub(super) fn is_code(file: &SearchResult) -> bool {

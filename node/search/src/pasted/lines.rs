@@ -12,7 +12,7 @@ use aeterna_query::regex::escaped;
 use aeterna_query::{Qualifier, all_of, any_of};
 
 use super::candidates::{Line, Sought, ranked, read};
-use super::evidence::{Context, WEIGHTS, stem};
+use super::evidence::{Context, LIKELY, stem};
 use super::message::{Message, Run};
 use super::side::{Content, Side};
 
@@ -35,7 +35,7 @@ const NAMED_FILES: usize = 8;
 const MATCHES_IN_NAMED: usize = 200;
 /// No further search runs if the unexplained words weigh less than this share of the best fit.
 const WORTH_SEARCHING: f32 = 0.6;
-/// Priorities of messages, which order their lines. They are on the scale of [`WEIGHTS`].
+/// Priorities of messages, which order their lines. They are on the scale of the [evidence](super::evidence).
 const ERROR: f32 = 1.2;
 const WARNING: f32 = 0.8;
 const CAUSE: f32 = -0.6;
@@ -170,7 +170,7 @@ fn is_open(sought: &Sought<'_>, length: usize) -> bool {
         Some(best) => {
             length > 1 && sought.message.unexplained_weight() >= WORTH_SEARCHING * best.fit.score
         }
-        None => length > 1 || sought.lines.iter().all(|line| line.result.score < WEIGHTS.likely),
+        None => length > 1 || sought.lines.iter().all(|line| line.result.score < LIKELY),
     }
 }
 

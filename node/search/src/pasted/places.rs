@@ -11,7 +11,7 @@ use aeterna_query::Qualifier;
 use super::candidates::Line;
 use super::code::marked_line;
 use super::evidence::{
-    Context, WEIGHTS, first_line, is_quoting, is_same_file, is_translation, stem,
+    CLEAR, Context, LIKELY, WEAK, first_line, is_quoting, is_same_file, is_translation, stem,
 };
 use super::side::{Content, Side};
 use super::{Found, code, lines, report};
@@ -89,8 +89,7 @@ fn is_report(outline: &Outline, lines: &[Line], trace: &Found) -> bool {
             false
         }
         Author::Unknown
-            if begins_with_error
-                && lines.first().is_some_and(|it| it.result.score >= WEIGHTS.likely) =>
+            if begins_with_error && lines.first().is_some_and(|it| it.result.score >= LIKELY) =>
         {
             false
         }
@@ -155,10 +154,10 @@ fn is_better_than_matches(side: &Side<'_>, best: &Line) -> bool {
     let pasted = side.pasted;
     let has_header = !pasted.message().header.is_empty();
     let least = match pasted.certainty() {
-        Certainty::Log => WEIGHTS.weak,
-        Certainty::Marked if has_header => WEIGHTS.weak,
-        Certainty::Marked if best.is_in_code => WEIGHTS.likely,
-        _ => WEIGHTS.clear,
+        Certainty::Log => WEAK,
+        Certainty::Marked if has_header => WEAK,
+        Certainty::Marked if best.is_in_code => LIKELY,
+        _ => CLEAR,
     };
     if best.result.score < least {
         return false;
@@ -232,7 +231,7 @@ fn with_messages(trace: Trace, mut lines: Vec<Line>, outline: &Outline) -> Found
         // Many programs have a short text such as "connection refused".
         let words = line.fit.words + usize::from(shares_repository(&trace, line));
         let is_kept = !seen.contains(&line.message)
-            && (line.is_named && line.result.score >= WEIGHTS.likely
+            && (line.is_named && line.result.score >= LIKELY
                 || line.is_clear() && words > 3 && !is_quoting(&line.result));
         seen.extend(is_kept.then_some(line.message));
         is_kept
