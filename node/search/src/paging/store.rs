@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use aeterna_index::search::SearchFailure;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::position::{Fingerprint, from_text};
-use aeterna_repo::catalog::{Catalog, CatalogError, PositionPage, without_waiting};
-use aeterna_repo::{ManagerError, RepoManager};
+use aeterna_repo::RepoManager;
+use aeterna_repo::catalog::{Catalog, PositionPage, without_waiting};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
@@ -107,7 +107,7 @@ impl Positions {
         }
         let row =
             self.runtime.block_on(without_waiting(self.manager.catalog().position(owner, id)));
-        let (size, shortcut) = row.map_err(failed)?.ok_or(SearchFailure::ExpiredCursor)?;
+        let (size, shortcut) = row?.ok_or(SearchFailure::ExpiredCursor)?;
         Ok(Entry { size, shortcut })
     }
 
@@ -115,14 +115,10 @@ impl Positions {
     pub(super) fn results(&self, owner: &str, id: i64) -> Result<Vec<Fingerprint>, Problem> {
         let pages =
             self.runtime.block_on(without_waiting(self.manager.catalog().results_up_to(owner, id)));
-        let pages = pages.map_err(failed)?.ok_or(SearchFailure::ExpiredCursor)?;
+        let pages = pages?.ok_or(SearchFailure::ExpiredCursor)?;
         let pages: Option<Vec<_>> = pages.iter().map(|text| from_text(text)).collect();
         Ok(pages.ok_or(SearchFailure::ExpiredCursor)?.concat())
     }
-}
-
-fn failed(error: CatalogError) -> Problem {
-    ManagerError::Catalog(error).into()
 }
 
 async fn clean_up(catalog: Catalog) {

@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 
 use aeterna_access::Actor;
 use aeterna_node_request::problem::Problem;
-use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::saved::{SavedItem, SavedKind};
 use aeterna_repo::catalog::{Catalog, without_waiting};
 use parking_lot::Mutex;
@@ -96,7 +95,7 @@ async fn read(
     tenant: String,
     principal: String,
 ) -> Result<Option<DefaultSet>, Problem> {
-    let name = catalog.default_set(&tenant, &principal).await.map_err(ManagerError::from)?;
+    let name = catalog.default_set(&tenant, &principal).await?;
     let Some(full_name) = name else { return Ok(None) };
     let mut items = candidates(&catalog, SavedKind::Set, &[&full_name]).await?;
     items.retain(|item| {

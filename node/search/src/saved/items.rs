@@ -13,7 +13,6 @@ use aeterna_node_service::sets::names::{
     MAX_NAME_BYTES, MAX_TEXT, Reference, full_name, is_name, is_text,
 };
 use aeterna_query::GLOBAL_SET;
-use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::saved::{
     MAX_PER_OWNER, MAX_PER_TENANT, SaveOutcome, SavedItem, SavedKind,
 };
@@ -122,9 +121,7 @@ pub async fn candidates(
 ) -> Result<Vec<SavedItem>, Problem> {
     let references: Vec<Reference> = names.iter().copied().filter_map(Reference::parse).collect();
     let names: Vec<&str> = references.iter().map(|reference| &*reference.name).collect();
-    Ok(without_waiting(catalog.saved_items_named(kind, &names))
-        .await
-        .map_err(ManagerError::from)?)
+    Ok(without_waiting(catalog.saved_items_named(kind, &names)).await?)
 }
 
 /// An item as one caller sees it.
@@ -179,8 +176,7 @@ impl<'a> SavedItems<'a> {
     pub async fn list(&self) -> Result<Vec<ItemView>, Problem> {
         let Self { caller, kind, .. } = *self;
         check_scope(caller, Scope::Search)?;
-        let all = self.catalog().saved_items(kind, &caller.tenant, &caller.principal).await;
-        let mut all = all.map_err(ManagerError::from)?;
+        let mut all = self.catalog().saved_items(kind, &caller.tenant, &caller.principal).await?;
         all.retain(|item| may_use(caller, item));
         let namesakes = all.chunk_by(|one, next| one.name == next.name);
         let found = namesakes.flat_map(|same| {
@@ -242,8 +238,7 @@ impl<'a> SavedItems<'a> {
             let detail = format!("{whose} can have at most {most} of these; delete a {noun} first");
             Err(Problem::new(StatusCode::CONFLICT, "too-many-saved", detail))
         };
-        let outcome = self.catalog().save_item(self.kind, &item, may_replace).await;
-        let is_new = match outcome.map_err(ManagerError::from)? {
+        let is_new = match self.catalog().save_item(self.kind, &item, may_replace).await? {
             SaveOutcome::Created => true,
             SaveOutcome::Replaced => false,
             SaveOutcome::Exists => {
@@ -262,8 +257,7 @@ impl<'a> SavedItems<'a> {
         let reference = Reference::parse(name).ok_or_else(|| not_found(self.kind, name))?;
         let owner = self.authorize(&reference, "remove").await?;
         let tenant = &self.caller.tenant;
-        let deleted = self.catalog().delete_saved_item(self.kind, tenant, &owner, &reference.name);
-        if !deleted.await.map_err(ManagerError::from)? {
+        if !self.catalog().delete_saved_item(self.kind, tenant, &owner, &reference.name).await? {
             return Err(not_found(self.kind, name));
         }
         self.changed().await;
@@ -283,8 +277,7 @@ impl<'a> SavedItems<'a> {
         };
         let name = chosen.as_deref().unwrap_or(GLOBAL_SET);
         self.record(name, "make-default", true).await?;
-        let changed = self.catalog().change_default_set(tenant, principal, chosen.as_deref());
-        changed.await.map_err(ManagerError::from)?;
+        self.catalog().change_default_set(tenant, principal, chosen.as_deref()).await?;
         self.state.default_sets.expire();
         Ok(name.to_owned())
     }
@@ -328,9 +321,7 @@ impl<'a> SavedItems<'a> {
 
     async fn record(&self, name: &str, operation: &str, allowed: bool) -> Result<(), Problem> {
         let (action, object) = (words(self.kind).audit_action, Object::from(name));
-        let recorded =
-            self.state.access.record_as(self.caller, action, &object, operation, allowed);
-        Ok(recorded.await.map_err(ManagerError::from)?)
+        Ok(self.state.access.record_as(self.caller, action, &object, operation, allowed).await?)
     }
 
     async fn changed(&self) {
