@@ -7,14 +7,11 @@ use aeterna_access::Actor;
 use aeterna_index::search::{Gap, GapCause, GapReason, SearchFailure, new_query};
 use aeterna_node_request::problem::Problem;
 use aeterna_query::tree::{Filter, Node, Scope};
-use aeterna_query::{
-    About, ErrorCode, NameMatch, Predicate, Qualifier, Query, file_conditions, in_slashes,
-};
-use axum::http::StatusCode;
+use aeterna_query::{About, NameMatch, Predicate, Qualifier, Query, file_conditions, in_slashes};
 use tokio::runtime::Handle;
 use tokio::time::timeout;
 
-use crate::run::{Next, Outcome, Search};
+use crate::run::{Next, Outcome, Search, unsupported};
 use crate::sink::Sink;
 use crate::state::ServerState;
 
@@ -173,8 +170,7 @@ pub(crate) fn restore_histories(state: &ServerState, caller: &Actor, names: &[St
 /// An empty answer would claim that no repository satisfies the negation.
 fn refuse_negation(predicate: &Predicate) -> Result<(), Problem> {
     let Some((detail, query)) = negation_in(predicate) else { return Ok(()) };
-    let mut problem =
-        Problem::new(StatusCode::BAD_REQUEST, ErrorCode::NotSupportedHere.as_str(), detail);
+    let mut problem = unsupported(detail);
     problem.body_mut().rewrite = Some(query);
     Err(problem)
 }

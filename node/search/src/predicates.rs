@@ -14,7 +14,7 @@ use axum::http::StatusCode;
 
 use crate::answer::read_results;
 use crate::resolved::{search_resolved, without_position};
-use crate::run::{Next, Outcome, Search};
+use crate::run::{Next, Outcome, Search, unsupported};
 use crate::sink::Sink;
 
 /// Each takes a search of its own.
@@ -34,7 +34,7 @@ pub(crate) fn replace_predicates(
     }
     if predicates.len() > MAX_PREDICATES {
         let detail = format!("a query can have at most {MAX_PREDICATES} different `repo:has…`");
-        return Err(refused(ErrorCode::NotSupportedHere, detail));
+        return Err(unsupported(detail));
     }
     let mut unknown = Unknown::default();
     let mut resolved = query.clone();
@@ -165,11 +165,7 @@ fn too_many() -> Problem {
     let detail = format!(
         "the names of the repositories that `repo:has…` selects take more than {MAX_LIST_BYTES} bytes; narrow the condition"
     );
-    refused(ErrorCode::QueryTooLong, detail)
-}
-
-fn refused(code: ErrorCode, detail: String) -> Problem {
-    Problem::new(StatusCode::BAD_REQUEST, code.as_str(), detail)
+    Problem::new(StatusCode::BAD_REQUEST, ErrorCode::QueryTooLong.as_str(), detail)
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use aeterna_index::search::SearchOutcome;
 use aeterna_node_api::search::SearchResult;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::Request;
-use aeterna_query::Query;
+use aeterna_query::{ErrorCode, Query};
 use axum::http::StatusCode;
 
 use crate::answer::Collected;
@@ -103,7 +103,7 @@ impl Next<'_> {
         {
             let detail =
                 "the history is not indexed on this server; `history.max_commits` turns it on";
-            return Err(Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail));
+            return Err(unsupported(detail));
         }
         let Some(cluster) = &state.cluster else {
             let facts = state.pages.facts(&state.access, caller, request);
@@ -116,4 +116,9 @@ impl Next<'_> {
         let known = (&state.routes, &state.repository_lists);
         Ok(gather::find(node, known, caller, request, sink)?)
     }
+}
+
+/// Refuses a valid query that cannot be answered in this way or on this server.
+pub(crate) fn unsupported(detail: impl Into<String>) -> Problem {
+    Problem::new(StatusCode::BAD_REQUEST, ErrorCode::NotSupportedHere.as_str(), detail)
 }

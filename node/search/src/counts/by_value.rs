@@ -11,9 +11,10 @@ use aeterna_query::{About, Qualifier, all_of, negated};
 
 use super::SEVERAL_BRANCHES;
 use super::tally::{
-    Counter, MAX_VALUES, NO_VALUES, Sum, Tally, add_alerts, add_gaps, matches_of, notice, refused,
+    Counter, MAX_VALUES, NO_VALUES, Sum, Tally, add_alerts, add_gaps, matches_of, notice,
 };
 use crate::execute::within;
+use crate::run::unsupported;
 
 const DEFAULT_LIMIT: i64 = 100;
 
@@ -162,12 +163,12 @@ pub(super) fn count(
     let by = By::read(&parameters.by)?;
     let is_of_text = counter.query().tree().is_ok_and(|tree| !tree.mode.dependencies);
     if matches!(by, By::Dependency(_)) && is_of_text {
-        return Err(refused(&format!("counting by {} needs `type:dependency`", parameters.by)));
+        return Err(unsupported(format!("counting by {} needs `type:dependency`", parameters.by)));
     }
     match (&by, counter.kind_without_values()) {
         (By::Repository, _) | (_, None) | (By::Folder | By::Language, Some(ResultType::Symbol)) => {
         }
-        _ => return Err(refused(NO_VALUES)),
+        _ => return Err(unsupported(NO_VALUES)),
     }
     let mut reader = Reader::default();
     let Tally { sums, total, gaps, mut alerts } =

@@ -15,13 +15,12 @@ use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::{Purpose, Request};
 use aeterna_query::Query;
 use aeterna_query::tree::{self, Count, Select};
-use axum::http::StatusCode;
 use tokio::sync::watch;
 
 use crate::advice::advise;
 pub(super) use crate::related::alert as notice;
 use crate::resolved::{typed_span, without_position};
-use crate::run::Search;
+use crate::run::{Search, unsupported};
 use crate::sink::Sink;
 
 pub(super) const NO_VALUES: &str =
@@ -29,10 +28,6 @@ pub(super) const NO_VALUES: &str =
 
 /// Number of different values that are counted.
 pub(super) const MAX_VALUES: usize = 100_000;
-
-pub(super) fn refused(detail: &str) -> Problem {
-    Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail)
-}
 
 #[derive(Clone, Copy, Default)]
 pub(super) struct Sum {
@@ -76,12 +71,12 @@ impl<'a> Counter<'a> {
         // The search reports an invalid query.
         let options = parsed.options().cloned().unwrap_or_default();
         if parsed.is_question() {
-            return Err(refused(
+            return Err(unsupported(
                 "a question has no matches to count; search for words or a pattern",
             ));
         }
         if matches!(options.count, Some(Count::Limit(_))) {
-            return Err(refused("all matches are counted; leave out `count:`"));
+            return Err(unsupported("all matches are counted; leave out `count:`"));
         }
         let time = options.timeout.unwrap_or(Duration::MAX).min(search.request.limits.deadline);
         Ok(Self { search, until: Instant::now() + time, progress })
@@ -189,7 +184,7 @@ impl<'a> Counter<'a> {
             }
             let outcome = self.search.with(&request).run(&mut pages)?;
             if pages.lacks_values {
-                return Err(refused(NO_VALUES));
+                return Err(unsupported(NO_VALUES));
             }
             let tally = &mut pages.tally;
             // Archived repositories make a count a lower bound, so their alert becomes a gap.

@@ -11,8 +11,9 @@ use aeterna_query::tree::Filter;
 use aeterna_query::{About, Qualifier, Query};
 use time::{Date, Duration, Month, OffsetDateTime};
 
-use super::tally::{Counter, Sum, add_alerts, add_gaps, one_value, refused};
+use super::tally::{Counter, Sum, add_alerts, add_gaps, one_value};
 use super::turns::{Position, Turns, lowers_counts};
+use crate::run::unsupported;
 
 /// Ten years of weeks.
 const MAX_POINTS: usize = 530;
@@ -93,7 +94,7 @@ fn check_query(query: &Query) -> Result<(), Problem> {
     } else {
         return Ok(());
     };
-    Err(refused(detail))
+    Err(unsupported(detail))
 }
 
 /// A cursor has the day of the first request, so that all parts count the same days.

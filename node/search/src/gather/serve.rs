@@ -13,7 +13,6 @@ use aeterna_node_request::problem::Problem;
 use aeterna_node_service::cluster::Cluster;
 use aeterna_node_service::telemetry::traces;
 use aeterna_proto as proto;
-use axum::http::StatusCode;
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
@@ -23,6 +22,7 @@ use tonic::{Request, Response, Status};
 use super::part::{self, AdmittedPart, ShardEpochs};
 use super::releases::can_answer;
 use super::wire;
+use crate::run::unsupported;
 use crate::state::ServerState;
 
 /// How long the headers of an answer wait for its first messages, so that the calling node wakes only once.
@@ -104,8 +104,7 @@ impl PartService {
         // That node would add its own part, and call the answer complete.
         if !can_answer(self.cluster.release_of(&key.0), &request.query()) {
             let detail = format!("{} needs an upgrade to answer this query", key.0);
-            let problem = Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail);
-            return Err(wire::refusal_status(problem));
+            return Err(wire::refusal_status(unsupported(detail)));
         }
         let permit = state.part_slots.admit(request.caller).await.ok_or_else(|| {
             wire::refusal_status(Problem::too_many(format!(

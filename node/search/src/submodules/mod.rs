@@ -13,12 +13,11 @@ use aeterna_index::search::{
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::Purpose;
 use aeterna_query::tree::Filter;
-use aeterna_query::{About, ErrorCode, Qualifier, Query, ValueOf};
-use axum::http::StatusCode;
+use aeterna_query::{About, Qualifier, Query, ValueOf};
 
 pub(crate) use self::implied::{first_listed, listing};
 use self::mounts::Found;
-use crate::run::{Next, Outcome, Search};
+use crate::run::{Next, Outcome, Search, unsupported};
 use crate::sink::{Inspected, Sink};
 
 /// Precedes the cursor of a search with submodules, so that later pages include them too.
@@ -41,8 +40,7 @@ pub(crate) fn include_submodules(
         Some(true) => {
             query.tree()?;
             let Some(detail) = refusal(&query) else { return search_mounts(search, sink, next) };
-            let code = ErrorCode::NotSupportedHere.as_str();
-            return Err(Problem::new(StatusCode::BAD_REQUEST, code, detail));
+            return Err(unsupported(detail));
         }
         // Other probes look for the files of particular repositories.
         None if request.purpose() == Purpose::Probe && !query.is_question()
