@@ -13,9 +13,9 @@ use std::time::{Duration, Instant};
 
 use aeterna_index::search::SearchOutcome;
 use aeterna_node_api::report::Completeness;
-use aeterna_node_api::search::{Corrected, SearchAnswer, SearchNotice, SearchResult};
+use aeterna_node_api::search::{Corrected, SearchAnswer, SearchNotice, SearchResult, Span};
 use aeterna_node_request::search::{Flag, Purpose, Request};
-use aeterna_query::{About, Interpretations, Query};
+use aeterna_query::{About, Interpretations, Query, Token};
 
 use crate::Search;
 use crate::named::Place;
@@ -143,27 +143,45 @@ impl<'a> Advisor<'a> {
         for query in queries {
             let corrected = self.typed().for_text(&query);
             let Some(found) = self.first_page(&corrected) else { return };
-            if !found.0.is_empty() {
-                return match corrected.searches_pull_requests() {
-                    true => offer_correction(query, answer),
-                    false => add_correction(query, found, answer),
-                };
+            let has_results = !found.0.is_empty();
+            if has_results && !corrected.searches_pull_requests() {
+                return add_correction(query, found, answer);
             }
-            // The suggested query has no results either, so remove the suggestion.
+            // The query has no results either, or gets an alert of its own below.
             for alert in &mut answer.alerts {
                 alert.rewrite.take_if(|rewrite| *rewrite == query);
             }
+            if has_results {
+                // The results of `Corrected` cannot name their pull requests.
+                let message = "a corrected query has results in pull requests";
+                return answer.alerts.push(other_query(message, query));
+            }
         }
+    }
+
+    /// Adds the alert for a name that resolves to nothing, unless the answer has it. `term` may replace its token.
+    fn report_name(
+        &self,
+        token: &Token<'_>,
+        message: String,
+        term: Option<String>,
+        answer: &mut SearchAnswer,
+    ) {
+        if answer.alerts.iter().any(|earlier| earlier.message == message) {
+            return;
+        }
+        let rewrite = term.map(|term| self.typed().with_term(token.position.clone(), &term));
+        let rewrite = match is_empty(answer) {
+            true => self.if_found(rewrite),
+            false => rewrite.map(|query| query.to_string()),
+        };
+        let position = Some(Span::from((token.position.start, token.position.end)));
+        answer.alerts.push(SearchNotice { rewrite, position, ..alert(MATCHES_NOTHING, message) });
     }
 }
 
-/// Suggests a query without its results, because those of [`Corrected`] cannot name their pull requests.
-fn offer_correction(query: String, answer: &mut SearchAnswer) {
-    for alert in &mut answer.alerts {
-        alert.rewrite.take_if(|rewrite| *rewrite == query);
-    }
-    let message = "a corrected query has results in pull requests".to_owned();
-    answer.alerts.push(SearchNotice { rewrite: Some(query), ..alert("other-query", message) });
+fn other_query(message: &str, rewrite: String) -> SearchNotice {
+    SearchNotice { rewrite: Some(rewrite), ..alert("other-query", message.to_owned()) }
 }
 
 fn add_correction(query: String, (results, outcome): Found, answer: &mut SearchAnswer) {

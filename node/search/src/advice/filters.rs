@@ -8,7 +8,7 @@ use aeterna_query::{
     About, AlertCode, Condition, ConditionOn, Qualifier, Query, TicketKind, all_of,
 };
 
-use super::{Advisor, MATCHES_NOTHING, unindexed};
+use super::{Advisor, MATCHES_NOTHING, other_query, unindexed};
 use crate::named::Place;
 use crate::related::alert;
 use crate::submodules::{first_listed, listing, may_lead_into_submodule};
@@ -87,21 +87,15 @@ impl Advisor<'_> {
         let (_, outcome) = self.run(listing(self.search, wider.clone()))?;
         first_listed(&outcome.submodules.listed, |_| true)?;
         if let Some(rewrite) = self.if_found(Some(wider.clone())) {
-            let message = "a submodule has matches; `submodules:yes` includes them".to_owned();
-            answer
-                .alerts
-                .push(SearchNotice { rewrite: Some(rewrite), ..alert("other-query", message) });
+            let message = "a submodule has matches; `submodules:yes` includes them";
+            answer.alerts.push(other_query(message, rewrite));
             return Some(true);
         }
         let selects = self.selects_with(&Vec::from_iter(&typed.conditions()), Some(true));
         if selects.is_none() && answer.complete {
             let message =
-                "the path may be in a submodule that cannot be searched; `submodules:yes` says why"
-                    .to_owned();
-            answer.alerts.push(SearchNotice {
-                rewrite: Some(wider.to_string()),
-                ..alert("other-query", message)
-            });
+                "the path may be in a submodule that cannot be searched; `submodules:yes` says why";
+            answer.alerts.push(other_query(message, wider.to_string()));
         }
         selects
     }
@@ -236,8 +230,7 @@ pub(super) fn offer_repositories(typed: &Query, answer: &SearchAnswer) -> Option
         _ => return None,
     };
     let listing = typed.without_option(Qualifier::Select).with_type("repo");
-    let rewrite = Some(listing.text().trim_end().to_owned());
-    Some(SearchNotice { rewrite, ..alert("other-query", message.to_owned()) })
+    Some(other_query(message, listing.text().trim_end().to_owned()))
 }
 
 fn written<'q>(query: &'q Query, conditions: &[&Condition]) -> Vec<&'q str> {

@@ -10,14 +10,14 @@ use aeterna_index::search::{
     DependencyQuestion as Question, Gap, GapReason, Ranked, SearchFailure,
 };
 use aeterna_node_api::report::{Completeness, Report};
-use aeterna_node_api::search::{SearchAnswer, SearchNotice, Skipped, Span};
+use aeterna_node_api::search::{SearchAnswer, SearchNotice, Skipped};
 use aeterna_node_api::similar::nearest;
 use aeterna_node_request::problem::Problem;
 use aeterna_query::tree::{Node, Scope};
-use aeterna_query::{Qualifier, Query, Token, TokenKind, all_of, any_of, in_slashes, quoted};
+use aeterna_query::{Qualifier, Token, TokenKind, all_of, any_of, in_slashes, quoted};
 
 use super::unknown::{MAX_LOOKUPS, values};
-use super::{Advisor, MATCHES_NOTHING, is_empty};
+use super::{Advisor, is_empty, other_query};
 use crate::Search;
 use crate::named::{Place, names};
 use crate::related::alert;
@@ -136,10 +136,7 @@ impl Advisor<'_> {
         }
         offered.truncate(MAX_OFFERED);
         if is_certain || !meant.is_empty() {
-            let notice = self.offer_packages(question, token, &offered, is_empty(answer));
-            if answer.alerts.iter().all(|earlier| earlier.message != notice.message) {
-                answer.alerts.push(notice);
-            }
+            self.offer_packages(question, token, &offered, answer);
         }
         Some(Lookup { may_be_of_maven: question.is_of_maven() != Some(false), meant })
     }
@@ -190,26 +187,17 @@ impl Advisor<'_> {
         question: &Question,
         token: &Token<'_>,
         offered: &[String],
-        is_empty: bool,
-    ) -> SearchNotice {
+        answer: &mut SearchAnswer,
+    ) {
         let mut message = format!("no manifest or lock file lists `{}`", question.name());
         let is_quoted = token.text != token.value;
         let terms = offered.iter().map(|name| question.with_name(name));
         let terms = Vec::from_iter(terms.map(|term| if is_quoted { quoted(&term) } else { term }));
-        let rewrite: Option<Query> = (!terms.is_empty()).then(|| {
+        let term = (!terms.is_empty()).then(|| {
             message = format!("{message}; did you mean `{}`?", offered.join("` or `"));
-            let term = if terms.len() == 1 { terms.concat() } else { any_of(&terms) };
-            self.typed().with_term(token.position.clone(), &term)
+            if terms.len() == 1 { terms.concat() } else { any_of(&terms) }
         });
-        SearchNotice {
-            rewrite: if is_empty {
-                self.if_found(rewrite)
-            } else {
-                rewrite.map(|query| query.to_string())
-            },
-            position: Some(Span::from((token.position.start, token.position.end))),
-            ..alert(MATCHES_NOTHING, message)
-        }
+        self.report_name(token, message, term, answer);
     }
 
     /// Offers `OR` for a pasted list such as `a@1 b@2`, which finds only the files that have all of its packages.
@@ -218,9 +206,9 @@ impl Advisor<'_> {
         let words = tokens.split(is_other).find(|words| words.len() > 1)?;
         let place = words.first()?.position.start..words.last()?.position.end;
         let any = any_of(words.iter().map(|word| word.text.trim_end_matches(',')));
-        let rewrite = Some(self.if_found(Some(self.typed().with_term(place, &any)))?);
+        let rewrite = self.if_found(Some(self.typed().with_term(place, &any)))?;
         let message = "no file has all of these packages, but some have one; join them with `OR`";
-        Some(SearchNotice { rewrite, ..alert("other-query", message.to_owned()) })
+        Some(other_query(message, rewrite))
     }
 
     /// Counts the selected repositories that are built with Maven, or with Gradle and no lock file.

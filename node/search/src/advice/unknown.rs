@@ -4,14 +4,13 @@
 //! not exist. A name is not reported if its search has a gap. [`super::packages`] checks the names of packages.
 
 use aeterna_index::search::GapReason;
-use aeterna_node_api::search::{SearchAnswer, SearchNotice, SearchResult, Span};
+use aeterna_node_api::search::{SearchAnswer, SearchResult};
 use aeterna_node_api::similar::{nearest, nearest_repository};
 use aeterna_query::tree::{Filter, Node, Scope};
 use aeterna_query::{About, ConditionOn, PastRevision, Qualifier, Query, Token, all_of};
 
-use super::{Advisor, MATCHES_NOTHING};
+use super::Advisor;
 use crate::named::{Place, listing, names, negation_in, text_of};
-use crate::related::alert;
 
 /// Maximum number of names that are looked up at once. Each takes a search.
 pub(super) const MAX_LOOKUPS: usize = 16;
@@ -19,8 +18,8 @@ pub(super) const MAX_LOOKUPS: usize = 16;
 const MAX_CANDIDATES: usize = 10_000;
 const NO_REVISION: &str = "no repository that you may see has this revision in the index";
 
-/// The alert for a name that resolves to nothing, and a term to try in its place.
-type Unknown = (SearchNotice, Option<String>);
+/// The message for a name that resolves to nothing, and a term to try in its place.
+type Unknown = (String, Option<String>);
 
 impl Advisor<'_> {
     /// Adds an alert for each unknown name in one of these places, and returns whether there was any.
@@ -39,15 +38,8 @@ impl Advisor<'_> {
             let Some(token) = tokens.iter().find(|token| self.is_written_by(node, token)) else {
                 continue;
             };
-            let Some((notice, term)) = self.unknown(node, token, answer) else { continue };
-            let rewrite = term.map(|term| typed.with_term(token.position.clone(), &term));
-            let rewrite = match super::is_empty(answer) {
-                true => self.if_found(rewrite),
-                false => rewrite.map(|query| query.to_string()),
-            };
-            let position = Some(Span::from((token.position.start, token.position.end)));
-            if answer.alerts.iter().all(|earlier| earlier.message != notice.message) {
-                answer.alerts.push(SearchNotice { rewrite, position, ..notice });
+            if let Some((message, term)) = self.unknown(node, token, answer) {
+                self.report_name(token, message, term, answer);
             }
         }
         answer.alerts.len() > before
@@ -92,22 +84,18 @@ impl Advisor<'_> {
                     || format!("no repository has a file that satisfies `{value}`"),
                     |(message, _)| message,
                 );
-                Some((alert(MATCHES_NOTHING, message), None))
+                Some((message, None))
             }
             Node::Filter(Filter::Language(_)) => {
                 lacks(self.of_files(typed.for_text(token.text), typed.submodules())?)?;
-                Some((
-                    alert(MATCHES_NOTHING, format!("no file is in the language `{value}`")),
-                    None,
-                ))
+                Some((format!("no file is in the language `{value}`"), None))
             }
             Node::Filter(filter) => self.unknown_revision(filter, token, answer),
             Node::Pattern(pattern) if pattern.scope == Scope::Owner => {
                 let name = Qualifier::owner_in(value)?;
                 lacks(self.of_files(typed.for_text(token.text), typed.submodules())?)?;
                 if name.is_empty() {
-                    let message = "no file has an owner in `CODEOWNERS`".to_owned();
-                    return Some((alert(MATCHES_NOTHING, message), None));
+                    return Some(("no file has an owner in `CODEOWNERS`".to_owned(), None));
                 }
                 let owned = all_of([Qualifier::owned_by(""), Qualifier::listing_values("owner")]);
                 let owners = self.candidates(typed.for_text(&owned), values);
@@ -193,10 +181,6 @@ pub(super) fn values(result: SearchResult) -> Vec<String> {
     result.values.into_iter().flatten().map(|one| one.value).collect()
 }
 
-fn hint(near: Option<&str>) -> String {
-    near.map(|near| format!("; did you mean `{near}`?")).unwrap_or_default()
-}
-
 /// Completes a message, and prints the token with `near` in place of `name`. The rest of its value stays, such as a revision.
 fn suggesting(message: String, near: Option<&str>, token: &Token<'_>, name: &str) -> Unknown {
     let term = near.zip(token.qualifier).map(|(near, qualifier)| {
@@ -212,7 +196,8 @@ fn suggesting(message: String, near: Option<&str>, token: &Token<'_>, name: &str
             false => qualifier.with(&value),
         }
     });
-    (alert(MATCHES_NOTHING, message + &hint(near)), term)
+    let hint = near.map(|near| format!("; did you mean `{near}`?")).unwrap_or_default();
+    (message + &hint, term)
 }
 
 /// Returns the glob for the repositories whose names begin with a name such as `acme/` or `acme/platform`.
