@@ -8,9 +8,7 @@ use aeterna_node_api::account_links::NOT_LINKED;
 use aeterna_node_api::pasted::Certainty;
 use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::report::{Completeness, Report};
-use aeterna_node_api::search::{
-    Count, LISTED_ITEMS, Relation, SearchAnswer, SearchParameters, Skipped,
-};
+use aeterna_node_api::search::{LISTED_ITEMS, SearchAnswer, SearchParameters, Skipped};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::{Flag, Purpose, Request};
 use aeterna_query::Query;
@@ -20,7 +18,7 @@ use crate::answer::Collected;
 pub use crate::compat::entry::*;
 use crate::pasted::{Pasted, recognise, shortened, shortened_alert};
 use crate::pull_requests::{SEARCHED_AS_TEXT, as_text};
-use crate::related::alert;
+use crate::related::{alert, mark_uncounted};
 use crate::resolved::to_typed;
 use crate::run::Search;
 use crate::sink::Sink;
@@ -135,10 +133,7 @@ impl Search<'_> {
         for alert in &mut answer.alerts {
             to_typed(&question, &mut alert.position, &mut alert.rewrite);
         }
-        let not_counted = Count { value: 0, relation: Relation::Gte };
-        let stats = &mut answer.stats;
-        (stats.match_count, stats.line_count) = (not_counted, not_counted);
-        stats.document_count = not_counted;
+        mark_uncounted(&mut answer.stats);
         self.count_usage(&answer.related, &[]);
         Ok(report)
     }

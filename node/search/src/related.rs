@@ -13,7 +13,9 @@ use aeterna_node_api::origin::Origin;
 use aeterna_node_api::pasted::Certainty;
 use aeterna_node_api::question::{RELATED_FAILED, RELATED_INCOMPLETE};
 use aeterna_node_api::report::Report;
-use aeterna_node_api::search::{SearchAnswer, SearchNotice, SearchResult, Skipped, Span};
+use aeterna_node_api::search::{
+    Count, Relation, SearchAnswer, SearchNotice, SearchResult, Skipped, Span, Stats,
+};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::Request;
 use aeterna_node_service::telemetry::request::{current, for_request};
@@ -200,6 +202,13 @@ pub(crate) fn incomplete(gaps: Vec<Skipped>, reported: &[Skipped]) -> Option<Sea
     let messages: Vec<String> = gaps.into_iter().filter(is_new).map(|gap| gap.sentence()).collect();
     let message = format!("related results may be missing: {}", messages.join("; "));
     (!messages.is_empty()).then(|| alert(RELATED_INCOMPLETE, message))
+}
+
+/// An answer that has only related results says nothing about matches.
+pub(crate) fn mark_uncounted(stats: &mut Stats) {
+    for count in [&mut stats.match_count, &mut stats.line_count, &mut stats.document_count] {
+        *count = Count { value: 0, relation: Relation::Gte };
+    }
 }
 
 pub(crate) fn failure(reason: &str) -> SearchNotice {

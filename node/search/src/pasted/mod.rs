@@ -32,12 +32,12 @@ pub(crate) use aeterna_node_api::pasted::shortened;
 use aeterna_node_api::pasted::{Certainty, PASTED_TEXT, PastedText};
 use aeterna_node_api::question::RELATED_INCOMPLETE;
 use aeterna_node_api::search::{
-    Count, LISTED_ITEMS, Relation, SearchAnswer, SearchNotice, SearchResult, Shards, Skipped, Stats,
+    LISTED_ITEMS, SearchAnswer, SearchNotice, SearchResult, Shards, Skipped,
 };
 use aeterna_query::{AlertCode, GLOBAL_SET, Qualifier, Query, all_of};
 
 use self::side::Side;
-use crate::related::{TIME_LIMIT, alert, failure, incomplete};
+use crate::related::{TIME_LIMIT, alert, failure, incomplete, mark_uncounted};
 use crate::state::ServerState;
 use crate::{Search, saved};
 
@@ -139,25 +139,11 @@ impl Search<'_> {
         self.count_usage(&related, &[]);
         state.metrics.search(started.elapsed(), &[]);
         state.metrics.search_ended(if complete { "complete" } else { "incomplete" });
-        let not_counted = Count { value: 0, relation: Relation::Gte };
-        Some(SearchAnswer {
-            results: Vec::new(),
-            related,
-            stats: Stats {
-                match_count: not_counted,
-                line_count: not_counted,
-                document_count: not_counted,
-                duration_ms: started.elapsed().as_micros() as f64 / 1e3,
-                shards: Shards { total, answered: total - failed, failed },
-            },
-            complete,
-            skipped,
-            alerts,
-            facets: None,
-            explain: None,
-            next_cursor: None,
-            corrected: None,
-        })
+        let mut answer = SearchAnswer::from_outcome(SearchOutcome::default(), total);
+        mark_uncounted(&mut answer.stats);
+        answer.stats.duration_ms = started.elapsed().as_micros() as f64 / 1e3;
+        answer.stats.shards = Shards { total, answered: total - failed, failed };
+        Some(SearchAnswer { related, complete, skipped, alerts, ..answer })
     }
 
     /// Adds the lines for pasted text to the answer of the exact search. Returns whether that settles its related
