@@ -60,14 +60,20 @@ pub struct PartStream {
 }
 
 impl PartStream {
+    /// Returns a stream with the other ends of its channels: for the messages, and for the requests to resume.
+    pub(super) fn new(cancel: Cancel) -> (Self, inbox::Sender, mpsc::Receiver<()>) {
+        let (sender, parts) = inbox::channel();
+        let (more, wanted_more) = mpsc::channel(1);
+        let stream = Self { parts, responded: Arc::default(), more, _guard: CancelOnDrop(cancel) };
+        (stream, sender, wanted_more)
+    }
+
     /// Returns a stream that only reports this failure, for a node that was not called.
     pub(crate) fn failed(failed: NodeFailure) -> Self {
-        let (sender, parts) = inbox::channel();
+        let (stream, sender, _) = Self::new(Cancel::default());
         // The new channel has room for one message.
         let _ = sender.try_send(vec![NodeMessage::Failed(failed)]);
-        let guard = CancelOnDrop::new(Cancel::default());
-        let (more, _) = mpsc::channel(1);
-        Self { parts, responded: Arc::default(), more, _guard: guard }
+        stream
     }
 
     /// Returns the channel that resumes the search after a pause.
@@ -114,13 +120,10 @@ pub(super) fn start(
     wanted: &ShardEpochs,
     running: Option<AdmittedPart>,
 ) -> PartStream {
-    let (sender, parts) = inbox::channel();
-    let (more, wanted_more) = mpsc::channel(1);
+    let (stream, sender, more) = PartStream::new(request.cancel.clone());
     let known = KnownMap { map: cluster.map(), may_be_old: cluster.may_be_in_minority() };
     let (wanted, caller) = (wanted.clone(), caller.clone());
-    let responded = Arc::new(AtomicBool::new(false));
-    let response_flag = Arc::clone(&responded);
-    let guard = CancelOnDrop::new(request.cancel.clone());
+    let responded = Arc::clone(&stream.responded);
     let (manager, access) = (Arc::clone(cluster.manager()), Arc::clone(access));
     let pages = Arc::clone(pages);
     let span = tracing::Span::current();
@@ -143,8 +146,8 @@ pub(super) fn start(
         let mut outbox = Outbox {
             sender,
             begin: Begin { map_version: known.map.version(), away, pinned: String::new() },
-            responded: response_flag,
-            more: wanted_more,
+            responded,
+            more,
             skipped,
             held: Vec::new(),
             reported: started,
@@ -176,7 +179,7 @@ pub(super) fn start(
             Err(error) => NodeMessage::Failed(NodeFailure::Refused(error.into())),
         });
     });
-    PartStream { parts, responded, more, _guard: guard }
+    stream
 }
 
 /// Sends the events of a search to a channel. Messages that follow each other quickly are sent together, so that the

@@ -19,7 +19,7 @@ use tonic::metadata::AsciiMetadataKey;
 use tracing::Instrument;
 
 use super::inbox;
-use super::part::{CancelOnDrop, PartStream};
+use super::part::PartStream;
 use super::plan::Assignment;
 use super::wire::{decoded, encode_request, failed};
 use super::{NodeFailure, NodeMessage};
@@ -35,18 +35,15 @@ pub fn start(
     assignment: &Assignment,
     until: Instant,
 ) -> PartStream {
-    let (sender, parts) = inbox::channel();
-    let (more, wanted_more) = mpsc::channel(1);
-    let guard = CancelOnDrop::new(request.cancel.clone());
+    let (stream, sender, wanted_more) = PartStream::new(request.cancel.clone());
     let left = until.saturating_duration_since(Instant::now());
     let message = encode_request(caller, &request, &assignment.shards, left);
     let has_signed_in = caller.sign_in != SignInMethod::Local;
     let address = assignment.address.clone();
-    let responded = Arc::new(AtomicBool::new(false));
     let timer = LatencyTimer {
         cluster: Arc::clone(cluster),
         node: assignment.node.clone(),
-        responded: Arc::clone(&responded),
+        responded: Arc::clone(&stream.responded),
         since: Instant::now(),
         has_signed_in,
     };
@@ -58,16 +55,15 @@ pub fn start(
     );
     let call = async move {
         let call = async {
-            match ask_node(&address, message, left, &timer, &sender, wanted_more).await {
-                Ok(()) => {}
-                Err(failed) => {
-                    traces::failed(|| match &failed {
-                        // The reason may quote the query, which must not appear in traces.
-                        NodeFailure::Refused(_) => format!("{} refuses", timer.node),
-                        failed => failed.message(&timer.node),
-                    });
-                    drop(sender.send(vec![NodeMessage::Failed(failed)]).await);
-                }
+            if let Err(failed) =
+                ask_node(&address, message, left, &timer, &sender, wanted_more).await
+            {
+                traces::failed(|| match &failed {
+                    // The reason may quote the query, which must not appear in traces.
+                    NodeFailure::Refused(_) => format!("{} refuses", timer.node),
+                    failed => failed.message(&timer.node),
+                });
+                drop(sender.send(vec![NodeMessage::Failed(failed)]).await);
             }
         };
         // Dropping the call cancels the search on the other node.
@@ -77,7 +73,7 @@ pub fn start(
         }
     };
     tokio::spawn(call.instrument(span));
-    PartStream { parts, responded, more, _guard: guard }
+    stream
 }
 
 /// Records the time to the first results, for metrics and hedging.
