@@ -409,8 +409,7 @@ impl Gathering<'_> {
         if !self.calls[source].hedges.is_empty() || assignment.shards.is_empty() {
             return None;
         }
-        let shards: Vec<u32> = assignment.shards.keys().copied().collect();
-        let (assignments, left) = plan::replacements(self.cluster, assignment, &shards);
+        let (assignments, left) = plan::replacements(self.cluster, assignment);
         let is_suspected = |other: &Assignment| self.cluster.router().is_suspected(&other.node);
         (left.is_empty() && !assignments.iter().any(is_suspected)).then_some(assignments)
     }

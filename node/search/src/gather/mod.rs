@@ -156,8 +156,7 @@ pub(crate) fn find(
     let runtime = Handle::current();
     runtime.block_on(cluster.refresh_stale_map());
     let holders = routes.holders(cluster);
-    let mut plan = Plan::for_request(cluster, &holders, request)?;
-    let unavailable = std::mem::take(&mut plan.skipped);
+    let plan = Plan::for_request(cluster, &holders, request)?;
     let (page, parsed) = (request.results_per_page()?, request.query());
     let begins: Vec<_> = plan.assignments.iter().map(|assignment| assignment.begin).collect();
     let mut gathering = Gathering {
@@ -189,12 +188,16 @@ pub(crate) fn find(
         held_back: Vec::new(),
         held: request.require_complete.then(Held::default),
     };
-    unavailable.into_iter().try_for_each(|gap| gathering.miss(gap))?;
+    if let Some(gap) = gathering.plan.skipped.take() {
+        gathering.miss(gap)?;
+    }
     shed(cluster, &gathering.plan, request.caller)?;
     cluster.metrics().scattered(gathering.plan.assignments.len());
     gathering.gather.pass_over(gathering.plan.cursor.repeats.clone());
     gathering.gather.pass_over_united(gathering.plan.cursor.united);
-    gathering.start();
+    for place in 0..gathering.plan.assignments.len() {
+        gathering.start_call(place);
+    }
     gathering.deliver(sink)?;
     gathering.wait_for_ends()?;
     if request.cancel.is_cancelled() {
@@ -242,8 +245,7 @@ fn unaccounted(cluster: &Cluster, plan: &mut Plan) -> Option<Gap> {
 fn shed(cluster: &Arc<Cluster>, plan: &Plan, caller: u64) -> Result<(), GatherFailure> {
     for assignment in &plan.assignments {
         let Some(left) = cluster.busy().left_for(&assignment.node, caller) else { continue };
-        let shards: Vec<u32> = assignment.shards.keys().copied().collect();
-        if !plan::replacements(cluster, assignment, &shards).1.is_empty() {
+        if !plan::replacements(cluster, assignment).1.is_empty() {
             cluster.metrics().part("shed");
             return Err(GatherFailure::Busy { node: assignment.node.clone(), left });
         }
@@ -287,12 +289,6 @@ struct Gathering<'a> {
 }
 
 impl Gathering<'_> {
-    fn start(&mut self) {
-        for place in 0..self.plan.assignments.len() {
-            self.start_call(place);
-        }
-    }
-
     /// Returns the gap of shards that no node searches, unless the answer loses nothing without them.
     ///
     /// # Errors
@@ -374,9 +370,8 @@ impl Gathering<'_> {
         // There is not enough memory to hold more. If a shard turns out to be missing now, the
         // response is aborted.
         self.held = None;
-        let mut batch = std::mem::take(batch);
         let mut all = std::mem::take(&mut self.held_back);
-        all.append(&mut batch);
+        all.append(batch);
         let before = Instant::now();
         let sent = sink.send(all);
         if sent.is_break() {

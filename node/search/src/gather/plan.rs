@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use aeterna_cluster::name::{NodeName, ShardId};
-use aeterna_cluster::router::{SearchPlan, Target, Unavailable};
+use aeterna_cluster::router::{SearchPlan, Target};
 use aeterna_index::search::{Gap, GapReason, Place, SearchFailure, place_of};
 use aeterna_node_request::search::Request;
 use aeterna_node_request::search::position::{ClusterCursor, NodeCursor, Position};
@@ -21,8 +21,8 @@ pub struct Plan {
     /// What this page takes over from earlier ones and hands on to the next. Its parts are the assignments.
     pub cursor: ClusterCursor,
     pub assignments: Vec<Assignment>,
-    /// Warnings about the shards that the cursor lists as missing.
-    pub skipped: Vec<Gap>,
+    /// The gap of the shards that the cursor lists as missing.
+    pub skipped: Option<Gap>,
     /// The shards to search; `None` for all.
     pub scope: Option<BTreeSet<u32>>,
 }
@@ -84,7 +84,7 @@ impl Plan {
             let missing = &cursor.missing;
             let message = "a part of the index was missing from earlier pages";
             let gap = Gap::new(GapReason::ShardUnavailable, message).with_shards(missing.clone());
-            let skipped = Vec::from_iter((!missing.is_empty()).then_some(gap));
+            let skipped = (!missing.is_empty()).then_some(gap);
             let parts = cursor.parts.iter().flat_map(|part| &part.shards);
             let shards: Vec<u32> = parts.map(|(shard, _)| *shard).collect();
             let scope = cursor.is_narrowed.then(|| shards.iter().chain(missing).copied().collect());
@@ -111,10 +111,12 @@ impl Plan {
                 ..Assignment::to_node(target, Vec::new())
             });
         let assignments = assignments.collect();
-        let lacking = plan.unavailable.iter().filter(|(shard, _)| is_wanted(shard.0));
-        let lacking: Vec<_> = lacking.cloned().collect();
-        let skipped = unavailable(&lacking);
-        let missing = lacking.iter().map(|(shard, _)| shard.0).collect();
+        let lacking = || plan.unavailable.iter().filter(|(shard, _)| is_wanted(shard.0));
+        let missing: Vec<u32> = lacking().map(|(shard, _)| shard.0).collect();
+        let skipped = lacking().next().map(|(_, why)| {
+            let message = format!("a part of the index is unavailable: {why}");
+            Gap::new(GapReason::ShardUnavailable, message).with_shards(missing.clone())
+        });
         let is_narrowed = scope.is_some();
         let cursor = ClusterCursor { request: hash, missing, is_narrowed, ..Default::default() };
         Ok(Self { cursor, assignments, skipped, scope })
@@ -136,14 +138,6 @@ fn any_shard(cluster: &Cluster, plan: &SearchPlan) -> u32 {
     let nodes = plan.by_node.iter();
     let best = nodes.min_by_key(|(target, _)| (target.name != *cluster.name(), target.suspected));
     best.and_then(|(_, shards)| shards.first()).map_or(0, |(shard, _)| shard.0)
-}
-
-/// Returns the warnings about shards that no node serves.
-fn unavailable(shards: &[(ShardId, Unavailable)]) -> Vec<Gap> {
-    let Some((_, why)) = shards.first() else { return Vec::new() };
-    let message = format!("a part of the index is unavailable: {why}");
-    let shards = shards.iter().map(|(shard, _)| shard.0);
-    vec![Gap::new(GapReason::ShardUnavailable, message).with_shards(shards)]
 }
 
 /// Returns the requests that continue a cursor, to the same nodes or to others that hold the same
@@ -186,18 +180,18 @@ fn holders_of_all(cluster: &Cluster, shards: &[u32], tried: &[NodeName]) -> Vec<
     all
 }
 
-/// Returns requests to other nodes for shards that a node failed to search, and the shards that no
-/// other node holds. A node's cursor counts the results of all its shards together, so only a node
-/// with all of them can continue it. Otherwise `paging` starts the search again.
+/// Returns the [other holders](other_holders) of all shards of a node.
 pub fn replacements(
     cluster: &Arc<Cluster>,
     assignment: &Assignment,
-    shards: &[u32],
 ) -> (Vec<Assignment>, Vec<u32>) {
-    other_holders(cluster, assignment, shards, assignment.all_tried())
+    let shards: Vec<u32> = assignment.shards.keys().copied().collect();
+    other_holders(cluster, assignment, &shards, assignment.all_tried())
 }
 
-/// Like [`replacements`], with all nodes but those in `tried`.
+/// Returns requests to nodes outside `tried` for shards that a node failed to search, and the shards that no
+/// other node holds. A node's cursor counts the results of all its shards together, so only a node
+/// with all of them can continue it. Otherwise `paging` starts the search again.
 pub fn other_holders(
     cluster: &Arc<Cluster>,
     assignment: &Assignment,
