@@ -1,7 +1,6 @@
 //! The encoding of a cached first page.
 
-use aeterna_index::search::{RankKey, Ranked, SearchOutcome, SourceEnd};
-use aeterna_node_api::json;
+use aeterna_index::search::{RankKey, Ranked};
 use wincode::{SchemaRead, SchemaWrite};
 
 /// The messages of a search up to its end or its first pause.
@@ -14,7 +13,7 @@ pub struct Page {
     pub ranked: Vec<StoredResult>,
     /// The repositories among the results, with their tenants, for usage statistics.
     pub found: Vec<(String, u128)>,
-    /// [`SourceEnd`] in JSON.
+    /// [`SourceEnd`](aeterna_index::search::SourceEnd) in JSON.
     pub ending: Vec<u8>,
     /// Whether the search paused here, so that more results may follow.
     pub has_paused: bool,
@@ -27,16 +26,6 @@ pub struct StoredResult {
     results: Vec<Vec<u8>>,
     window: u64,
     within: u64,
-}
-
-impl Page {
-    pub fn end(&mut self, response: &SearchOutcome, has_paused: bool) {
-        // The durations belong to the search that filled the cache.
-        let mut response = response.clone();
-        response.steps.clear();
-        self.ending = json(&SourceEnd::from(response));
-        self.has_paused = has_paused;
-    }
 }
 
 impl StoredResult {

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use aeterna_index::RepositoryInfo;
-use aeterna_index::search::{GapReason, Ranked, SearchEvent, SearchOutcome, states_of};
+use aeterna_index::search::{GapReason, Ranked, SearchEvent, SearchOutcome, SourceEnd, states_of};
+use aeterna_node_api::json;
 use aeterna_node_service::cache::{Computation, MAX_VALUE_BYTES};
 
 use super::key::States;
@@ -53,7 +54,11 @@ impl<'a> Recorder<'a> {
     ) {
         let found = found.iter().map(|one| (one.tenant.clone(), one.whole().0.as_u128()));
         self.page.found = found.collect();
-        self.page.end(response, has_paused);
+        self.page.has_paused = has_paused;
+        // The durations belong to the search that filled the cache.
+        let mut ending = response.clone();
+        ending.steps.clear();
+        self.page.ending = json(&SourceEnd::from(ending));
         self.computation.share(&self.page, is_cacheable(response));
     }
 }
