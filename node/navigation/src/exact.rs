@@ -16,6 +16,7 @@ use uuid::Uuid;
 
 use super::source::Source;
 use super::workspace::Workspace;
+use crate::navigator::Navigator;
 use crate::scip::format::{
     Directory, FileBlock, Meanings, Occurrence, Symbol, SymbolBlock, VERSION, content_key, unpack,
 };
@@ -162,8 +163,9 @@ impl<'a> Indexes<'a> {
         key: BlockKey,
         prepare: impl FnOnce(M) -> T,
     ) -> Option<Arc<T>> {
-        let catalog = self.workspace.state.manager.catalog();
-        if let Some(block) = self.workspace.navigator.blocks.lookup(&key) {
+        let Navigator { state, blocks, .. } = &*self.workspace.navigator;
+        let catalog = state.manager.catalog();
+        if let Some(block) = blocks.lookup(&key) {
             return block.downcast().ok();
         }
         let stored = self.workspace.wait(async { Ok(catalog.scip_block(key.0, key.1).await?) })?;
@@ -171,11 +173,7 @@ impl<'a> Indexes<'a> {
         let unpacked = stored.and_then(|stored| unpack::<M>(&stored));
         let (message, bytes) = unpacked.map_err(|error| self.unreadable(key.0, &error)).ok()?;
         let block = Arc::new(prepare(message));
-        self.workspace.navigator.blocks.insert(
-            key,
-            Arc::clone(&block) as Block,
-            bytes * MEMORY_PER_BYTE,
-        );
+        blocks.insert(key, Arc::clone(&block) as Block, bytes * MEMORY_PER_BYTE);
         Some(block)
     }
 

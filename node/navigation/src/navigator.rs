@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_node_admission::Admission;
+use aeterna_node_search::state::ServerState;
 use aeterna_node_service::cache::Memory;
-use aeterna_node_service::config::Config;
 
 use crate::exact::{Block, BlockKey};
 use crate::source::Source;
@@ -16,17 +16,20 @@ pub const CONCURRENT: u64 = 8;
 const SOURCE_CACHE_BYTES: usize = 128 << 20;
 const BLOCK_CACHE_BYTES: usize = 128 << 20;
 
-/// The concurrency limit and the caches that all lookups on a node share.
+/// The server, the concurrency limit and the caches that all lookups on a node share.
 pub struct Navigator {
+    pub state: Arc<ServerState>,
     pub lookups: Admission,
     pub sources: Memory<SourceKey, Arc<Source>>,
     pub blocks: Memory<BlockKey, Block>,
 }
 
 impl Navigator {
-    pub fn new(config: &Config) -> Self {
+    pub fn new(state: Arc<ServerState>) -> Self {
+        let patience = Duration::from_secs(state.config.search_queue_seconds);
         Self {
-            lookups: Admission::new(CONCURRENT, Duration::from_secs(config.search_queue_seconds)),
+            state,
+            lookups: Admission::new(CONCURRENT, patience),
             sources: Memory::new(SOURCE_CACHE_BYTES),
             blocks: Memory::new(BLOCK_CACHE_BYTES),
         }

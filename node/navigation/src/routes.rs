@@ -37,19 +37,12 @@ const MAX_CONTEXT: u64 = 20;
 /// Maximum number of occurrences of `name` in the line that are tried.
 const MAX_TRIES: usize = 16;
 
-#[derive(Clone)]
-struct RouteState {
-    server: Arc<ServerState>,
-    navigator: Arc<Navigator>,
-}
-
 pub fn routes(state: &Arc<ServerState>) -> OpenApiRouter {
-    let navigator = Arc::new(Navigator::new(&state.config));
     OpenApiRouter::new()
         .routes(routes!(definitions))
         .routes(routes!(references))
         .routes(routes!(implementations))
-        .with_state(RouteState { server: Arc::clone(state), navigator })
+        .with_state(Arc::new(Navigator::new(Arc::clone(state))))
 }
 
 #[derive(IntoResponses)]
@@ -81,12 +74,12 @@ enum LookupErrors {
     responses((status = 200, body = Navigation), LookupErrors)
 )]
 async fn definitions(
-    State(state): State<RouteState>,
+    State(navigator): State<Arc<Navigator>>,
     Extension(routes): Extension<Routes>,
     by: Authorized,
     Parameters(position): Parameters<PositionParameters>,
 ) -> Result<Json<Navigation>, Problem> {
-    answer(state, routes, by, position, Lookup::Definitions).await
+    answer(navigator, routes, by, position, Lookup::Definitions).await
 }
 
 /// Finds the references to the name at a position, with its definitions.
@@ -101,12 +94,12 @@ async fn definitions(
     responses((status = 200, body = Navigation), LookupErrors)
 )]
 async fn references(
-    State(state): State<RouteState>,
+    State(navigator): State<Arc<Navigator>>,
     Extension(routes): Extension<Routes>,
     by: Authorized,
     Parameters(position): Parameters<PositionParameters>,
 ) -> Result<Json<Navigation>, Problem> {
-    answer(state, routes, by, position, Lookup::References).await
+    answer(navigator, routes, by, position, Lookup::References).await
 }
 
 /// Finds the implementations of the type or member at a position.
@@ -118,16 +111,16 @@ async fn references(
     responses((status = 200, body = Navigation), LookupErrors)
 )]
 async fn implementations(
-    State(state): State<RouteState>,
+    State(navigator): State<Arc<Navigator>>,
     Extension(routes): Extension<Routes>,
     by: Authorized,
     Parameters(position): Parameters<PositionParameters>,
 ) -> Result<Json<Navigation>, Problem> {
-    answer(state, routes, by, position, Lookup::Implementations).await
+    answer(navigator, routes, by, position, Lookup::Implementations).await
 }
 
 async fn answer(
-    RouteState { server: state, navigator }: RouteState,
+    navigator: Arc<Navigator>,
     Routes(routes): Routes,
     by: Authorized,
     position: PositionParameters,
@@ -135,7 +128,7 @@ async fn answer(
 ) -> Result<Json<Navigation>, Problem> {
     let page = page(&position, lookup)?;
     let context = within("context", position.context.unwrap_or(0).into(), 0, MAX_CONTEXT)? as u32;
-    let repository = by.repository(&state, &position.repo).await?;
+    let repository = by.repository(&navigator.state, &position.repo).await?;
     let permit = navigator.lookups.admit(number_of(&*by.caller)).await.ok_or_else(|| {
         Problem::too_many(format!("{CONCURRENT} names are being looked up; try again in a moment"))
     })?;
@@ -152,7 +145,7 @@ async fn answer(
             if at.path.is_empty() {
                 return Err(failure);
             }
-            let repository = by.repository(&state, &at.repository).await?;
+            let repository = by.repository(&navigator.state, &at.repository).await?;
             file.path = String::from_utf8_lossy(&at.path).into();
             let (source, read) =
                 workspace::read(&navigator, &api, repository.id, &file.path, &at.revision).await?;
@@ -166,7 +159,7 @@ async fn answer(
         let (_permit, _entered) = (permit, span.enter());
         let offsets = offsets(&source, &position)?;
         let needs_hint = by.caller.is_visitor() && position.cursor.is_none();
-        let workspace = Workspace::new(state, navigator, by.caller, api, home, cancel);
+        let workspace = Workspace::new(navigator, by.caller, api, home, cancel);
         workspace.insert(file.clone(), Some(source));
         let start = Start { file, read, context };
         start.navigate(&workspace, lookup, &offsets, page).map(|mut found| {

@@ -22,7 +22,6 @@ use aeterna_node_request::blocking;
 use aeterna_node_request::checked::CheckedRepository;
 use aeterna_node_request::in_process::InProcess;
 use aeterna_node_request::problem::Problem;
-use aeterna_node_search::state::ServerState;
 use aeterna_query::Tree;
 use aeterna_query::tree::{Node, ResultType, Select};
 use aeterna_repo::catalog::without_waiting;
@@ -87,7 +86,6 @@ impl FileSearch {
 }
 
 pub struct Workspace {
-    pub state: Arc<ServerState>,
     pub navigator: Arc<Navigator>,
     caller: Arc<Actor>,
     api: InProcess,
@@ -162,7 +160,6 @@ impl Fetched {
 
 impl Workspace {
     pub fn new(
-        state: Arc<ServerState>,
         navigator: Arc<Navigator>,
         caller: Arc<Actor>,
         api: InProcess,
@@ -170,7 +167,6 @@ impl Workspace {
         cancel: CancellationToken,
     ) -> Self {
         Self {
-            state,
             navigator,
             caller,
             api: api.without_default_set(),
@@ -278,7 +274,7 @@ impl Workspace {
     fn pins(&self) -> &Pins {
         self.pins.get_or_init(|| {
             let (home, reads_history) =
-                (self.root(HOME), self.state.config.history_max_commits > 0);
+                (self.root(HOME), self.navigator.state.config.history_max_commits > 0);
             self.wait(pins(&self.api, &home, reads_history)).unwrap_or_default()
         })
     }
@@ -300,8 +296,9 @@ impl Workspace {
 
     pub fn search(&self, search: &FileSearch, files: usize, cursor: Option<String>) -> FilePage {
         self.work.set(self.work.get() + SEARCH_BYTES);
+        let largest = self.navigator.state.config.max_page_size;
         let mut parameters = SearchParameters {
-            page_size: i64::try_from(self.state.config.max_page_size.min(files as u64)).ok(),
+            page_size: i64::try_from(largest.min(files as u64)).ok(),
             cursor,
             chunks: Some(false),
             mode: Some(SearchMode::Exact),
@@ -346,8 +343,8 @@ impl Workspace {
 
     /// Adds the repository of a result as a root. Read permission is checked here, because cached files bypass the API.
     fn add_root(&self, result: &SearchResult) -> Option<u32> {
-        let checked =
-            CheckedRepository::if_readable(&self.state, &self.caller, &result.repository_id);
+        let state = &self.navigator.state;
+        let checked = CheckedRepository::if_readable(state, &self.caller, &result.repository_id);
         let Some(repository) = self.wait(async { Ok(checked.await?) })? else {
             let message = "repositories whose files you may not read are skipped";
             self.gap("notPermitted", message, Some(&result.repository));
