@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use aeterna_access::Actor;
 use aeterna_index::RepositoryId;
-use aeterna_index::search::Linguist;
+use aeterna_index::search::{GapReason, Linguist, new_query};
 use aeterna_node_api::json;
 use aeterna_node_api::navigation::{add_gap, gaps_of};
 use aeterna_node_api::question::SearchMode;
@@ -22,8 +22,10 @@ use aeterna_node_request::blocking;
 use aeterna_node_request::checked::CheckedRepository;
 use aeterna_node_request::in_process::InProcess;
 use aeterna_node_request::problem::Problem;
-use aeterna_query::Tree;
+use aeterna_node_request::search::{Flag, Purpose};
+use aeterna_node_search::Search;
 use aeterna_query::tree::{Node, ResultType, Select};
+use aeterna_query::{Qualifier, Tree};
 use aeterna_repo::catalog::without_waiting;
 use aeterna_syntax::SymbolKind;
 use aeterna_syntax::navigation::{FileId, MAX_FILE_BYTES};
@@ -45,6 +47,8 @@ const MAX_HELD_BYTES: usize = 96 << 20;
 const READ_AT_ONCE: usize = 4;
 /// The work charged for one search: parsing this many bytes takes about as long.
 const SEARCH_BYTES: usize = 6 << 10;
+/// Maximum number of repositories that are searched at another revision, as their default branch is not indexed.
+const MAX_SUBSTITUTES: usize = 32;
 /// Index of the [`Root`] in which the lookup starts.
 pub const HOME: u32 = 0;
 
@@ -100,6 +104,7 @@ pub struct Workspace {
     sources: RefCell<HashMap<FileId, Option<Arc<Source>>>>,
     searches: RefCell<HashMap<FileSearch, FilePage>>,
     pins: OnceCell<Pins>,
+    substitutes: OnceCell<Vec<(String, String)>>,
     held_bytes: Cell<usize>,
     work: Cell<usize>,
     gaps: RefCell<Vec<Skipped>>,
@@ -179,6 +184,7 @@ impl Workspace {
             sources: RefCell::default(),
             searches: RefCell::default(),
             pins: OnceCell::new(),
+            substitutes: OnceCell::new(),
             held_bytes: Cell::new(0),
             work: Cell::new(0),
             gaps: RefCell::default(),
@@ -253,7 +259,7 @@ impl Workspace {
     }
 
     /// Returns the scopes for all repositories except this root and [`HOME`]: first the submodules of [`HOME`] at their
-    /// pinned commits, and then the default branches of the others.
+    /// pinned commits, then the repositories without an indexed default branch, and last the default branches of the others.
     pub fn outside(&self, root: u32) -> Vec<Vec<Node>> {
         let roots = std::iter::once(HOME).chain((root != HOME).then_some(root));
         let mut names = Vec::from_iter(roots.map(|one| self.root(one).repository.name.clone()));
@@ -266,9 +272,58 @@ impl Workspace {
                 names.push(name.clone());
             }
         }
+        let substitutes = self.substitutes().iter().filter(|(name, _)| !names.contains(name));
+        let substitutes =
+            substitutes.map(|(name, first)| Node::And(vec![repository(name), revision(first)]));
+        let named = [pinned, Vec::from_iter(substitutes)].into_iter().filter(|any| !any.is_empty());
         let excluded = names.iter().map(|name| Node::Not(Box::new(repository(name))));
         let others = Vec::from_iter(excluded.chain([revision("HEAD")]));
-        if pinned.is_empty() { vec![others] } else { vec![vec![Node::Or(pinned)], others] }
+        named.map(|any| vec![Node::Or(any)]).chain([others]).collect()
+    }
+
+    /// Returns the names of the repositories whose default branch is not indexed, each with its first revision.
+    fn substitutes(&self) -> &[(String, String)] {
+        self.substitutes.get_or_init(|| {
+            self.find_substitutes().unwrap_or_else(|problem| {
+                self.gap("requestFailed", problem.detail(), None);
+                Vec::new()
+            })
+        })
+    }
+
+    /// This search bypasses the API, which would count the repositories that it lists as used.
+    fn find_substitutes(&self) -> Result<Vec<(String, String)>, Problem> {
+        let (state, caller) = (&*self.navigator.state, &*self.caller);
+        let query =
+            new_query(Qualifier::Type.with("repo")).excluding(&Qualifier::Revision.with("HEAD"));
+        let request = state.request(caller, Purpose::Probe, query.clone(), Default::default())?;
+        let request =
+            request.probe(query, MAX_SUBSTITUTES + 1).everywhere().with(Flag::Incidental, true);
+        let request = request.within(self.deadline.saturating_duration_since(Instant::now()));
+        let (found, outcome) = Search::new(state, caller, &request).collect(&request)?;
+        // The search of the default branches reports the other gaps.
+        for gap in outcome.skipped.into_iter().filter(|gap| gap.reason == GapReason::ShardTimeout) {
+            self.add_gap(Skipped::from_gap(gap));
+        }
+        let mut substitutes = Vec::new();
+        for result in found {
+            let id = result.repository_id.parse().map(RepositoryId);
+            let (Ok(id), Some(first)) = (id, result.branches.first()) else { continue };
+            let record = self.wait(async { Ok(state.manager.catalog().record(id).await?) });
+            let Some(record) = record.flatten() else { continue };
+            // Repositories that only match by the files of their other branches come last.
+            if record.repository.default_branch.as_ref() == Some(first) {
+                break;
+            }
+            if substitutes.len() == MAX_SUBSTITUTES {
+                self.limit_reached(&format!(
+                    "only {MAX_SUBSTITUTES} repositories without an indexed default branch are searched"
+                ));
+                break;
+            }
+            substitutes.push((result.repository, first.clone()));
+        }
+        Ok(substitutes)
     }
 
     fn pins(&self) -> &Pins {

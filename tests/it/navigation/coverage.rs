@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{library, places, shop, target};
-use crate::harness::{Git, Server};
+use crate::harness::{Git, Server, wait_until_whole};
 use crate::mcp::Agent;
 use crate::web::page;
 
@@ -54,6 +54,23 @@ fn references_include_templates_and_related_languages() {
         let found = found(position);
         assert!(found.iter().any(|place| place.contains(user)), "{user}: {found:?}");
     }
+}
+
+#[test]
+fn a_library_without_an_indexed_default_branch_is_searched_at_its_first_revision() {
+    let (shop, library, server) = (shop(), library(), Server::start());
+    library.git(&["tag", "v1"]);
+    library.git(&["tag", "v2"]);
+    let added = server.cli(&["repo", "add", &library.url(), "--branch", "tags/v*", "--wait"]);
+    assert_eq!(added.code, 0, "{added:?}");
+    wait_until_whole("owner%2Flibrary", |target| server.get(target));
+    server.add_whole(&shop.url());
+
+    let reply = server.get(&target("definitions", "main.go&line=13&name=Shout"));
+    let (found, answer) = (places(&reply), reply.json());
+    assert!(found.len() == 1 && found[0].starts_with("library:text/text.go:3:6 "), "{answer}");
+    assert_eq!(answer["results"][0]["revision"], "v1", "{answer}");
+    assert_eq!(answer["complete"], true, "{answer}");
 }
 
 #[test]
