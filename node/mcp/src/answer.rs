@@ -2,7 +2,8 @@
 
 use std::collections::HashSet;
 
-use super::cursor::Cursor;
+use super::api::Failure;
+use super::cursor::{Cursor, Digest, outdated};
 
 pub const DEFAULT_TOKENS: u64 = 4_000;
 pub const MIN_TOKENS: u64 = 400;
@@ -48,6 +49,8 @@ impl Row {
 pub struct Answer {
     /// Whether the agent has left the size open, so that a broad search may be shortened.
     pub may_be_brief: bool,
+    /// The cursor from the previous answer, if this one continues it.
+    pub from: Option<Cursor>,
     preface: String,
     text: String,
     limit: usize,
@@ -63,6 +66,7 @@ impl Answer {
         let limit = tokens.saturating_mul(BYTES_PER_TOKEN).saturating_sub(ENDING_BYTES);
         Self {
             may_be_brief: false,
+            from: None,
             preface: String::new(),
             text: String::new(),
             limit,
@@ -70,6 +74,13 @@ impl Answer {
             lines: HashSet::new(),
             notes: Vec::new(),
         }
+    }
+
+    /// Returns the position at which the answer starts. Fails if the cursor is for another version of the content.
+    pub fn start(&self, version: Digest) -> Result<Cursor, Failure> {
+        let digest = version.short();
+        let from = self.from.unwrap_or(Cursor { digest, ..Cursor::default() });
+        if from.digest == digest { Ok(from) } else { Err(outdated()) }
     }
 
     /// Adds a line above the results that says which files they are from. Unlike a note, it is never truncated.

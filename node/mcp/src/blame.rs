@@ -9,7 +9,6 @@ use aeterna_node_api::history::FileBlame;
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Failure, HistoryCall, Location, ask_history};
 use super::commit::{message, summary};
-use super::cursor::Cursor;
 use super::files::{Excerpt, write_group};
 use super::origins::refuse_pull_request;
 use super::rows::pieces;
@@ -22,7 +21,6 @@ pub async fn blame(
     location: Location,
     lines: Option<&str>,
     mut answer: Answer,
-    from: Option<Cursor>,
 ) -> Result<String, Failure> {
     refuse_pull_request(location.revision.as_deref())?;
     let excerpt = Excerpt::read(api, location.clone(), lines).await?;
@@ -58,7 +56,7 @@ pub async fn blame(
         }
     }
     let group = Group { title: excerpt.title.clone(), rows: rows.into_iter() };
-    write_group(answer, group, excerpt.version, from, |_| "The file goes on".to_owned())
+    write_group(answer, group, excerpt.version, |_| "The file goes on".to_owned())
 }
 
 /// Returns the start of a message without its subject.

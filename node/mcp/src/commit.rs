@@ -86,7 +86,6 @@ pub async fn commit(
     Location { repository, path, .. }: Location,
     arguments: &Arguments,
     mut answer: Answer,
-    from: Option<Cursor>,
 ) -> Result<String, Failure> {
     let (sides, head) = match revisions(arguments) {
         (None, revision) => of_commit(api, &repository, revision).await?,
@@ -96,11 +95,8 @@ pub async fn commit(
         }
     };
     let base = sides.base.as_deref().unwrap_or_default();
-    let digest = Digest::default().with(&[&repository, &sides.commit, base, &path]).short();
-    let from = from.unwrap_or(Cursor { digest, ..Cursor::default() });
-    if from.digest != digest {
-        return Err(outdated());
-    }
+    let from = answer.start(Digest::default().with(&[&repository, &sides.commit, base, &path]))?;
+    let digest = from.digest;
     let files = changed_files(api, &sides, &path, &mut answer).await?;
     // A cursor counts the parts of the answer: the head, the names of the files, and then each file.
     let skipped = |part: usize| if part == from.results { from.rows } else { 0 };

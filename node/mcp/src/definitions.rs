@@ -12,7 +12,6 @@ use aeterna_query::any_of;
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Failure};
 use super::correct::{first_page, note_alerts};
-use super::cursor::Cursor;
 use super::listing::{Listing, View, write};
 use super::query::{filtered, refuse_count, symbol, tool_query};
 use super::results::{Content, Page, Results};
@@ -92,7 +91,6 @@ pub async fn definitions(
     api: &impl Api,
     (text, filter, context): (&str, Option<&str>, u64),
     mut answer: Answer,
-    from: Option<Cursor>,
 ) -> Result<Listing, Failure> {
     let typed = split_list(text)?;
     let content = Content::Lines(context);
@@ -125,10 +123,10 @@ pub async fn definitions(
             }
             false => View::Definitions(names),
         };
-        return show(api, page, &view, answer, from).await;
+        return show(api, page, &view, answer).await;
     }
     let page = first_page(api, &filtered(&similar, filter)?, content, &mut answer).await?;
-    show(api, page, &View::Signatures(Names::default()), answer, from).await
+    show(api, page, &View::Signatures(Names::default()), answer).await
 }
 
 async fn show(
@@ -136,11 +134,10 @@ async fn show(
     page: Page,
     view: &View,
     mut answer: Answer,
-    from: Option<Cursor>,
 ) -> Result<Listing, Failure> {
     note_alerts(api, &page, &mut answer).await?;
     let results = Results::new(api, page, &mut answer).await?;
-    write(api, results, view, answer, from).await
+    write(api, results, view, answer).await
 }
 
 /// Splits at commas, except those between arguments as in `Map<K, V>::put(K, V)`.

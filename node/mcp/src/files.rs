@@ -10,7 +10,7 @@ use aeterna_query::{Qualifier, Query};
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Call, Failure, Location, ask};
-use super::cursor::{Cursor, Digest, outdated};
+use super::cursor::{Cursor, Digest};
 use super::query::{at_path, tool_query};
 use super::rows::{one_line, pieces};
 use super::{notebook, origins};
@@ -49,12 +49,7 @@ pub fn glob(location: &Location) -> Option<Query> {
     Some(revision.fold(query, |query, filter| query.with_filter(&filter)))
 }
 
-pub async fn folder(
-    api: &impl Api,
-    location: Location,
-    answer: Answer,
-    from: Option<Cursor>,
-) -> Result<String, Failure> {
+pub async fn folder(api: &impl Api, location: Location, answer: Answer) -> Result<String, Failure> {
     let title = one_line(&format!("{}:{}", location.repository, location.path));
     let folder: Tree = ask(api, Call::Folder(location)).await?;
     let names = folder.entries.iter().map(|entry| {
@@ -68,7 +63,7 @@ pub async fn folder(
     let rows = names.into_iter().map(Row::plain);
     let slash = if title.ends_with(':') { "" } else { "/" };
     let group = Group { title: format!("{title}{slash}"), rows };
-    write_group(answer, group, version, from, |shown| format!("{shown} of {total} entries so far"))
+    write_group(answer, group, version, |shown| format!("{shown} of {total} entries so far"))
 }
 
 pub async fn fetch(api: &impl Api, location: Location) -> Result<File, Failure> {
@@ -130,7 +125,6 @@ pub async fn file(
     location: Location,
     lines: Option<&str>,
     answer: Answer,
-    from: Option<Cursor>,
 ) -> Result<String, Failure> {
     let excerpt = Excerpt::read(api, location, lines).await?;
     let (name, shown) = (&excerpt.name, |_: usize| "The file goes on".to_owned());
@@ -138,10 +132,10 @@ pub async fn file(
         && let Some(rows) = notebook::cells(&excerpt.file.content, &excerpt.range)
     {
         let group = Group { title: format!("{name} (cells)"), rows: rows.into_iter() };
-        return write_group(answer, group, excerpt.version, from, shown);
+        return write_group(answer, group, excerpt.version, shown);
     }
     let rows = excerpt.lines().flat_map(|(number, line)| pieces(number, line));
-    write_group(answer, Group { title: excerpt.title.clone(), rows }, excerpt.version, from, shown)
+    write_group(answer, Group { title: excerpt.title.clone(), rows }, excerpt.version, shown)
 }
 
 /// Writes a single group as the answer, starting at a cursor.
@@ -149,15 +143,10 @@ pub fn write_group(
     mut answer: Answer,
     group: Group<impl Iterator<Item = Row>>,
     version: Digest,
-    from: Option<Cursor>,
     shown: impl Fn(usize) -> String,
 ) -> Result<String, Failure> {
-    let digest = version.short();
-    let from = from.unwrap_or(Cursor { digest, ..Cursor::default() });
-    if from.digest != digest {
-        return Err(outdated());
-    }
-    Ok(match answer.add(group, from.rows) {
+    let Cursor { rows: skipped, digest, .. } = answer.start(version)?;
+    Ok(match answer.add(group, skipped) {
         Some(rows) => answer.cut(&shown(rows), Cursor { rows, digest, ..Cursor::default() }),
         None => answer.whole(),
     })

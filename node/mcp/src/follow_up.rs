@@ -42,7 +42,7 @@ pub async fn with_uses(
         let before = answer.size();
         let (results, uses) = find(api, (name, filter, 0), &mut answer).await?;
         let view = View::Uses { uses, is_appended: true };
-        let added = write(api, results, &view, answer, None).await?;
+        let added = write(api, results, &view, answer).await?;
         answer = added.answer;
         if added.rest.is_some() {
             break;

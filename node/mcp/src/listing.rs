@@ -400,8 +400,9 @@ pub async fn write(
     mut results: Results,
     view: &View,
     mut answer: Answer,
-    from: Option<Cursor>,
 ) -> Result<Listing, Failure> {
+    // The cursor does not apply to results that are appended later.
+    let from = answer.from.take();
     let is_brief = from.map_or(answer.may_be_brief, |from| from.is_brief);
     let mut layout = Layout::new(view, &results, is_brief);
     layout.answer_question(api, &mut results, &mut answer).await?;

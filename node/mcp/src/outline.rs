@@ -8,7 +8,6 @@ use aeterna_index::symbols::{Extractor, SymbolKind};
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Failure, Location};
-use super::cursor::Cursor;
 use super::files::{Excerpt, write_group};
 use super::rows::short_line;
 use super::source::{Definition, Source};
@@ -20,7 +19,6 @@ pub async fn outline(
     api: &impl Api,
     location: Location,
     mut answer: Answer,
-    from: Option<Cursor>,
 ) -> Result<String, Failure> {
     let Excerpt { file, title, version, .. } = Excerpt::read(api, location, None).await?;
     let language = detect(file.path.as_bytes(), file.content.as_bytes());
@@ -37,7 +35,7 @@ pub async fn outline(
     }
     let group = Group { title, rows: rows.into_iter().map(Row::plain) };
     let shown = |count| format!("{count} of {total} definitions so far");
-    write_group(answer, group, version.with(&["outline"]), from, shown)
+    write_group(answer, group, version.with(&["outline"]), shown)
 }
 
 /// Returns `FIRST-LAST NAME` for each function, and `FIRST-LAST KIND NAME` for other definitions except fields. Each is

@@ -11,7 +11,7 @@ use aeterna_node_api::visitors::NOT_SIGNED_IN;
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Call, Failure, ask};
 use super::correct::first_page;
-use super::cursor::{Cursor, Digest, outdated};
+use super::cursor::{Cursor, Digest};
 use super::definitions::{container_heading, resolve, split_list};
 use super::locate::{guess, locate};
 use super::query::{excludes_tests, filtered, known_prefix, tool_query};
@@ -40,7 +40,6 @@ pub async fn at(
     task: Task,
     arguments: &Arguments,
     mut answer: Answer,
-    from: Option<Cursor>,
 ) -> Result<String, Failure> {
     let candidates = positions(api, arguments, &mut answer).await?;
     let filter = tool_query(arguments.text("filter").unwrap_or_default());
@@ -78,11 +77,7 @@ pub async fn at(
     let version = places.fold(Digest::default(), |version, place| {
         version.with(&[&place.commit, &place.path, &place.line.to_string()])
     });
-    let digest = version.short();
-    let from = from.unwrap_or(Cursor { digest, ..Cursor::default() });
-    if from.digest != digest {
-        return Err(outdated());
-    }
+    let from = answer.start(version)?;
     let parts = parts(&definitions.results, &uses.results, implementations.as_deref());
     let mut sources = Sources::default();
     for (index, part) in parts.iter().enumerate().skip(from.results) {
@@ -92,7 +87,7 @@ pub async fn at(
             group.title = path.to_owned();
         }
         if let Some(rows) = answer.add(group, skipped) {
-            let next = Cursor { results: index, rows, digest, ..Cursor::default() };
+            let next = Cursor { results: index, rows, digest: from.digest, ..Cursor::default() };
             return Ok(answer.cut("There are more", next));
         }
     }

@@ -14,7 +14,6 @@ use aeterna_query::{Qualifier, Query, any_of};
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Failure};
 use super::correct::{first_page, note_alerts};
-use super::cursor::Cursor;
 use super::definitions::resolve;
 use super::listing::{View, write};
 use super::query::{filtered, is_word_character, tool_query, word};
@@ -47,10 +46,9 @@ pub async fn references(
     api: &impl Api,
     lookup: (&str, Option<&str>, u64),
     mut answer: Answer,
-    from: Option<Cursor>,
 ) -> Result<String, Failure> {
     let (results, uses) = find(api, lookup, &mut answer).await?;
-    Ok(write(api, results, &View::Uses { uses, is_appended: false }, answer, from).await?.text())
+    Ok(write(api, results, &View::Uses { uses, is_appended: false }, answer).await?.text())
 }
 
 /// Searches for a name, and returns the filter that selects its uses among the results.
@@ -268,8 +266,7 @@ mod tests {
 
     #[tokio::test]
     async fn uses_are_incomplete_until_symbols_are_read() {
-        let answer =
-            references(&Indexing, ("parse", None, 0), Answer::new(400), None).await.unwrap();
+        let answer = references(&Indexing, ("parse", None, 0), Answer::new(400)).await.unwrap();
         let note = "Note: incomplete: definitions may be listed as uses: symbols are being read";
         assert!(answer.ends_with(note), "{answer}");
     }

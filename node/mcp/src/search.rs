@@ -10,7 +10,6 @@ use aeterna_query::Query;
 use super::answer::Answer;
 use super::api::{Api, Failure};
 use super::correct::{first_page, note_alerts};
-use super::cursor::Cursor;
 use super::listing::{Listing, View, write};
 use super::query::refuse_count;
 use super::results::{Content, Page, Results, best_answers, pasted, sample};
@@ -26,7 +25,6 @@ pub async fn search(
     content: Content,
     view: &View,
     mut answer: Answer,
-    from: Option<Cursor>,
 ) -> Result<Listing, Failure> {
     // Pasted lines may have `count:` by accident.
     if !query.text().contains('\n') {
@@ -35,7 +33,7 @@ pub async fn search(
     if let Some((page, kind)) = pasted(api, query, content).await {
         note_alerts(api, &page, &mut answer).await?;
         let results = Results::of_pasted(api, page, kind, &mut answer).await?;
-        return write(api, results, view, answer, from).await;
+        return write(api, results, view, answer).await;
     }
     refuse_count(query)?;
     let results = match as_question(api, query, content).await? {
@@ -45,7 +43,7 @@ pub async fn search(
         }
         None => matches(api, query, content, &mut answer).await?,
     };
-    write(api, results, view, answer, from).await
+    write(api, results, view, answer).await
 }
 
 /// Returns the first page of results if the query is a question, or `None` if it should be searched exactly. Files that
@@ -127,12 +125,11 @@ pub async fn list(
     query: &Query,
     view: View,
     mut answer: Answer,
-    from: Option<Cursor>,
 ) -> Result<String, Failure> {
     let page = first_page(api, query, Content::None, &mut answer).await?;
     note_alerts(api, &page, &mut answer).await?;
     let results = Results::new(api, page, &mut answer).await?;
-    Ok(write(api, results, &view, answer, from).await?.text())
+    Ok(write(api, results, &view, answer).await?.text())
 }
 
 async fn phrase_of(api: &impl Api, query: &Query) -> Result<Option<Query>, Failure> {

@@ -18,7 +18,6 @@ use super::answer::Answer;
 use super::api::{Api, Failure, Location};
 use super::blame::blame;
 use super::commit::{commit, revisions};
-use super::cursor::Cursor;
 use super::definitions::{definitions, split_list};
 use super::files;
 use super::follow_up::{with_owners_uses, with_uses};
@@ -92,8 +91,7 @@ impl<A: Api> Tools<A> {
 
     async fn run(&self, tool: &ToolSpec, arguments: &Arguments) -> Result<String, Failure> {
         let api = &self.api;
-        let from: Option<Cursor> = arguments.text("cursor").map(str::parse).transpose()?;
-        let answer = answer_for(arguments);
+        let answer = answer_for(arguments)?;
         let text = |name| arguments.text(name).unwrap_or_default();
         let lookup = (text("name"), arguments.text("filter"), arguments.context());
         if !matches!(tool.task, Task::Read | Task::List) {
@@ -120,7 +118,7 @@ impl<A: Api> Tools<A> {
                     true => Content::Folded(around),
                     false => Content::Lines(around),
                 };
-                let listing = search(api, &query, content, &view, answer, from).await?;
+                let listing = search(api, &query, content, &view, answer).await?;
                 match view {
                     View::Matches { with_owners: true, .. } => {
                         let mut filter = listing.query.required_file_filters();
@@ -137,81 +135,74 @@ impl<A: Api> Tools<A> {
                 let read = |location, written: Option<String>, answer| async move {
                     let lines = lines.or(written.as_deref());
                     match tool.task {
-                        Task::Blame => blame(api, location, lines, answer, from).await,
-                        _ => files::file(api, location, lines, answer, from).await,
+                        Task::Blame => blame(api, location, lines, answer).await,
+                        _ => files::file(api, location, lines, answer).await,
                     }
                 };
-                self.at_path(text("file"), false, arguments, read).await
+                self.at_path(text("file"), false, arguments, answer, read).await
             }
-            Task::Commit => self.commit(arguments, from).await,
-            Task::List => self.list(arguments, answer, from).await,
+            Task::Commit => self.commit(arguments, answer).await,
+            Task::List => self.list(arguments, answer).await,
             Task::Definitions | Task::References
                 if arguments.text("at").is_some() || arguments.wants_implementations() =>
             {
-                positions::at(api, tool.task, arguments, answer, from).await
+                positions::at(api, tool.task, arguments, answer).await
             }
             Task::Definitions | Task::References if arguments.text("revision").is_some() => {
                 Err(Failure("`revision` needs `at`; use `rev:` in `filter`".to_owned()))
             }
             Task::Definitions => {
-                let listing = definitions(api, lookup, answer, from).await?;
+                let listing = definitions(api, lookup, answer).await?;
                 match arguments.then() {
                     Some(_) => with_uses(api, listing, split_list(lookup.0)?, lookup.1).await,
                     None => Ok(listing.text()),
                 }
             }
             Task::Count => super::count::count(api, arguments, answer).await,
-            Task::References => references(api, lookup, answer, from).await,
+            Task::References => references(api, lookup, answer).await,
         }
     }
 
-    async fn list(
-        &self,
-        arguments: &Arguments,
-        answer: Answer,
-        from: Option<Cursor>,
-    ) -> Result<String, Failure> {
+    async fn list(&self, arguments: &Arguments, answer: Answer) -> Result<String, Failure> {
         let Some(path) = arguments.text("path") else {
             if arguments.text("revision").is_some() {
                 return Err(Failure("`revision` needs a `path`".to_owned()));
             }
             let view = View::Matches { context: Context::default(), with_owners: false };
-            return list(&self.api, &all_repositories(), view, answer, from).await;
+            return list(&self.api, &all_repositories(), view, answer).await;
         };
         let list = |location: Location, _, answer: Answer| async move {
             match files::glob(&location) {
-                Some(query) => list(&self.api, &query, View::Paths, answer, from).await,
-                None => {
-                    match files::folder(&self.api, location.clone(), answer.clone(), from).await {
-                        Err(Failure(text)) if text.ends_with(" file, not a folder") => {
-                            outline(&self.api, location, answer, from).await
-                        }
-                        listed => listed,
+                Some(query) => list(&self.api, &query, View::Paths, answer).await,
+                None => match files::folder(&self.api, location.clone(), answer.clone()).await {
+                    Err(Failure(text)) if text.ends_with(" file, not a folder") => {
+                        outline(&self.api, location, answer).await
                     }
-                }
+                    listed => listed,
+                },
             }
         };
-        self.at_path(path, true, arguments, list).await
+        self.at_path(path, true, arguments, answer, list).await
     }
 
-    async fn commit(&self, arguments: &Arguments, from: Option<Cursor>) -> Result<String, Failure> {
+    async fn commit(&self, arguments: &Arguments, mut answer: Answer) -> Result<String, Failure> {
         let path = match arguments.text("path") {
             Some(path) => path.to_owned(),
             None => repository_of(&self.api, revisions(arguments).1.unwrap_or_default()).await?,
         };
-        let show = |location, answer| commit(&self.api, location, arguments, answer, from);
+        let show = |location, answer| commit(&self.api, location, arguments, answer);
         let Written { name, revision, .. } = Written::new(&path);
         refuse_pull_request(revision.as_deref())?;
         let mut exact = files::location(&name, None);
         exact.path = normal(&exact.path);
-        match show(exact, answer_for(arguments)).await {
+        match show(exact, answer.clone()).await {
             Err(failure) if is_of_repository(&failure) && !name.contains(':') => {
                 let advice = "for a deleted file, write `owner/name:path`";
                 let hint = sign_in_hint(&failure);
                 let missing =
                     Failure(format!("no repository, file or folder `{name}`{hint}; {advice}"));
                 let meant = locate(&self.api, &name, None).await?.ok_or(missing)?;
-                let answer = answer_at(arguments, &name, &meant);
+                answer.preface(guess(&name, &meant));
                 show(meant, answer).await
             }
             outcome => outcome,
@@ -224,10 +215,11 @@ impl<A: Api> Tools<A> {
         path: &str,
         is_folder: bool,
         arguments: &Arguments,
+        mut answer: Answer,
         run: impl Fn(Location, Option<String>, Answer) -> F,
     ) -> Result<String, Failure> {
         let exact = files::location(path, arguments.text("revision"));
-        let failure = match run(exact.clone(), None, answer_for(arguments)).await {
+        let failure = match run(exact.clone(), None, answer.clone()).await {
             Ok(text) => return Ok(text),
             Err(failure) => failure,
         };
@@ -235,7 +227,8 @@ impl<A: Api> Tools<A> {
         let revision = exact.revision.as_deref().or(revision.as_deref());
         let (failure, meant) = match locate(&self.api, &name, revision).await? {
             Some(meant) if meant != exact => {
-                match run(meant.clone(), lines, answer_at(arguments, &name, &meant)).await {
+                answer.preface(guess(&name, &meant));
+                match run(meant.clone(), lines, answer).await {
                     Ok(text) => return Ok(text),
                     Err(failure) => (failure, Some(meant)),
                 }
@@ -276,19 +269,13 @@ fn is_of_path(Failure(text): &Failure) -> bool {
     text.contains("\" does not exist in ")
 }
 
-fn answer_for(arguments: &Arguments) -> Answer {
+fn answer_for(arguments: &Arguments) -> Result<Answer, Failure> {
     let mut answer = Answer::new(arguments.tokens());
+    answer.from = arguments.text("cursor").map(str::parse).transpose()?;
     answer.may_be_brief = arguments.text("tokens").is_none();
     answer.preface(arguments.worktree.clone());
     arguments.ignored().into_iter().for_each(|note| answer.note(note));
-    answer
-}
-
-/// Starts the answer for a location that a name has led to.
-fn answer_at(arguments: &Arguments, name: &str, location: &Location) -> Answer {
-    let mut answer = answer_for(arguments);
-    answer.preface(guess(name, location));
-    answer
+    Ok(answer)
 }
 
 impl<A: Api> ServerHandler for Tools<A> {
