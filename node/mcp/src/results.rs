@@ -10,7 +10,9 @@ use aeterna_node_api::origin::{FoundResult, Origin};
 use aeterna_node_api::pasted::{PastedKind, may_be_pasted};
 use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::reading::SENTENCE_RANGES;
-use aeterna_node_api::search::{Count, Relation, ResultType, SearchAnswer, SearchParameters};
+use aeterna_node_api::search::{
+    Count, Relation, ResultType, SearchAnswer, SearchParameters, SearchResult,
+};
 use aeterna_query::{Qualifier, Query, negated};
 
 use super::answer::Answer;
@@ -45,8 +47,7 @@ pub struct Page {
 
 impl Page {
     pub async fn first(api: &impl Api, query: &Query, content: Content) -> Result<Self, Failure> {
-        let (found, origins) = search(api, query, content, parameters(query, content)).await?;
-        Ok(Self { query: query.clone(), content, found, origins })
+        search(api, query, content, parameters(query, content)).await
     }
 
     pub fn is_empty(&self) -> bool {
@@ -75,14 +76,8 @@ impl Page {
 
 /// Fetches at most `size` results of a query, without their content.
 pub async fn sample(api: &impl Api, query: &Query, size: i64) -> Result<SearchAnswer, Failure> {
-    search(
-        api,
-        query,
-        Content::None,
-        SearchParameters { page_size: Some(size), ..parameters(query, Content::None) },
-    )
-    .await
-    .map(|(found, _)| found)
+    let asked = SearchParameters { page_size: Some(size), ..parameters(query, Content::None) };
+    Ok(search(api, query, Content::None, asked).await?.found)
 }
 
 fn parameters(query: &Query, content: Content) -> SearchParameters {
@@ -102,7 +97,7 @@ async fn search(
     query: &Query,
     content: Content,
     mut parameters: SearchParameters,
-) -> Result<(SearchAnswer, Vec<Origin>), Failure> {
+) -> Result<Page, Failure> {
     let may_have_related = Intent::from(query) == Intent::Either || Name::in_query(query).is_some();
     if parameters.mode.is_some() || !may_have_related {
         return ask(api, query, content, parameters).await;
@@ -122,7 +117,7 @@ async fn ask(
     query: &Query,
     content: Content,
     parameters: SearchParameters,
-) -> Result<(SearchAnswer, Vec<Origin>), Failure> {
+) -> Result<Page, Failure> {
     let order = Order::of(query);
     let json = match content {
         _ if order == Order::Oldest => {
@@ -134,22 +129,17 @@ async fn ask(
     let (mut origins, mut ecosystems) = (origins::in_answer(&json)?, Ecosystems::default());
     origins.iter().for_each(|origin| ecosystems.add(&origin.dependencies));
     origins.iter_mut().for_each(|origin| ecosystems.mark(&mut origin.dependencies));
-    Ok((parse(&json)?, origins))
+    Ok(Page { query: query.clone(), content, found: parse(&json)?, origins })
 }
 
 /// Fetches the `size` files that answer a query best, if it is read as a question.
 pub async fn best_answers(api: &impl Api, query: &Query, size: i64) -> Result<Page, Failure> {
     let content = Content::Lines(0);
     let (mode, page_size) = (Some(SearchMode::Question), Some(size));
-    let (mut found, origins) = search(
-        api,
-        query,
-        content,
-        SearchParameters { mode, page_size, ..parameters(query, content) },
-    )
-    .await?;
-    found.next_cursor = None;
-    Ok(Page { query: query.clone(), content, found, origins })
+    let asked = SearchParameters { mode, page_size, ..parameters(query, content) };
+    let mut page = search(api, query, content, asked).await?;
+    page.found.next_cursor = None;
+    Ok(page)
 }
 
 /// Returns the first page of a pasted message or stack trace, whose related results are the lines that it leads to.
@@ -161,9 +151,9 @@ pub async fn pasted(api: &impl Api, query: &Query, content: Content) -> Option<(
     let ranges_per_file = reads_as_sentence(query).then_some(SENTENCE_RANGES);
     let asked = SearchParameters { mode, ranges_per_file, ..parameters(query, content) };
     // The exact search that follows reports errors.
-    let (found, origins) = search(api, query, content, asked).await.ok()?;
-    let kind = PastedKind::in_answer(&found)?;
-    Some((Page { query: query.clone(), content, found, origins }, kind))
+    let page = search(api, query, content, asked).await.ok()?;
+    let kind = PastedKind::in_answer(&page.found)?;
+    Some((page, kind))
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -189,14 +179,20 @@ struct Queue {
 }
 
 impl Queue {
-    fn fill(&mut self, found: SearchAnswer, origins: Vec<Origin>) {
-        let (results, origins) = match self.section {
+    fn new(section: Section, query: Query, results: Vec<SearchResult>) -> Self {
+        let results = results.into_iter().map(FoundResult::from).collect();
+        Self { section, query, results, next_page: None }
+    }
+
+    fn of_page(section: Section, Page { query, found, origins, .. }: Page) -> Self {
+        let (results, origins) = match section {
             Section::Related => (found.related, Vec::new()),
             _ => (found.results, origins),
         };
-        self.results = results.into_iter().map(FoundResult::from).collect();
-        self.results.iter_mut().zip(origins).for_each(|(result, origin)| result.origin = origin);
-        self.next_page = found.next_cursor;
+        let mut queue = Self::new(section, query, results);
+        queue.results.iter_mut().zip(origins).for_each(|(result, origin)| result.origin = origin);
+        queue.next_page = found.next_cursor;
+        queue
     }
 }
 
@@ -238,14 +234,9 @@ impl Results {
         // Separate searches would part an original from its copies, many of which count as generated.
         if page.has_copies() {
             results.deferred = results.generated_files(api).await?;
-            let (section, query) = (Section::Generated, page.query.clone());
+            let generated = Queue::new(Section::Generated, page.query.clone(), Vec::new());
             results.push(Section::Main, page, answer);
-            results.queues.push_back(Queue {
-                section,
-                query,
-                results: VecDeque::new(),
-                next_page: None,
-            });
+            results.queues.push_back(generated);
             return Ok(results);
         }
         match results.split(api).await? {
@@ -277,9 +268,7 @@ impl Results {
         }
         let mut results = Self::new(api, page, answer).await?;
         results.total.value += lines.len() as u64;
-        let lines = lines.into_iter().map(FoundResult::from).collect();
-        let section = Section::Pasted(kind);
-        results.queues.push_front(Queue { section, query, results: lines, next_page: None });
+        results.queues.push_front(Queue::new(Section::Pasted(kind), query, lines));
         Ok(results)
     }
 
@@ -290,16 +279,12 @@ impl Results {
         }
         let (mode, page_size) = (Some(SearchMode::Auto), Some(1));
         let asked = SearchParameters { mode, page_size, ..parameters(query, self.content) };
-        let results: VecDeque<FoundResult> =
-            match search(api, query, Content::Lines(0), asked).await {
-                Ok((mut found, _)) => {
-                    take_definitions(&mut found).into_iter().map(FoundResult::from).collect()
-                }
-                Err(error) => return answer.note(format!("no definition is shown: {error}")),
-            };
+        let results = match search(api, query, Content::Lines(0), asked).await {
+            Ok(mut page) => take_definitions(&mut page.found),
+            Err(error) => return answer.note(format!("no definition is shown: {error}")),
+        };
         self.total.value += results.len() as u64;
-        let (section, query) = (Section::Definition, query.clone());
-        self.queues.push_front(Queue { section, query, results, next_page: None });
+        self.queues.push_front(Queue::new(Section::Definition, query.clone(), results));
     }
 
     pub fn append_related(&mut self, page: Page, answer: &mut Answer) {
@@ -353,16 +338,9 @@ impl Results {
         Ok((!written.is_empty()).then_some((written, generated)))
     }
 
-    fn push(
-        &mut self,
-        section: Section,
-        Page { query, found, origins, .. }: Page,
-        answer: &mut Answer,
-    ) {
-        self.gaps.note(&found, answer);
-        let mut queue = Queue { section, query, results: VecDeque::new(), next_page: None };
-        queue.fill(found, origins);
-        self.queues.push_back(queue);
+    fn push(&mut self, section: Section, page: Page, answer: &mut Answer) {
+        self.gaps.note(&page.found, answer);
+        self.queues.push_back(Queue::of_page(section, page));
     }
 
     /// Returns the next result, and notes what further pages left out.
@@ -387,15 +365,10 @@ impl Results {
                 continue;
             };
             let first = parameters(&queue.query, self.content);
-            let (found, origins) = search(
-                api,
-                &queue.query,
-                self.content,
-                SearchParameters { cursor: Some(cursor), ..first },
-            )
-            .await?;
-            self.gaps.note(&found, answer);
-            queue.fill(found, origins);
+            let asked = SearchParameters { cursor: Some(cursor), ..first };
+            let page = search(api, &queue.query, self.content, asked).await?;
+            self.gaps.note(&page.found, answer);
+            *queue = Queue::of_page(queue.section, page);
         }
         Ok(None)
     }
