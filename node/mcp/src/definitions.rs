@@ -11,11 +11,12 @@ use aeterna_query::any_of;
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Failure};
-use super::correct::{first_page, note_alerts};
-use super::listing::{Listing, View, write};
+use super::correct::first_page;
+use super::listing::{Listing, View};
 use super::query::{filtered, refuse_count, symbol, tool_query};
-use super::results::{Content, Page, Results};
+use super::results::{Content, Page};
 use super::rows::{self, indentation, one_line, pieces};
+use super::search::show;
 use super::source::{Definition, Source, is_named_after};
 
 const MAX_NAMES: usize = 10;
@@ -127,17 +128,6 @@ pub async fn definitions(
     }
     let page = first_page(api, &filtered(&similar, filter)?, content, &mut answer).await?;
     show(api, page, &View::Signatures(Names::default()), answer).await
-}
-
-async fn show(
-    api: &impl Api,
-    page: Page,
-    view: &View,
-    mut answer: Answer,
-) -> Result<Listing, Failure> {
-    note_alerts(api, &page, &mut answer).await?;
-    let results = Results::new(api, page, &mut answer).await?;
-    write(api, results, view, answer).await
 }
 
 /// Splits at commas, except those between arguments as in `Map<K, V>::put(K, V)`.

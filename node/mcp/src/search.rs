@@ -36,13 +36,22 @@ pub async fn search(
         return write(api, results, view, answer).await;
     }
     refuse_count(query)?;
-    let results = match as_question(api, query, content).await? {
-        Some(page) => {
-            note_alerts(api, &page, &mut answer).await?;
-            Results::new(api, page, &mut answer).await?
-        }
-        None => matches(api, query, content, &mut answer).await?,
-    };
+    if let Some(page) = as_question(api, query, content).await? {
+        return show(api, page, view, answer).await;
+    }
+    let results = matches(api, query, content, &mut answer).await?;
+    write(api, results, view, answer).await
+}
+
+/// Writes the alerts of a first page, and the results from that page on.
+pub async fn show(
+    api: &impl Api,
+    page: Page,
+    view: &View,
+    mut answer: Answer,
+) -> Result<Listing, Failure> {
+    note_alerts(api, &page, &mut answer).await?;
+    let results = Results::new(api, page, &mut answer).await?;
     write(api, results, view, answer).await
 }
 
@@ -127,9 +136,7 @@ pub async fn list(
     mut answer: Answer,
 ) -> Result<String, Failure> {
     let page = first_page(api, query, Content::None, &mut answer).await?;
-    note_alerts(api, &page, &mut answer).await?;
-    let results = Results::new(api, page, &mut answer).await?;
-    Ok(write(api, results, &view, answer).await?.text())
+    Ok(show(api, page, &view, answer).await?.text())
 }
 
 async fn phrase_of(api: &impl Api, query: &Query) -> Result<Option<Query>, Failure> {
