@@ -147,8 +147,8 @@ fn is_module(definition: &Definition) -> bool {
 #[derive(Debug, Default)]
 pub struct Sources {
     read: usize,
-    /// The last file with its repository, path and revision, since several steps may need it.
-    last: Option<([String; 3], Arc<Source>)>,
+    /// The last file, since several steps may need it.
+    last: Option<(Location, Arc<Source>)>,
 }
 
 impl Sources {
@@ -160,8 +160,7 @@ impl Sources {
         result: &FoundResult,
         answer: &mut Answer,
     ) -> Option<Arc<Source>> {
-        let file = file_of(result)?;
-        self.of_file(api, file.each_ref(), result.language.as_deref(), answer).await
+        self.of_file(api, file_of(result)?, result.language.as_deref(), answer).await
     }
 
     pub async fn of_place(
@@ -170,20 +169,20 @@ impl Sources {
         place: &Place,
         answer: &mut Answer,
     ) -> Option<Arc<Source>> {
-        let file = [&place.repository, &place.path, &place.commit];
+        let (repository, path) = (place.repository.clone(), place.path.clone());
+        let file = Location { repository, path, revision: Some(place.commit.clone()) };
         self.of_file(api, file, place.language.as_deref(), answer).await
     }
 
     async fn of_file(
         &mut self,
         api: &impl Api,
-        file: [&String; 3],
+        file: Location,
         language: Option<&str>,
         answer: &mut Answer,
     ) -> Option<Arc<Source>> {
         let language = language.and_then(Language::from_name);
         let language = language.filter(|language| Extractor::supports(*language))?;
-        let file = file.map(String::clone);
         if let Some((_, source)) = self.last.as_ref().filter(|last| last.0 == file) {
             return Some(Arc::clone(source));
         }
@@ -192,29 +191,28 @@ impl Sources {
             return None;
         }
         self.read += 1;
-        let [repository, path, commit] = file.clone();
-        let location = Location { repository, path: path.clone(), revision: Some(commit) };
-        let source = fetch(api, location, language).await.map(Arc::new);
+        let path = one_line(&file.path);
+        let source = fetch(api, file.clone(), language).await.map(Arc::new);
         self.last = source.as_ref().ok().map(|source| (file, Arc::clone(source)));
-        let path = one_line(&path);
         source.map_err(|error| answer.note(format!("no functions shown for {path}: {error}"))).ok()
     }
 }
 
 /// Returns the text of a result's file in any language. A failure becomes a note.
 pub async fn text_of(api: &impl Api, result: &FoundResult, answer: &mut Answer) -> Option<String> {
-    let [repository, path, revision] = file_of(result)?;
-    let name = one_line(&path);
-    let file = files::fetch(api, Location { repository, path, revision: Some(revision) }).await;
+    let location = file_of(result)?;
+    let name = one_line(&location.path);
+    let file = files::fetch(api, location).await;
     let file = file.map_err(|error| answer.note(format!("no context shown for {name}: {error}")));
     Some(file.ok()?.content)
 }
 
-/// Returns the repository, path and revision of a result, if it is a file that can be read by them.
-fn file_of(result: &FoundResult) -> Option<[String; 3]> {
+/// Returns the location of a result, if it is a file that can be read there.
+fn file_of(result: &FoundResult) -> Option<Location> {
     let revision = origins::revision(result).unwrap_or_else(|| result.commit.clone());
     let is_file = result.page.is_none() && result.path_base64.is_none();
-    is_file.then(|| [result.repository.clone(), result.path.clone(), revision])
+    let (repository, path) = (result.repository.clone(), result.path.clone());
+    is_file.then_some(Location { repository, path, revision: Some(revision) })
 }
 
 async fn fetch(api: &impl Api, location: Location, language: Language) -> Result<Source, Failure> {
