@@ -28,11 +28,10 @@ const MAX_TRIED: usize = 3;
 
 enum AnswerItem<'a> {
     Heading(String),
-    /// A definition, and whether to show its whole body.
+    /// A definition or an implementation, and whether to show its whole body.
     Definition(&'a Place, bool),
     /// The uses in one file.
     Uses(Vec<&'a Place>),
-    Implementation(&'a Place),
 }
 
 pub async fn at(
@@ -248,7 +247,7 @@ fn parts<'a>(
     for group in implementations.chunk_by(|one, next| one.confidence == next.confidence) {
         let label = group[0].confidence.label();
         parts.push(AnswerItem::Heading(format!("Implementations, {label}:")));
-        parts.extend(group.iter().map(AnswerItem::Implementation));
+        parts.extend(group.iter().map(|place| AnswerItem::Definition(place, false)));
     }
     let uses: Vec<&Place> = uses.iter().filter(|place| !place.is_definition).collect();
     for group in uses.chunk_by(|one, next| one.confidence == next.confidence) {
@@ -268,7 +267,6 @@ async fn group(
     let (first, needs_source) = match part {
         AnswerItem::Heading(title) => return Group { title: title.clone(), rows: Vec::new() },
         AnswerItem::Definition(place, is_whole) => (*place, *is_whole),
-        AnswerItem::Implementation(place) => (*place, false),
         AnswerItem::Uses(places) => (places[0], places[0].confidence != Confidence::SameName),
     };
     let source = if needs_source { sources.of_place(api, first, answer).await } else { None };

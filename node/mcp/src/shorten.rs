@@ -95,19 +95,13 @@ pub fn shorten(rows: &mut Vec<Row>, cap: usize, context: u64, cursor: impl Fn(us
 pub fn best_line(result: &SearchResult, Group { title, rows }: Group<Vec<Row>>) -> Group<Vec<Row>> {
     let worths = LineWorths::new(&result.chunks, "");
     let best = rows.iter().min_by_key(|row| Reverse(worth(&worths, row)));
+    let Some(Row { line: Some(line), text, .. }) = best else { return Group { title, rows } };
     let mut lines = rows.iter().filter_map(|row| row.line);
-    let (Some(best), Some(line), Some(first), Some(last)) = (
-        best,
-        best.and_then(|row| row.line),
-        lines.next(),
-        lines.next_back().or(best.and_then(|row| row.line)),
-    ) else {
-        return Group { title, rows };
-    };
-    let text = best.text.get(line.to_string().len() + 1..).unwrap_or_default().trim_start();
+    let (first, last) = (lines.next().unwrap_or(*line), lines.next_back().unwrap_or(*line));
+    let text = text.get(line.to_string().len() + 1..).unwrap_or_default().trim_start();
     Group {
         title: format!("{title}:{first}-{last}"),
-        rows: vec![Row::numbered(line, format!("{line}:{text}"))],
+        rows: vec![Row::numbered(*line, format!("{line}:{text}"))],
     }
 }
 
