@@ -13,14 +13,11 @@ mod types;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::ops::ControlFlow;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_access::Actor;
 use aeterna_index::search::{GapReason, Ranked, SearchOutcome};
 use aeterna_node_api::search::{ResultType, SearchParameters, SearchResult, Skipped};
 use aeterna_node_api::{json as written, links};
-use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::Request;
@@ -29,9 +26,7 @@ use aeterna_node_search::answer::read_results;
 use aeterna_node_search::body::{self, Sender};
 use aeterna_node_search::execute::check_query;
 use aeterna_node_search::sink::Sink;
-use aeterna_node_search::state::ServerState;
 use aeterna_query::AlertCode;
-use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
@@ -44,7 +39,7 @@ use self::parse::{Count, PatternType, parse};
 use self::tally::Tally;
 use self::types::{Filter, Found, LeftOut, Progress, SourcegraphAlert, is_of_same_diff};
 use super::translated;
-use super::zoekt::{Missing, refused, replace_repositories};
+use super::zoekt::{Missing, Requester, refused, replace_repositories};
 
 /// Default number of matches, without `count:` and `display`.
 const MATCHES: u64 = 500;
@@ -97,11 +92,10 @@ impl StreamParameters {
     (status = 200, description = "Server-sent events; the data of `matches` is a list", body = Found, content_type = "text/event-stream"),
 ))]
 pub async fn sourcegraph_stream(
-    State(state): State<Arc<ServerState>>,
-    Authorized { caller, .. }: Authorized,
+    by: Requester,
     Parameters(parameters): Parameters<StreamParameters>,
 ) -> Response {
-    match run(&state, caller, &parameters).await {
+    match run(by, &parameters).await {
         Ok(response) => response,
         Err(problem) => {
             let events = failed(&problem).into_iter().chain([event("done", &json!({}))]);
@@ -110,14 +104,11 @@ pub async fn sourcegraph_stream(
     }
 }
 
-async fn run(
-    state: &Arc<ServerState>,
-    caller: Arc<Actor>,
-    parameters: &StreamParameters,
-) -> Result<Response, Problem> {
+async fn run(by: Requester, parameters: &StreamParameters) -> Result<Response, Problem> {
     let kind = parameters.pattern_type()?;
-    let plan = plan(state, &caller, &parameters.q, kind, MATCHES).await?;
+    let plan = plan(&by, &parameters.q, kind, MATCHES).await?;
     let Plan { mut request, matches, missing } = plan;
+    let Requester { state, caller } = by;
     let in_chunks = matches!(parameters.cm.as_str(), "t" | "true" | "1");
     if in_chunks {
         let lines = parameters.cl.unwrap_or(1).min(state.config.max_context_lines);
@@ -135,7 +126,7 @@ async fn run(
         tally: Tally::default(),
         commit: Vec::new(),
     };
-    let search = Search::spawn(state, caller, request, move |search| {
+    let search = Search::spawn(&state, caller, request, move |search| {
         // Errors are ignored, as they only mean that the client has disconnected.
         let _ = match search.run(&mut events) {
             Ok(mut response) => {
@@ -164,15 +155,15 @@ struct Plan {
 }
 
 async fn plan(
-    state: &Arc<ServerState>,
-    caller: &Arc<Actor>,
+    by: &Requester,
     query: &str,
     kind: PatternType,
     default: u64,
 ) -> Result<Plan, Problem> {
+    let Requester { state, caller } = by;
     check_query(query, state.config.max_query_bytes)?;
     let mut asked = parse(query, kind).map_err(refused)?;
-    let mut missing = replace_repositories(state, caller, &mut asked.query).await?;
+    let mut missing = replace_repositories(by, &mut asked.query).await?;
     let matches = match asked.count {
         None => default,
         Some(Count::Matches(matches)) => matches.min(state.config.max_results),

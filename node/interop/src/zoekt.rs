@@ -34,8 +34,9 @@ use aeterna_query::Tree;
 use aeterna_query::tree::{Count, Select};
 use aeterna_repo::{ListFilter, ManagerError, Repository};
 use axum::body::Bytes;
-use axum::extract::State;
+use axum::extract::FromRequestParts;
 use axum::extract::rejection::BytesRejection;
+use axum::http::request::Parts;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
@@ -57,19 +58,30 @@ const LISTED_AT_ONCE: u32 = 1000;
     (status = 429, body = ZoektError),
 ))]
 pub async fn zoekt_search(
-    State(state): State<Arc<ServerState>>,
-    Authorized { caller, .. }: Authorized,
+    by: Requester,
     Extension(Routes(api)): Extension<Routes>,
     body: Result<Bytes, BytesRejection>,
 ) -> Response {
-    let by = Requester { api: InProcess::new(api, Arc::clone(&caller)), state, caller };
-    answered(async { run(&by, &body_of(body)?).await }.await, ZoektReply::into_json).await
+    let api = InProcess::new(api, Arc::clone(&by.caller));
+    answered(async { run(&by, &api, &body_of(body)?).await }.await, ZoektReply::into_json).await
 }
 
+/// The caller of a request, with the server that it searches.
 pub struct Requester {
-    state: Arc<ServerState>,
-    caller: Arc<Actor>,
-    api: InProcess,
+    pub state: Arc<ServerState>,
+    pub caller: Arc<Actor>,
+}
+
+impl FromRequestParts<Arc<ServerState>> for Requester {
+    type Rejection = Problem;
+
+    async fn from_request_parts(
+        parts: &mut Parts,
+        state: &Arc<ServerState>,
+    ) -> Result<Self, Problem> {
+        let Authorized { caller, .. } = Authorized::from_request_parts(parts, state).await?;
+        Ok(Self { state: Arc::clone(state), caller })
+    }
 }
 
 fn body_of(body: Result<Bytes, BytesRejection>) -> Result<Bytes, Problem> {
@@ -93,7 +105,7 @@ async fn answered<T: Send + 'static>(
     })
 }
 
-async fn run(by: &Requester, body: &[u8]) -> Result<ZoektReply, Problem> {
+async fn run(by: &Requester, api: &InProcess, body: &[u8]) -> Result<ZoektReply, Problem> {
     let asked: ZoektRequest = read(body).map_err(|error| {
         refused(format!("the body is not a valid JSON search request: {error}"))
     })?;
@@ -104,22 +116,22 @@ async fn run(by: &Requester, body: &[u8]) -> Result<ZoektReply, Problem> {
     let mut query = parse::parse(&asked.q).map_err(refused)?;
     if let Some(ids) = asked.repo_ids {
         let ids = ids.into_iter().map(current).collect();
-        let names = names_of(&by.state, &by.caller, &ids).await?;
+        let names = names_of(by, &ids).await?;
         query.restrict(query::repositories(names.values().map(String::as_str)));
     }
-    answer(by, query, asked.opts).await
+    answer(by, api, query, asked.opts).await
 }
 
 async fn answer(
     by: &Requester,
+    api: &InProcess,
     query: Query,
     options: ZoektOptions,
 ) -> Result<ZoektReply, Problem> {
-    let Requester { state, caller, api } = by;
     let (request, missing) = plan(by, query, &options).await?;
-    let (mut response, results) = collected(state, caller, request).await?;
+    let (results, mut response) = collected(by, request).await?;
     missing.add_to(&mut response);
-    let urls = urls_of(state, caller, &results).await?;
+    let urls = urls_of(by, &results).await?;
     let contents = whole_files(api, &results, &options, &mut 0).await?;
     let mut returned = Returned::new(options);
     let files = returned.files(results, contents);
@@ -148,11 +160,10 @@ async fn plan(
     mut query: Query,
     options: &ZoektOptions,
 ) -> Result<(Request, Missing), Problem> {
-    let Requester { state, caller, .. } = by;
-    let missing = replace_repositories(state, caller, &mut query).await?;
-    let request = zoekt_request(state, caller, Tree::new(query.node()))?;
+    let missing = replace_repositories(by, &mut query).await?;
+    let request = zoekt_request(by, Tree::new(query.node()))?;
     let chunks = !query.wants_names() && !options.estimate_doc_count;
-    Ok((with_options(state, options, request.with_chunks(chunks)), missing))
+    Ok((with_options(&by.state, options, request.with_chunks(chunks)), missing))
 }
 
 /// Reads the whole files of results if the options ask for them. `bytes` is the running total for the response.
@@ -171,12 +182,11 @@ async fn whole_files(
 /// Returns the remote URL of each repository among the results, by name.
 #[expect(clippy::disallowed_methods, reason = "the caller has found these repositories")]
 async fn urls_of(
-    state: &ServerState,
-    caller: &Actor,
+    by: &Requester,
     results: &[SearchResult],
 ) -> Result<BTreeMap<String, String>, Problem> {
     let ids: BTreeSet<&str> = results.iter().map(|one| one.repository_id.as_str()).collect();
-    let repositories = state.manager.for_caller(caller);
+    let repositories = by.state.manager.for_caller(&by.caller);
     let mut urls = BTreeMap::new();
     for id in ids {
         match repositories.resolve(id).await {
@@ -190,15 +200,11 @@ async fn urls_of(
 }
 
 /// Replaces each `type:repo` term by the repositories that it finds.
-pub async fn replace_repositories(
-    state: &Arc<ServerState>,
-    caller: &Arc<Actor>,
-    query: &mut Query,
-) -> Result<Missing, Problem> {
+pub async fn replace_repositories(by: &Requester, query: &mut Query) -> Result<Missing, Problem> {
     let mut missing = Missing { skipped: Vec::new(), is_complete: true, alerts: Vec::new() };
     for _ in 0..MAX_REPOSITORY_SEARCHES {
         let Some(part) = query.find_repositories() else { break };
-        let (response, results) = matching_repositories(state, caller, part).await?;
+        let (results, response) = matching_repositories(by, part).await?;
         *part = query::found_repositories(results.into_iter().map(|one| one.repository).collect());
         missing.skipped.extend(response.skipped);
         missing.is_complete &= response.complete;
@@ -215,60 +221,53 @@ pub fn refused(detail: impl Into<String>) -> Problem {
     Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail)
 }
 
-fn zoekt_request(state: &ServerState, caller: &Actor, tree: Tree) -> Result<Request, Problem> {
+fn zoekt_request(by: &Requester, tree: Tree) -> Result<Request, Problem> {
     // Zoekt's statistics are derived from the explanation.
     let parameters = SearchParameters { explain: Some(true), ..SearchParameters::default() };
     // Zoekt's responses cannot report that a default set was applied.
-    Ok(translated::request(state, caller, tree, parameters)?.everywhere())
+    Ok(translated::request(&by.state, &by.caller, tree, parameters)?.everywhere())
 }
 
 /// Finds all repositories in which a document matches.
 async fn matching_repositories(
-    state: &Arc<ServerState>,
-    caller: &Arc<Actor>,
+    by: &Requester,
     query: &Query,
-) -> Result<(SearchOutcome, Vec<SearchResult>), Problem> {
+) -> Result<(Vec<SearchResult>, SearchOutcome), Problem> {
     let mut tree = Tree::new(query.node());
     (tree.options.select, tree.options.count) = (Some(Select::Repository), Some(Count::All));
-    collected(state, caller, zoekt_request(state, caller, tree)?.with_chunks(false)).await
+    collected(by, zoekt_request(by, tree)?.with_chunks(false)).await
 }
 
-async fn collected(
-    state: &Arc<ServerState>,
-    caller: &Arc<Actor>,
+pub async fn collected(
+    by: &Requester,
     request: Request,
-) -> Result<(SearchOutcome, Vec<SearchResult>), Problem> {
-    let search = Search::spawn(state, Arc::clone(caller), request, |one| one.collect(one.request))?;
-    search.finish().await.map(|(results, response)| (response, results))
+) -> Result<(Vec<SearchResult>, SearchOutcome), Problem> {
+    let caller = Arc::clone(&by.caller);
+    Search::spawn(&by.state, caller, request, |one| one.collect(one.request))?.finish().await
 }
 
 /// Returns the names of the repositories with these Zoekt ids.
-async fn names_of(
-    state: &ServerState,
-    caller: &Actor,
-    ids: &BTreeSet<u32>,
-) -> Result<BTreeMap<u32, String>, Problem> {
+async fn names_of(by: &Requester, ids: &BTreeSet<u32>) -> Result<BTreeMap<u32, String>, Problem> {
     let id_of = |one: &Repository| number_of(one.id.0);
-    let wanted = repositories_where(state, caller, |one| ids.contains(&id_of(one))).await?;
+    let wanted = repositories_where(by, |one| ids.contains(&id_of(one))).await?;
     Ok(wanted.into_iter().map(|repository| (id_of(&repository), repository.name)).collect())
 }
 
 /// Returns the repositories that pass the filter and that the caller may find, by name.
 async fn repositories_where(
-    state: &ServerState,
-    caller: &Actor,
+    by: &Requester,
     is_wanted: impl Fn(&Repository) -> bool,
 ) -> Result<Vec<Repository>, Problem> {
     let mut wanted = Vec::new();
     let mut filter = ListFilter {
-        tenant: caller.tenant.clone(),
+        tenant: by.caller.tenant.clone(),
         name: None,
         state: None,
         after: None,
         limit: LISTED_AT_ONCE,
     };
     loop {
-        let page = visible_repositories(state, caller, filter.clone()).await?;
+        let page = visible_repositories(&*by.state, &by.caller, filter.clone()).await?;
         let is_last = page.len() < LISTED_AT_ONCE as usize;
         filter.after = page.last().map(|last| last.name.clone());
         wanted.extend(page.into_iter().filter(&is_wanted));

@@ -2,16 +2,11 @@
 
 use std::sync::Arc;
 
-use aeterna_access::Actor;
 use aeterna_index::search::{GapReason, Relation};
 use aeterna_node_api::search::Skipped;
-use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::JsonBody;
 use aeterna_node_request::in_process::{InProcess, Routes};
 use aeterna_node_request::problem::Problem;
-use aeterna_node_search::Search;
-use aeterna_node_search::state::ServerState;
-use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
@@ -24,6 +19,7 @@ use super::tally::Tally;
 use super::types::{SourcegraphAlert, in_graphql, is_of_same_diff};
 use super::{Plan, REFUSED, milliseconds, page_of, plan, refused};
 use crate::contents::contents;
+use crate::zoekt::{Requester, collected};
 
 /// Default number of results, without `count:`.
 const RESULTS: u64 = 30;
@@ -51,16 +47,18 @@ pub struct Variables {
     (status = 200, description = "`data`, or `errors`", body = Value),
 ))]
 pub async fn sourcegraph_graphql(
-    State(state): State<Arc<ServerState>>,
-    Authorized { caller, .. }: Authorized,
+    by: Requester,
     Extension(Routes(api)): Extension<Routes>,
     JsonBody(question): JsonBody<Question>,
 ) -> Response {
     let asked = question.variables.and_then(|variables| variables.query);
     let answer = match asked.filter(|_| is_search(&question.query)) {
         Some(query) => {
-            let api = InProcess::new(api, Arc::clone(&caller));
-            run(&state, caller, &api, &query).await
+            let api = InProcess::new(api, Arc::clone(&by.caller));
+            run(&by, &api, &query).await.or_else(|problem| match problem.status() {
+                StatusCode::BAD_REQUEST => Ok(without_results(&problem)),
+                _ => Err(problem),
+            })
         }
         None => Err(refused(
             "only the GraphQL query of `src search` is supported; see /openapi.json for the API of this server",
@@ -75,28 +73,9 @@ pub async fn sourcegraph_graphql(
     Json(answer).into_response()
 }
 
-async fn run(
-    state: &Arc<ServerState>,
-    caller: Arc<Actor>,
-    api: &InProcess,
-    query: &str,
-) -> Result<Value, Problem> {
-    let plan = match plan(state, &caller, query, PatternType::Regexp, RESULTS).await {
-        Ok(plan) => plan,
-        Err(problem) if problem.status() == StatusCode::BAD_REQUEST => {
-            return Ok(without_results(&problem));
-        }
-        Err(problem) => return Err(problem),
-    };
-    let Plan { request, missing, .. } = plan;
-    let found = Search::spawn(state, caller, request, |search| search.collect(search.request))?;
-    let (results, mut response) = match found.finish().await {
-        Ok(found) => found,
-        Err(problem) if problem.status() == StatusCode::BAD_REQUEST => {
-            return Ok(without_results(&problem));
-        }
-        Err(problem) => return Err(problem),
-    };
+async fn run(by: &Requester, api: &InProcess, query: &str) -> Result<Value, Problem> {
+    let Plan { request, missing, .. } = plan(by, query, PatternType::Regexp, RESULTS).await?;
+    let (results, mut response) = collected(by, request).await?;
     missing.add_to(&mut response);
     // If a file cannot be read, its content is missing, and `src` still shows the matching lines.
     let mut unread = None;

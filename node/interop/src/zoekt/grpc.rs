@@ -3,10 +3,8 @@
 use std::sync::Arc;
 
 use aeterna_node_interop_zoekt::{ZoektOptions, ZoektReply};
-use aeterna_node_request::access::Authorized;
 use aeterna_node_request::in_process::{InProcess, Routes};
 use aeterna_node_request::problem::Problem;
-use aeterna_node_search::state::ServerState;
 use aeterna_proto::zoekt::list_options::RepoListField;
 use aeterna_proto::zoekt::webserver_service_server::{WebserverService, WebserverServiceServer};
 use aeterna_proto::zoekt::{
@@ -15,7 +13,7 @@ use aeterna_proto::zoekt::{
 };
 use axum::Extension;
 use axum::body::Body;
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::response::Response;
 use futures_util::stream::BoxStream;
@@ -35,27 +33,32 @@ use super::{Requester, answer, message, names_of, refused};
     (status = 200, description = "Messages, and the status in a trailer", content_type = "application/grpc"),
 ))]
 pub async fn zoekt_grpc(
-    State(state): State<Arc<ServerState>>,
-    Authorized { caller, .. }: Authorized,
+    by: Requester,
     Extension(Routes(api)): Extension<Routes>,
     request: Request,
 ) -> Response {
-    let most = usize::try_from(state.config.max_body_bytes).unwrap_or(usize::MAX);
-    let by = Requester { api: InProcess::new(api, Arc::clone(&caller)), state, caller };
-    let service = WebserverServiceServer::new(by).max_decoding_message_size(most);
+    let most = usize::try_from(by.state.config.max_body_bytes).unwrap_or(usize::MAX);
+    let api = InProcess::new(api, Arc::clone(&by.caller));
+    let service =
+        WebserverServiceServer::new(Webserver { by, api }).max_decoding_message_size(most);
     match service.oneshot(request).await {
         Ok(response) => response.map(Body::new),
         Err(never) => match never {},
     }
 }
 
-impl Requester {
+struct Webserver {
+    by: Requester,
+    api: InProcess,
+}
+
+impl Webserver {
     async fn query(&self, query: Option<Q>) -> Result<Query, Problem> {
         let Some(query) = query else { return Ok(Query::All) };
         let ids = message::ids_in(&query).map_err(refused)?;
         let names = match ids.is_empty() {
             true => Default::default(),
-            false => names_of(&self.state, &self.caller, &ids).await?,
+            false => names_of(&self.by, &ids).await?,
         };
         message::read(query, &names).map_err(refused)
     }
@@ -66,7 +69,9 @@ impl Requester {
     ) -> Result<tonic::Response<SearchResponse>, Status> {
         let options = ZoektOptions::from(request.opts.unwrap_or_default());
         let query = self.query(request.query).await.map_err(|problem| status(&problem))?;
-        let reply = answer(self, query, options).await.map_err(|problem| status(&problem))?;
+        let reply = answer(&self.by, &self.api, query, options)
+            .await
+            .map_err(|problem| status(&problem))?;
         let metadata = notes(&reply);
         let mut response = tonic::Response::new(SearchResponse::from(reply));
         *response.metadata_mut() = metadata;
@@ -75,7 +80,7 @@ impl Requester {
 }
 
 #[tonic::async_trait]
-impl WebserverService for Requester {
+impl WebserverService for Webserver {
     async fn search(
         &self,
         request: tonic::Request<SearchRequest>,
@@ -92,7 +97,7 @@ impl WebserverService for Requester {
         let SearchRequest { query, opts } = request.into_inner().request.unwrap_or_default();
         let chunks = async {
             let query = self.query(query).await?;
-            stream(self, query, opts.unwrap_or_default().into()).await
+            stream(&self.by, &self.api, query, opts.unwrap_or_default().into()).await
         };
         match chunks.await {
             Ok(chunks) => Ok(tonic::Response::new(Box::pin(chunks))),
@@ -108,7 +113,7 @@ impl WebserverService for Requester {
         let as_map = opts.unwrap_or_default().field() == RepoListField::ReposMap;
         let listed = async {
             let query = self.query(query).await?;
-            list(&self.state, &self.caller, query, as_map).await
+            list(&self.by, query, as_map).await
         };
         match listed.await {
             Ok(reply) => Ok(tonic::Response::new(reply.into())),

@@ -1,22 +1,17 @@
 //! `POST /api/list` of Zoekt's webserver.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
-use aeterna_access::Actor;
 use aeterna_node_interop_zoekt::{ZoektError, ZoektListReply, ZoektListRequest, read};
-use aeterna_node_request::access::Authorized;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::execute::check_query;
-use aeterna_node_search::state::ServerState;
 use axum::body::Bytes;
-use axum::extract::State;
 use axum::extract::rejection::BytesRejection;
 use axum::response::Response;
 
 use super::query::Query;
 use super::{
-    answered, body_of, matching_repositories, parse, refused, replace_repositories,
+    Requester, answered, body_of, matching_repositories, parse, refused, replace_repositories,
     repositories_where,
 };
 
@@ -26,44 +21,35 @@ use super::{
     (status = 400, body = ZoektError),
     (status = 429, body = ZoektError),
 ))]
-pub async fn zoekt_list(
-    State(state): State<Arc<ServerState>>,
-    Authorized { caller, .. }: Authorized,
-    body: Result<Bytes, BytesRejection>,
-) -> Response {
-    answered(async { run(&state, &caller, &body_of(body)?).await }.await, |reply| {
+pub async fn zoekt_list(by: Requester, body: Result<Bytes, BytesRejection>) -> Response {
+    answered(async { run(&by, &body_of(body)?).await }.await, |reply| {
         aeterna_node_api::json(&reply)
     })
     .await
 }
 
-async fn run(
-    state: &Arc<ServerState>,
-    caller: &Arc<Actor>,
-    body: &[u8],
-) -> Result<ZoektListReply, Problem> {
+async fn run(by: &Requester, body: &[u8]) -> Result<ZoektListReply, Problem> {
     let asked: ZoektListRequest = read(body)
         .map_err(|error| refused(format!("the body is not a valid JSON list request: {error}")))?;
     let as_map = asked.opts.wants_map().map_err(refused)?;
-    check_query(&asked.q, state.config.max_query_bytes)?;
-    list(state, caller, parse::parse(&asked.q).map_err(refused)?, as_map).await
+    check_query(&asked.q, by.state.config.max_query_bytes)?;
+    list(by, parse::parse(&asked.q).map_err(refused)?, as_map).await
 }
 
 pub async fn list(
-    state: &Arc<ServerState>,
-    caller: &Arc<Actor>,
+    by: &Requester,
     mut query: Query,
     as_map: bool,
 ) -> Result<ZoektListReply, Problem> {
     if query == Query::All {
-        let all = repositories_where(state, caller, |_| true).await?;
+        let all = repositories_where(by, |_| true).await?;
         return Ok(ZoektListReply::new(all, as_map, 0));
     }
-    let missing = replace_repositories(state, caller, &mut query).await?;
-    let (mut response, results) = matching_repositories(state, caller, &query).await?;
+    let missing = replace_repositories(by, &mut query).await?;
+    let (results, mut response) = matching_repositories(by, &query).await?;
     missing.add_to(&mut response);
     let names: BTreeSet<&str> = results.iter().map(|one| one.repository.as_str()).collect();
-    let listed = repositories_where(state, caller, |one| names.contains(one.name.as_str())).await?;
+    let listed = repositories_where(by, |one| names.contains(one.name.as_str())).await?;
     let crashes = if response.complete { 0 } else { response.skipped.len().max(1) as u64 };
     Ok(ZoektListReply::new(listed, as_map, crashes))
 }

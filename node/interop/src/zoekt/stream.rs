@@ -33,10 +33,11 @@ const MESSAGE_BYTES: usize = 1 << 20;
 /// cancels the search.
 pub async fn stream(
     by: &Requester,
+    api: &InProcess,
     query: Query,
     options: ZoektOptions,
 ) -> Result<impl Stream<Item = Result<StreamSearchResponse, Status>> + use<>, Problem> {
-    let Requester { state, caller, api } = by;
+    let Requester { state, caller } = by;
     let (request, missing) = plan(by, query, &options).await?;
     let (sender, messages) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
     let mut files = Files {
