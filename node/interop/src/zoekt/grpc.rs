@@ -62,21 +62,6 @@ impl Webserver {
         };
         message::read(query, &names).map_err(refused)
     }
-
-    async fn search(
-        &self,
-        request: SearchRequest,
-    ) -> Result<tonic::Response<SearchResponse>, Status> {
-        let options = ZoektOptions::from(request.opts.unwrap_or_default());
-        let query = self.query(request.query).await.map_err(|problem| status(&problem))?;
-        let reply = answer(&self.by, &self.api, query, options)
-            .await
-            .map_err(|problem| status(&problem))?;
-        let metadata = notes(&reply);
-        let mut response = tonic::Response::new(SearchResponse::from(reply));
-        *response.metadata_mut() = metadata;
-        Ok(response)
-    }
 }
 
 #[tonic::async_trait]
@@ -85,7 +70,14 @@ impl WebserverService for Webserver {
         &self,
         request: tonic::Request<SearchRequest>,
     ) -> Result<tonic::Response<SearchResponse>, Status> {
-        self.search(request.into_inner()).await
+        let SearchRequest { query, opts } = request.into_inner();
+        let query = self.query(query).await.map_err(status)?;
+        let options = ZoektOptions::from(opts.unwrap_or_default());
+        let reply = answer(&self.by, &self.api, query, options).await.map_err(status)?;
+        let metadata = notes(&reply);
+        let mut response = tonic::Response::new(SearchResponse::from(reply));
+        *response.metadata_mut() = metadata;
+        Ok(response)
     }
 
     type StreamSearchStream = BoxStream<'static, Result<StreamSearchResponse, Status>>;
@@ -95,14 +87,10 @@ impl WebserverService for Webserver {
         request: tonic::Request<StreamSearchRequest>,
     ) -> Result<tonic::Response<Self::StreamSearchStream>, Status> {
         let SearchRequest { query, opts } = request.into_inner().request.unwrap_or_default();
-        let chunks = async {
-            let query = self.query(query).await?;
-            stream(&self.by, &self.api, query, opts.unwrap_or_default().into()).await
-        };
-        match chunks.await {
-            Ok(chunks) => Ok(tonic::Response::new(Box::pin(chunks))),
-            Err(problem) => Err(status(&problem)),
-        }
+        let query = self.query(query).await.map_err(status)?;
+        let options = ZoektOptions::from(opts.unwrap_or_default());
+        let chunks = stream(&self.by, &self.api, query, options).await.map_err(status)?;
+        Ok(tonic::Response::new(Box::pin(chunks)))
     }
 
     async fn list(
@@ -111,14 +99,9 @@ impl WebserverService for Webserver {
     ) -> Result<tonic::Response<ListResponse>, Status> {
         let ListRequest { query, opts } = request.into_inner();
         let as_map = opts.unwrap_or_default().field() == RepoListField::ReposMap;
-        let listed = async {
-            let query = self.query(query).await?;
-            list(&self.by, query, as_map).await
-        };
-        match listed.await {
-            Ok(reply) => Ok(tonic::Response::new(reply.into())),
-            Err(problem) => Err(status(&problem)),
-        }
+        let query = self.query(query).await.map_err(status)?;
+        let reply = list(&self.by, query, as_map).await.map_err(status)?;
+        Ok(tonic::Response::new(reply.into()))
     }
 }
 
@@ -133,7 +116,7 @@ pub(super) fn notes(reply: &ZoektReply) -> MetadataMap {
     metadata
 }
 
-pub fn status(problem: &Problem) -> Status {
+pub fn status(problem: Problem) -> Status {
     let code = match problem.status() {
         StatusCode::UNAUTHORIZED => Code::Unauthenticated,
         StatusCode::FORBIDDEN => Code::PermissionDenied,

@@ -88,7 +88,7 @@ impl Files {
         let contents = match self.runtime.block_on(read) {
             Ok(contents) => contents,
             Err(problem) => {
-                self.sender.send(Err(status(&problem)))?;
+                self.sender.send(Err(status(problem)))?;
                 return ControlFlow::Break(());
             }
         };
