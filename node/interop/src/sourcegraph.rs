@@ -27,6 +27,7 @@ use aeterna_node_search::body::{self, Sender};
 use aeterna_node_search::execute::check_query;
 use aeterna_node_search::sink::Sink;
 use aeterna_query::AlertCode;
+use aeterna_query::tree::Count;
 use axum::http::StatusCode;
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
@@ -35,7 +36,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::IntoParams;
 
-use self::parse::{Count, PatternType, parse};
+use self::parse::{PatternType, parse};
 use self::tally::Tally;
 use self::types::{Filter, Found, LeftOut, Progress, SourcegraphAlert, is_of_same_diff};
 use super::translated;
@@ -166,7 +167,7 @@ async fn plan(
     let mut missing = replace_repositories(by, &mut asked.query).await?;
     let matches = match asked.count {
         None => default,
-        Some(Count::Matches(matches)) => matches.min(state.config.max_results),
+        Some(Count::Limit(matches)) => (matches as u64).min(state.config.max_results),
         Some(Count::All) => u64::MAX,
     };
     let mut tree = asked.tree(matches)?;

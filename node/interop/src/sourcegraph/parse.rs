@@ -4,11 +4,12 @@ use std::iter::Peekable;
 use std::vec::IntoIter;
 
 use aeterna_index::search::Linguist;
-use aeterna_query::{Qualifier, QueryError, Tree, tree};
+use aeterna_query::tree::{Count, Scope};
+use aeterna_query::{Qualifier, QueryError, Tree};
 
 use super::qualifiers::{Meaning, Setting, meaning};
 use super::scan::{Parentheses, Token, tokens};
-use crate::zoekt::query::{Case, Pattern, Query, Scope, all_of, any_of, not, revision};
+use crate::zoekt::query::{Case, Pattern, Query, all_of, any_of, not, revision};
 use crate::zoekt::regex;
 
 const MAX_DEPTH: usize = 100;
@@ -48,12 +49,6 @@ impl PatternType {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Count {
-    Matches(u64),
-    All,
-}
-
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Search {
     pub query: Query,
@@ -68,9 +63,9 @@ impl Search {
         let options = self.options.iter().map(|one| (one.qualifier, one.value.as_str()));
         let mut tree = Tree::with_options(self.query.node(), options, &Linguist)?;
         tree.options.count = Some(match self.count {
-            Some(Count::All) => tree::Count::All,
-            Some(Count::Matches(_)) | None => {
-                tree::Count::Limit(usize::try_from(documents).unwrap_or(usize::MAX))
+            Some(Count::All) => Count::All,
+            Some(Count::Limit(_)) | None => {
+                Count::Limit(usize::try_from(documents).unwrap_or(usize::MAX))
             }
         });
         Ok(tree)
@@ -307,7 +302,7 @@ mod tests {
     use std::collections::HashSet;
 
     use aeterna_index::search::Linguist;
-    use aeterna_query::simplify;
+    use aeterna_query::{simplify, tree};
 
     use super::*;
 

@@ -2,11 +2,11 @@
 //! a search option.
 
 use aeterna_index::search::Linguist;
-use aeterna_query::tree::{self, Filter, Matcher, Node};
+use aeterna_query::tree::{self, Count, Filter, Matcher, Node, Scope};
 use aeterna_query::{Field, NameMatch, Qualifier, file_conditions, foreign_qualifier_error};
 
-use super::parse::{Count, PatternType, pattern};
-use crate::zoekt::query::{Query, Scope, all_of, any_of, filter, repositories_like, revision};
+use super::parse::{PatternType, pattern};
+use crate::zoekt::query::{Query, all_of, any_of, filter, repositories_like, revision};
 use crate::zoekt::regex;
 
 /// The full name of each qualifier, with its aliases.
@@ -90,7 +90,7 @@ pub fn meaning(name: &str, value: &str, kind: PatternType) -> Result<Meaning, St
         ("case", _) => Err(format!("`case:` is `yes` or `no`, not `{value}`")),
         ("count", "all") => Ok(Meaning::Count(Count::All)),
         ("count" | "max", _) => match value.parse() {
-            Ok(count) if count > 0 => Ok(Meaning::Count(Count::Matches(count))),
+            Ok(count) if count > 0 => Ok(Meaning::Count(Count::Limit(count))),
             _ => Err(format!("`count:` must be a positive number or `all`, not `{value}`")),
         },
         ("archived", "yes" | "no" | "only") => {
@@ -123,7 +123,7 @@ pub fn meaning(name: &str, value: &str, kind: PatternType) -> Result<Meaning, St
 }
 
 fn field(field: Field, source: &str) -> Meaning {
-    let (matcher, scope) = (Matcher::Regex(regex::translated(source)), tree::Scope::Field(field));
+    let (matcher, scope) = (Matcher::Regex(regex::translated(source)), Scope::Field(field));
     let pattern = tree::Pattern::new(matcher, tree::Case::Insensitive, scope, 0..0);
     Meaning::OfCommits(Query::Filter(Node::Pattern(pattern)))
 }

@@ -8,11 +8,11 @@ use aeterna_proto::zoekt::q::Query as Message;
 use aeterna_proto::zoekt::raw_config::Flag;
 use aeterna_proto::zoekt::r#type::Kind;
 use aeterna_proto::zoekt::{Q, RawConfig, Type};
-use aeterna_query::tree::{Filter, Inclusion, Visibility};
+use aeterna_query::tree::{Filter, Inclusion, Scope, Visibility};
 use roaring::RoaringBitmap;
 
 use super::parse::{branch, language, repository};
-use super::query::{Case, Pattern, Query, Scope, all_of, any_of, filter, not, repositories};
+use super::query::{Case, Pattern, Query, all_of, any_of, filter, not, repositories};
 use super::regex;
 
 /// Returns the repository ids in a query. Fails if they cannot be decoded, or are too many.
@@ -83,7 +83,9 @@ pub fn read(query: Q, names: &BTreeMap<u32, String>) -> Result<Query, String> {
             pattern(scope(of.file_name, of.content), source, of.case_sensitive)
         }
         Message::Symbol(of) => match inner(of.expr)? {
-            Query::Pattern(pattern) => Query::Pattern(Pattern { scope: Scope::Symbol, ..pattern }),
+            Query::Pattern(pattern) => {
+                Query::Pattern(Pattern { scope: Scope::Symbol { container: None }, ..pattern })
+            }
             _ => return Err("a symbol is searched by text or a regular expression".to_owned()),
         },
         Message::Language(of) => language(&of.language),

@@ -2,10 +2,10 @@
 
 use aeterna_index::languages::Language;
 use aeterna_query::NameMatch;
-use aeterna_query::tree::{Filter, Inclusion, Visibility};
+use aeterna_query::tree::{Filter, Inclusion, Scope, Visibility};
 
 use super::query::{
-    Case, Pattern, Query, Scope, all_of, any_of, filter, not, repositories_like, revision,
+    Case, Pattern, Query, all_of, any_of, filter, not, repositories_like, revision,
 };
 use super::regex;
 
@@ -269,7 +269,7 @@ fn field(name: &str, value: &str) -> Result<Term, String> {
             Ok(Term::Query(repository(value)))
         }
         ("sym", "") => Err("`sym:` needs the name of a symbol, or a part of it".to_owned()),
-        ("sym", _) => pattern(Scope::Symbol, value),
+        ("sym", _) => pattern(Scope::Symbol { container: None }, value),
         ("file", _) => pattern(Scope::Path, value),
         ("content", _) => pattern(Scope::Content, value),
         ("meta", _) => {

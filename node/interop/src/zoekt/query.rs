@@ -5,7 +5,7 @@
 
 use std::mem;
 
-use aeterna_query::tree::{self, Filter, Inclusion, Matcher, Node};
+use aeterna_query::tree::{self, Filter, Inclusion, Matcher, Node, Scope};
 use aeterna_query::{NameMatch, RepositoryNames};
 
 use super::regex;
@@ -36,14 +36,6 @@ pub struct Pattern {
     pub source: String,
     /// `None` if no `case:` applies.
     pub case: Option<Case>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Scope {
-    Either,
-    Content,
-    Path,
-    Symbol,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -204,11 +196,9 @@ fn negated(node: Node) -> Node {
 
 impl Pattern {
     fn node(&self) -> Node {
-        let (scope, text) = match self.scope {
-            Scope::Either => (tree::Scope::Either, regex::text_of(&self.source)),
-            Scope::Content => (tree::Scope::Content, regex::text_of(&self.source)),
-            Scope::Path => (tree::Scope::Path, None),
-            Scope::Symbol => (tree::Scope::Symbol { container: None }, None),
+        let text = match self.scope {
+            Scope::Either | Scope::Content => regex::text_of(&self.source),
+            _ => None,
         };
         let matcher =
             text.map_or_else(|| Matcher::Regex(regex::translated(&self.source)), Matcher::Literal);
@@ -218,7 +208,7 @@ impl Pattern {
             Some(Case::Auto) | None => regex::has_capitals(&self.source),
         };
         let case = if is_sensitive { tree::Case::Sensitive } else { tree::Case::Insensitive };
-        Node::Pattern(tree::Pattern::new(matcher, case, scope, 0..0))
+        Node::Pattern(tree::Pattern::new(matcher, case, self.scope.clone(), 0..0))
     }
 }
 
