@@ -221,9 +221,7 @@ impl Sent {
         if let Some(language) = &result.language {
             *self.languages.entry(language.clone()).or_default() += 1;
         }
-        let mut found = Found::new(result, &files, in_chunks, |result| {
-            page_of(result).trim_start_matches('/').to_owned()
-        });
+        let mut found = Found::new(result, &files, in_chunks);
         let matches = found.shorten(self.left);
         self.matches += matches;
         self.left -= matches;
@@ -272,7 +270,9 @@ impl Events {
         if !filters.is_empty() {
             self.sender.send(event("filters", &filters))?;
         }
-        if let Some(alert) = alert_of(response) {
+        // Rewrites are dropped, as they are not in Sourcegraph's language.
+        let advice = response.alerts.iter().map(|alert| alert.message.clone());
+        if let Some(alert) = SourcegraphAlert::of_messages(advice) {
             self.sender.send(event("alert", &alert))?;
         }
         let progress = Progress {
@@ -321,13 +321,6 @@ fn page_of(result: &SearchResult) -> String {
 
 fn milliseconds(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
-}
-
-/// Converts alerts. Their rewrites are dropped, as they are not in Sourcegraph's language.
-fn alert_of(response: &SearchOutcome) -> Option<SourcegraphAlert> {
-    let mut messages = response.alerts.iter().map(|alert| alert.message.as_str());
-    let first = messages.next()?;
-    Some(SourcegraphAlert::new(first, messages.collect::<Vec<_>>().join("\n")))
 }
 
 /// Returns the reasons why results may be missing.

@@ -17,7 +17,7 @@ use utoipa::ToSchema;
 use super::parse::PatternType;
 use super::tally::Tally;
 use super::types::{SourcegraphAlert, in_graphql, is_of_same_diff};
-use super::{Plan, REFUSED, milliseconds, page_of, plan, refused};
+use super::{Plan, REFUSED, milliseconds, plan, refused};
 use crate::contents::contents;
 use crate::zoekt::{Requester, collected};
 
@@ -94,7 +94,7 @@ async fn run(by: &Requester, api: &InProcess, query: &str) -> Result<Value, Prob
     let shown: Vec<Value> = groups
         .map(|(result, others)| {
             let content = contents.nth(others.len()).and_then(Option::as_deref);
-            in_graphql(result, others, &page_of(result), content)
+            in_graphql(result, others, content)
         })
         .collect();
     let mut tally = Tally::default();
@@ -119,10 +119,7 @@ async fn run(by: &Requester, api: &InProcess, query: &str) -> Result<Value, Prob
         })
         .map(|skipped| Skipped::from(skipped.clone()).sentence());
     let advice = response.alerts.iter().map(|alert| alert.message.clone());
-    let mut messages = advice.chain(gaps).chain(unread);
-    let alert = messages
-        .next()
-        .map(|first| SourcegraphAlert::new(first, messages.collect::<Vec<_>>().join("\n")));
+    let alert = SourcegraphAlert::of_messages(advice.chain(gaps).chain(unread));
     Ok(json!({
         "results": shown,
         "limitHit": is_cut,

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use utoipa::ToSchema;
 
 use self::commits::FoundCommit;
+use super::page_of;
 
 /// A result, as an element of a `matches` event.
 #[derive(Clone, Debug, Serialize, ToSchema)]
@@ -125,22 +126,17 @@ impl From<&Range> for FoundRange {
 }
 
 impl Found {
-    /// Converts a result, with its content in chunks or in lines. `page` is the URL of the file's
-    /// page. `others` are further files that the same commit changed.
-    pub fn new(
-        result: SearchResult,
-        others: &[SearchResult],
-        in_chunks: bool,
-        page: impl FnOnce(&SearchResult) -> String,
-    ) -> Self {
+    /// Converts a result, with its content in chunks or in lines. `others` are further files that the same commit
+    /// changed.
+    pub fn new(result: SearchResult, others: &[SearchResult], in_chunks: bool) -> Self {
         if let Some(change) = &result.change {
-            let page = format!("/{}", page(&result));
+            let page = page_of(&result);
             return Self::Commit { commit: FoundCommit::new(&result, others, change, &page) };
         }
         match result.kind {
             ResultType::Repository => Self::Repo { repository: result.repository },
             ResultType::Symbol if result.symbol.is_some() => {
-                let page = page(&result);
+                let page = page_of(&result);
                 let symbols =
                     result.symbol.iter().map(|symbol| found_symbol(symbol, &page)).collect();
                 Self::Symbol { file: FoundFile::new(result), symbols }
@@ -215,7 +211,7 @@ impl FoundFile {
 
 fn found_symbol(symbol: &Symbol, page: &str) -> FoundSymbol {
     FoundSymbol {
-        url: format!("{page}#L{}", symbol.range.start.line),
+        url: format!("{}#L{}", page.trim_start_matches('/'), symbol.range.start.line),
         name: symbol.name.clone(),
         container_name: symbol.container.clone().unwrap_or_default(),
         kind: symbol.kind.to_uppercase(),
@@ -313,6 +309,12 @@ impl SourcegraphAlert {
     pub fn new(title: impl Into<String>, description: impl Into<String>) -> Self {
         Self { title: title.into(), description: description.into(), proposed_queries: [] }
     }
+
+    /// Takes the first message as the title, and the others as the description.
+    pub fn of_messages(mut messages: impl Iterator<Item = String>) -> Option<Self> {
+        let title = messages.next()?;
+        Some(Self::new(title, messages.collect::<Vec<_>>().join("\n")))
+    }
 }
 
 /// A filter that narrows the results.
@@ -339,16 +341,12 @@ pub fn is_of_same_diff(one: &SearchResult, other: &SearchResult) -> bool {
 
 /// Converts a result to GraphQL's `FileMatch` or `Repository`, with the fields that `src search`
 /// selects.
-pub fn in_graphql(
-    result: &SearchResult,
-    others: &[SearchResult],
-    page: &str,
-    content: Option<&str>,
-) -> Value {
+pub fn in_graphql(result: &SearchResult, others: &[SearchResult], content: Option<&str>) -> Value {
+    let page = page_of(result);
     if let Some(change) = &result.change {
-        return commits::in_graphql(result, others, change, page);
+        return commits::in_graphql(result, others, change, &page);
     }
-    let repository = json!({"name": result.repository, "url": repository_page(page)});
+    let repository = json!({"name": result.repository, "url": repository_page(&page)});
     if result.kind == ResultType::Repository {
         return json!({
             "__typename": "Repository",
