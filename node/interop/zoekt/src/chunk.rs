@@ -34,14 +34,12 @@ pub(super) fn chunks_of(chunk: &Chunk, context: usize) -> Vec<ZoektChunk> {
 fn whole(chunk: &Chunk) -> ZoektChunk {
     let symbols: Vec<_> = chunk.ranges.iter().map(|range| symbol_at(chunk, range)).collect();
     ZoektChunk {
-        debug_score: String::new(),
         content: Base64(bytes_of(&chunk.content, chunk.content_base64.as_deref())),
         ranges: chunk.ranges.iter().map(range).collect(),
         symbol_info: symbols.iter().any(Option::is_some).then_some(symbols),
-        file_name: false,
         content_start: location(chunk.start),
-        score: 0.0,
         best_line_match: chunk.ranges.first().map_or(0, |range| u64::from(range.start.line)),
+        ..ZoektChunk::default()
     }
 }
 
@@ -54,17 +52,14 @@ pub(super) fn name_chunk(path: Vec<u8>, ranges: &[Span]) -> ZoektChunk {
             + 1,
     };
     ZoektChunk {
-        debug_score: String::new(),
         ranges: ranges
             .iter()
             .map(|span| ZoektRange { start: at(span.start), end: at(span.end) })
             .collect(),
-        symbol_info: None,
         file_name: true,
         content_start: at(0),
         content: Base64(path),
-        score: 0.0,
-        best_line_match: 0,
+        ..ZoektChunk::default()
     }
 }
 
@@ -74,18 +69,16 @@ impl ZoektChunk {
         let ranges = self.ranges.split_off(at);
         let symbols = self.symbol_info.as_mut().map(|symbols| symbols.split_off(at));
         Self {
-            debug_score: String::new(),
             content: Base64(self.content.0.split_off(start)),
             symbol_info: symbols.filter(|symbols| symbols.iter().any(Option::is_some)),
-            file_name: false,
             content_start: ZoektLocation {
                 byte_offset: self.content_start.byte_offset + start as u64,
                 line_number: line,
                 column: 1,
             },
-            score: 0.0,
             best_line_match: ranges.first().map_or(0, |range| range.start.line_number),
             ranges,
+            ..Self::default()
         }
     }
 

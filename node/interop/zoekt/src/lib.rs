@@ -88,7 +88,7 @@ pub struct ZoektResult {
     alerts: Vec<SearchNotice>,
 }
 
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektFile {
     file_name: String,
@@ -113,7 +113,7 @@ pub struct ZoektFile {
     repository_id: u32,
 }
 
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektLine {
     #[schema(value_type = String)]
@@ -153,7 +153,7 @@ pub struct ZoektSymbol {
 }
 
 /// Adjacent lines with matches.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektChunk {
     debug_score: String,
@@ -174,7 +174,7 @@ pub struct ZoektRange {
     end: ZoektLocation,
 }
 
-#[derive(Clone, Copy, Debug, Serialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektLocation {
     byte_offset: u64,
@@ -320,12 +320,10 @@ fn file(found: SearchResult, chunks: bool, context: usize) -> ZoektFile {
         version: found.commit,
         language: found.language.unwrap_or_default(),
         branches: found.branches,
-        line_matches: Vec::new(),
-        chunk_matches: Vec::new(),
-        content: None,
         checksum: found.object.and_then(|id| checksum(&id)).unwrap_or_default(),
         score: f64::from(found.score),
         repository_id: Uuid::parse_str(&found.repository_id).map_or(0, number_of),
+        ..ZoektFile::default()
     };
     let by_name = found.chunks.is_empty();
     // If the query has no pattern for the name, the whole name is the match.
@@ -381,14 +379,7 @@ fn symbol_at(chunk: &Chunk, range: &Range) -> Option<ZoektSymbol> {
 fn name_line(path: Vec<u8>, ranges: &[Span]) -> ZoektLine {
     ZoektLine {
         line: Base64(path),
-        line_start: 0,
-        line_end: 0,
-        line_number: 0,
-        before: Base64::default(),
-        after: Base64::default(),
         file_name: true,
-        score: 0.0,
-        debug_score: String::new(),
         line_fragments: ranges
             .iter()
             .map(|span| ZoektFragment {
@@ -398,6 +389,7 @@ fn name_line(path: Vec<u8>, ranges: &[Span]) -> ZoektLine {
                 symbol_info: None,
             })
             .collect(),
+        ..ZoektLine::default()
     }
 }
 
@@ -447,10 +439,8 @@ fn lines(chunk: &Chunk, context: usize) -> Vec<ZoektLine> {
                             content[start_of(line.saturating_sub(context))..start].to_vec(),
                         ),
                         after: Base64(content[end..start_of(line + 1 + context)].to_vec()),
-                        file_name: false,
-                        score: 0.0,
-                        debug_score: String::new(),
                         line_fragments: vec![fragment],
+                        ..ZoektLine::default()
                     },
                 )),
             }
