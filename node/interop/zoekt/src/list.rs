@@ -11,6 +11,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 use utoipa::ToSchema;
 
+use super::message::signed;
 use super::number_of;
 use super::templates::templates;
 
@@ -205,8 +206,8 @@ impl ZoektListReply {
     }
 }
 
-impl From<ZoektList> for proto::ListResponse {
-    fn from(list: ZoektList) -> Self {
+impl From<ZoektListReply> for proto::ListResponse {
+    fn from(ZoektListReply { list }: ZoektListReply) -> Self {
         let minimal = |(id, one): (String, ZoektMinimal)| {
             let entry = proto::MinimalRepoListEntry {
                 has_symbols: one.has_symbols,
@@ -218,7 +219,7 @@ impl From<ZoektList> for proto::ListResponse {
         Self {
             repos: list.repos.into_iter().map(proto::RepoListEntry::from).collect(),
             repos_map: list.repos_map.into_iter().filter_map(minimal).collect(),
-            crashes: i64::try_from(list.crashes).unwrap_or(i64::MAX),
+            crashes: signed(list.crashes),
             stats: Some(list.stats.into()),
         }
     }
@@ -252,7 +253,6 @@ impl From<ZoektListed> for proto::RepoListEntry {
 
 impl From<ZoektRepoStats> for proto::RepoStats {
     fn from(stats: ZoektRepoStats) -> Self {
-        let signed = |number| i64::try_from(number).unwrap_or(i64::MAX);
         Self {
             repos: signed(stats.repos),
             shards: signed(stats.shards),

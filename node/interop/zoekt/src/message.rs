@@ -2,14 +2,13 @@
 
 use aeterna_proto::zoekt as proto;
 
-use super::list::ZoektListReply;
 use super::request::ZoektOptions;
 use super::{
     Base64, ZoektChunk, ZoektFile, ZoektFragment, ZoektLine, ZoektLocation, ZoektRange, ZoektReply,
     ZoektResult, ZoektSymbol,
 };
 
-fn signed(number: u64) -> i64 {
+pub(super) fn signed(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
 }
 
@@ -137,11 +136,5 @@ fn location(at: ZoektLocation) -> proto::Location {
         byte_offset: short(at.byte_offset),
         line_number: short(at.line_number),
         column: short(at.column),
-    }
-}
-
-impl From<ZoektListReply> for proto::ListResponse {
-    fn from(ZoektListReply { list }: ZoektListReply) -> Self {
-        list.into()
     }
 }
