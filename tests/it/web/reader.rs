@@ -238,6 +238,21 @@ fn a_file_links_to_its_connected_forge() {
 }
 
 #[test]
+fn a_repository_with_only_tags_leads_to_their_files() {
+    let (git, server) = (Git::with_files("shop", &[("a.txt", b"a\n")]), Server::start());
+    git.git(&["tag", "v1"]);
+    git.git(&["tag", "v2"]);
+    git.write("b.txt", b"b\n");
+    git.commit("second");
+    let added = server.cli(&["repo", "add", &git.url(), "--branch", "tags/v*", "--wait"]);
+    assert_eq!(added.code, 0, "{added:?}");
+    let overview = page(server.address, "/r/owner/shop");
+    assert_has(&overview, &["Its default branch is not indexed", "/-/tree/?rev=v2\""]);
+    assert!(!overview.text().contains("once it is indexed"));
+    assert!(shown(&server, "tree/?rev=v2").contains("a.txt"));
+}
+
+#[test]
 fn the_response_for_a_long_file_is_small() {
     let function = |at: u32| {
         let factor = at.wrapping_mul(2_654_435_761);

@@ -112,6 +112,14 @@ impl RepositoryView {
         matches!(&*self.about.state, "archiving" | "archived")
     }
 
+    /// Returns whether only other branches or tags can be read.
+    pub fn lacks_default_branch(&self) -> bool {
+        let (revisions, default) = (&self.about.revisions, self.about.default_branch.as_ref());
+        let is_readable =
+            !revisions.is_empty() && !self.is_archived() && self.about.any_archive().is_none();
+        is_readable && revisions.iter().all(|one| Some(&one.name) != default)
+    }
+
     /// Returns whether the repository's state will change without user action.
     pub fn is_busy(&self) -> bool {
         self.about.progress.is_some()
