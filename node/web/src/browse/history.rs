@@ -97,9 +97,9 @@ pub async fn history(
     cursor: Option<&str>,
 ) -> Result<Response, Problem> {
     let asked = links::api(name, &format!("/history{}", links::api_path(path, revision)));
-    let asked = links::page_of(&asked, cursor);
+    let asked = links::with(&links::page_of(&asked, cursor), "follow=true");
     let about = links::api(name, "");
-    let answers = tokio::try_join!(visitor.get(&about), history_across_renames(visitor, &asked));
+    let answers = tokio::try_join!(visitor.get(&about), visitor.get(&asked));
     let (repository, found): (Repository, FileHistory) = answers?;
     let place = Breadcrumbs::new(&repository, "history", path, revision);
     let list = links::path("history", name, path, revision);
@@ -169,17 +169,6 @@ async fn newest_commit(
         _ => format!("/history{}&limit=1", links::api_path(path, revision)),
     };
     Ok(visitor.get::<Newest>(&links::api(name, &asked)).await?.commits.into_iter().next())
-}
-
-/// Requests a file's history across renames. Retries without `follow` if the shard's owner runs an older release that
-/// rejects the parameter.
-async fn history_across_renames(visitor: &Visitor, asked: &str) -> Result<FileHistory, Problem> {
-    match visitor.get(&format!("{asked}&follow=true")).await {
-        Err(problem) if problem.body().parameter.as_deref() == Some("follow") => {
-            visitor.get(asked).await
-        }
-        found => found,
-    }
 }
 
 /// The blame column.
