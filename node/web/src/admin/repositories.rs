@@ -18,8 +18,8 @@ use serde::Deserialize;
 
 use super::cluster;
 use crate::browse::files::listed;
+use crate::browse::location::Location;
 use crate::browse::overview;
-use crate::browse::preview::{Location, Readme, readme};
 use crate::draft::Draft;
 use crate::frame::{Form, Pages, page_with_status};
 use crate::links::{self, Target};
@@ -363,7 +363,6 @@ struct Overview {
     tab: &'static str,
     revisions: Vec<(String, String, String)>,
     folder: Option<crate::browse::files::Folder>,
-    readme: Option<Readme>,
     may_see_events: bool,
     may_sync: bool,
     may_archive: bool,
@@ -394,13 +393,9 @@ async fn overview_with(visitor: &Visitor, name: &str, draft: Draft) -> Result<Re
     let folder = match repository.revisions.is_empty() || repository.any_archive().is_some() {
         true => None,
         // While the shard moves to another node, the page omits the folder.
-        false => listed(visitor, name, b"", "").await.ok(),
+        false => listed(visitor, &Location::new(name, b"", ""), None).await.ok(),
     };
-    let readme = match &folder {
-        Some(folder) => readme(visitor, Location::new(name, b"", ""), &folder.entries).await,
-        None => None,
-    };
-    let overview = Overview { folder, readme, draft, ..Overview::new(visitor, repository, "") };
+    let overview = Overview { folder, draft, ..Overview::new(visitor, repository, "") };
     overview.page(visitor).await
 }
 
@@ -468,7 +463,6 @@ impl Overview {
             shown: RepositoryView::new(repository),
             tab,
             folder: None,
-            readme: None,
             draft: Draft::default(),
             events: Vec::new(),
             files: Vec::new(),

@@ -20,8 +20,9 @@ use tokio::task::{JoinHandle, spawn_blocking};
 use super::branches::{self, Branches};
 use super::finder::{self, Finder};
 use super::history::{history, last_change, last_commit, origins};
+use super::location::Location;
 use super::matches::{self, Matches};
-use super::preview::{self, Location, Preview, Readme, View};
+use super::preview::{self, Preview, Readme, View};
 use super::scope::{self, Scope};
 use super::upstream::{Site, Upstream};
 use super::{names, pull_requests, submodules, tree};
@@ -69,30 +70,25 @@ pub async fn get(
     Parameters(wanted): Parameters<FileParameters>,
 ) -> Result<Response, Problem> {
     let Target { name, part, path } = Target::read(uri.path()).ok_or_else(nothing)?;
+    let (at, cursor) = (Location::new(&name, &path, &wanted.rev), wanted.cursor.as_deref());
     let answer = match part.as_str() {
         "" => overview(&visitor, &name).await,
         "events" => events(&visitor, &name).await,
         "remove" => removal(&visitor, &name).await,
-        "not-indexed" => not_indexed(&visitor, &name, wanted.cursor.as_deref()).await,
+        "not-indexed" => not_indexed(&visitor, &name, cursor).await,
         "find" => finder::get(&visitor, &name, &wanted).await,
         "branches" => branches::get(&visitor, &name, &path, &wanted).await,
         "name" => names::get(&visitor, &name, &path, &wanted).await,
-        "tree" if wanted.part == "tree" => tree::level(&visitor, &name, &path, &wanted.rev).await,
-        "tree" => folder(&visitor, &name, &path, &wanted.rev, wanted.cursor.as_deref()).await,
-        "file" => {
-            file(&visitor, &name, &path, &wanted.rev, &wanted.q, &View::of(&uri)?, false).await
-        }
-        "blame" => {
-            file(&visitor, &name, &path, &wanted.rev, &wanted.q, &View::source(), true).await
-        }
+        "tree" if wanted.part == "tree" => tree::level(&visitor, &at).await,
+        "tree" => folder(&visitor, &at, cursor).await,
+        "file" => file(&visitor, &at, &wanted.q, &View::of(&uri)?, false).await,
+        "blame" => file(&visitor, &at, &wanted.q, &View::source(), true).await,
         "pull" => pull_requests::get(&visitor, &name, &path, &wanted.q).await,
-        "history" => history(&visitor, &name, &path, &wanted.rev, wanted.cursor.as_deref()).await,
-        "last-change" if wanted.part == "line" => {
-            last_commit(&visitor, &name, &path, &wanted.rev).await
-        }
-        "last-change" => last_change(&visitor, &name, &path, &wanted.rev).await,
-        "image" => preview::image(&visitor, &name, &path, &View::of(&uri)?).await,
-        "raw" => raw(&visitor, &name, &path, &wanted.rev).await,
+        "history" => history(&visitor, &at, cursor).await,
+        "last-change" if wanted.part == "line" => last_commit(&visitor, &at).await,
+        "last-change" => last_change(&visitor, &at).await,
+        "image" => preview::image(&visitor, &at, &View::of(&uri)?).await,
+        "raw" => raw(&visitor, &at).await,
         "commit" | "commits" | "compare" => {
             super::commits::get(&visitor, &name, (&part, &path), &uri).await
         }
@@ -123,6 +119,7 @@ pub struct FolderEntry {
 /// One page of a folder's entries.
 pub struct Folder {
     pub entries: Vec<FolderEntry>,
+    pub readme: Option<Readme>,
     pub pages: Pages,
     pub finder: Finder,
     pub history: String,
@@ -131,57 +128,37 @@ pub struct Folder {
 
 pub async fn listed(
     visitor: &Visitor,
-    name: &str,
-    path: &[u8],
-    revision: &str,
-) -> Result<Folder, Problem> {
-    listed_from(visitor, name, path, revision, None).await
-}
-
-async fn listed_from(
-    visitor: &Visitor,
-    name: &str,
-    path: &[u8],
-    revision: &str,
+    at: &Location,
     cursor: Option<&str>,
 ) -> Result<Folder, Problem> {
     let first = cursor.map_or(Ok(0), str::parse::<usize>).map_err(|_| {
         Problem::parameter("cursor", "`cursor` must be the number of entries to skip")
     })?;
-    let mut all = entries(visitor, name, path, revision).await?;
+    let mut all = entries(visitor, at).await?;
     if let [only] = all.as_mut_slice()
         && only.kind == "folder"
     {
-        let end = tree::chain_end(visitor, name, &only.path, revision).await?;
+        let end = tree::chain_end(visitor, &at.with_path(&only.path)).await?;
         only.name.push_str(&end.joined);
         only.link = end.link;
     }
     let next = Some(first.saturating_add(PAGE_ENTRIES)).filter(|next| *next < all.len());
     let next = next.map(|next| next.to_string());
     let mut entries: Vec<_> = all.into_iter().skip(first).take(PAGE_ENTRIES).collect();
-    submodules::link(visitor, name, revision, &mut entries).await;
+    submodules::link(visitor, &at.repository, &at.revision, &mut entries).await;
     Ok(Folder {
+        readme: preview::readme(visitor, at, &entries).await,
         entries,
-        pages: Pages::new(&links::path("tree", name, path, revision), cursor, next.as_deref()),
-        finder: Finder::new(name, revision),
-        history: links::path(
-            if path.is_empty() { "commits" } else { "history" },
-            name,
-            path,
-            revision,
-        ),
-        last_change: links::path("last-change", name, path, revision),
+        pages: Pages::new(&at.link("tree"), cursor, next.as_deref()),
+        finder: Finder::new(&at.repository, &at.revision),
+        history: at.link(if at.path.is_empty() { "commits" } else { "history" }),
+        last_change: at.link("last-change"),
     })
 }
 
-pub async fn entries(
-    visitor: &Visitor,
-    name: &str,
-    path: &[u8],
-    revision: &str,
-) -> Result<Vec<FolderEntry>, Problem> {
-    let asked = links::api(name, &format!("/tree{}", links::api_path(path, revision)));
-    let Tree { entries } = visitor.get(&asked).await?;
+pub async fn entries(visitor: &Visitor, at: &Location) -> Result<Vec<FolderEntry>, Problem> {
+    let Location { repository: name, revision, .. } = at;
+    let Tree { entries } = visitor.get(&at.api("/tree")).await?;
     let entries = entries.into_iter().map(|entry| {
         let path = links::bytes(&entry.path, entry.path_base64.as_deref());
         let page = if entry.kind == "folder" { "tree" } else { "file" };
@@ -280,43 +257,35 @@ struct FolderPage {
     path: String,
     tree: Html,
     folder: Folder,
-    readme: Option<Readme>,
 }
 
 async fn folder(
     visitor: &Visitor,
-    name: &str,
-    path: &[u8],
-    revision: &str,
+    at: &Location,
     cursor: Option<&str>,
 ) -> Result<Response, Problem> {
-    let about = links::api(name, "");
-    let (repository, folder) =
-        tokio::try_join!(visitor.get(&about), listed_from(visitor, name, path, revision, cursor))?;
-    let mut place = Breadcrumbs::new(&repository, "tree", path, revision);
-    place.filters = aeterna_query::all_of([place.filters, scope::folder(path)]);
-    let tree = tree::beside(visitor, name, path, revision, true).await;
-    let readme =
-        preview::readme(visitor, Location::new(name, path, revision), &folder.entries).await;
-    let path = String::from_utf8_lossy(path).into_owned();
-    page(&place.frame(visitor), &FolderPage { place, path, tree, folder, readme })
+    let about = links::api(&at.repository, "");
+    let (repository, folder) = tokio::try_join!(visitor.get(&about), listed(visitor, at, cursor))?;
+    let mut place = Breadcrumbs::new(&repository, "tree", &at.path, &at.revision);
+    place.filters = aeterna_query::all_of([place.filters, scope::folder(&at.path)]);
+    let tree = tree::beside(visitor, at, true).await;
+    let path = String::from_utf8_lossy(&at.path).into_owned();
+    page(&place.frame(visitor), &FolderPage { place, path, tree, folder })
 }
 
 #[derive(Template)]
 #[template(path = "file.html")]
-struct FilePage {
+struct FilePage<'a> {
+    at: &'a Location,
     place: Breadcrumbs,
     path: String,
     about: Vec<String>,
     /// Each owner, with the link to their files.
     owners: Vec<(String, String)>,
-    raw: String,
     /// The link that turns blame on or off.
     blame: String,
     has_origins: bool,
     blame_note: Option<&'static str>,
-    history: String,
-    last_change: String,
     permalink: String,
     upstream: Option<Upstream>,
     tree: Html,
@@ -341,18 +310,15 @@ struct RevisionPage<'a> {
 
 async fn file(
     visitor: &Visitor,
-    name: &str,
-    path: &[u8],
-    revision: &str,
+    at: &Location,
     query: &str,
     view: &View,
     with_origins: bool,
 ) -> Result<Response, Problem> {
-    let about = links::api(name, "");
-    let asked = links::api(name, &format!("/file{}", links::api_path(path, revision)));
+    let (name, path, revision) = (at.repository.as_str(), at.path.as_slice(), at.revision.as_str());
+    let (about, asked) = (links::api(name, ""), at.api("/file"));
     let answers: Result<(RepositoryReport, File), Problem> =
         tokio::try_join!(visitor.get(&about), visitor.get(&asked));
-    let location = Location::new(name, path, revision);
     let (repository, file) = match answers {
         Err(problem) if problem.body().code == "revision-not-indexed" && !revision.is_empty() => {
             let (detail, link) = (problem.detail(), links::path("file", name, path, ""));
@@ -363,12 +329,12 @@ async fn file(
                 &page,
             );
         }
-        Err(problem) => return preview::refused(visitor, &location, problem).await,
+        Err(problem) => return preview::refused(visitor, at, problem).await,
         Ok(answers) => answers,
     };
     let kind = if with_origins { "blame" } else { "file" };
     let place = Breadcrumbs::new(&repository, kind, path, revision);
-    let preview = Preview::of(location, &file, view, MAX_SHOWN).await?;
+    let preview = Preview::of(at.clone(), &file, view, MAX_SHOWN).await?;
     let language = detect(path, file.content.as_bytes());
     let mut about: Vec<String> =
         language.iter().map(|language| language.name().to_owned()).collect();
@@ -398,7 +364,7 @@ async fn file(
             let note = "The other files are listed once the archived history is restored.";
             return Html(format!("<p class=\"dim\">{note}</p>"));
         }
-        tree::beside(visitor, name, path, revision, false).await
+        tree::beside(visitor, at, false).await
     };
     let (tree, matches, site) = tokio::join!(
         beside,
@@ -407,24 +373,22 @@ async fn file(
     );
     let marks = matches.as_ref().map(|matches| matches.marks.clone()).unwrap_or_default();
     let origins = match preview.shows_source() {
-        true if with_origins => origins(visitor, name, path, revision).await?,
+        true if with_origins => origins(visitor, at).await?,
         _ => super::history::Origins::default(),
     };
     let (code, (outline, has_more)) = match preview.shows_source() {
         true => render_file(language, file.content.into_bytes(), marks, origins.runs).await?,
         false => (None, (Vec::new(), false)),
     };
-    let other = links::path(if with_origins { "file" } else { "blame" }, name, path, revision);
+    let other = at.link(if with_origins { "file" } else { "blame" });
     let shown = FilePage {
+        at,
         path: String::from_utf8_lossy(path).into_owned(),
         about,
         owners,
-        raw: links::path("raw", name, path, revision),
         blame: links::with_query(&other, query),
         has_origins: with_origins,
         blame_note: origins.note,
-        history: links::path("history", name, path, revision),
-        last_change: links::path("last-change", name, path, revision),
         permalink: links::path(kind, name, path, &file.commit),
         upstream: site.and_then(|site| site.file(&file.commit, path)),
         tree,
@@ -481,14 +445,8 @@ async fn colours_or_none(mut coloured: JoinHandle<Styles>, stop: &AtomicUsize) -
 }
 
 /// Sends the exact bytes of a file. Browsers always show them as plain text.
-async fn raw(
-    visitor: &Visitor,
-    name: &str,
-    path: &[u8],
-    revision: &str,
-) -> Result<Response, Problem> {
-    let asked = links::api(name, &format!("/file{}", links::api_path(path, revision)));
-    let file: File = visitor.get(&asked).await?;
+async fn raw(visitor: &Visitor, at: &Location) -> Result<Response, Problem> {
+    let file: File = visitor.get(&at.api("/file")).await?;
     let is_text = file.content_base64.is_none() && !file.content.contains('\0');
     let kind = if is_text { "text/plain; charset=utf-8" } else { "application/octet-stream" };
     let content = links::bytes(&file.content, file.content_base64.as_deref());

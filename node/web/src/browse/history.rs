@@ -13,6 +13,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::files::Breadcrumbs;
+use super::location::Location;
 use crate::code::{escape, plain};
 use crate::frame::{Html, Pages, html, page, render_part};
 use crate::visitor::Visitor;
@@ -91,26 +92,23 @@ struct HistoryPage {
 
 pub async fn history(
     visitor: &Visitor,
-    name: &str,
-    path: &[u8],
-    revision: &str,
+    at: &Location,
     cursor: Option<&str>,
 ) -> Result<Response, Problem> {
-    let asked = links::api(name, &format!("/history{}", links::api_path(path, revision)));
-    let asked = links::with(&links::page_of(&asked, cursor), "follow=true");
+    let name = &at.repository;
+    let asked = links::with(&links::page_of(&at.api("/history"), cursor), "follow=true");
     let about = links::api(name, "");
     let answers = tokio::try_join!(visitor.get(&about), visitor.get(&asked));
     let (repository, found): (Repository, FileHistory) = answers?;
-    let place = Breadcrumbs::new(&repository, "history", path, revision);
-    let list = links::path("history", name, path, revision);
+    let place = Breadcrumbs::new(&repository, "history", &at.path, &at.revision);
     let is_folder =
         found.commits.first().and_then(|one| one.file.as_ref()).is_some_and(|file| file.folder);
     let shown = HistoryPage {
-        file: links::path(if is_folder { "tree" } else { "file" }, name, path, revision),
+        file: at.link(if is_folder { "tree" } else { "file" }),
         is_folder,
         commits: found.commits.into_iter().map(|commit| Row::new(name, commit)).collect(),
         is_cut_off: found.cut_off,
-        pages: Pages::new(&list, cursor, found.next_cursor.as_deref()),
+        pages: Pages::new(&at.link("history"), cursor, found.next_cursor.as_deref()),
         place,
     };
     page(&shown.place.frame(visitor), &shown)
@@ -118,16 +116,11 @@ pub async fn history(
 
 /// Redirects to the commit that last changed a file. The commit is read from git, since the index stores only its
 /// author and date.
-pub async fn last_change(
-    visitor: &Visitor,
-    name: &str,
-    path: &[u8],
-    revision: &str,
-) -> Result<Response, Problem> {
-    let link = match newest_commit(visitor, name, path, revision).await? {
-        Some(commit) => links::commit(name, &commit.id),
+pub async fn last_change(visitor: &Visitor, at: &Location) -> Result<Response, Problem> {
+    let link = match newest_commit(visitor, at).await? {
+        Some(commit) => links::commit(&at.repository, &commit.id),
         // The time limit ended the first page without a commit; the history page lets the visitor continue.
-        None => links::path("history", name, path, revision),
+        None => at.link("history"),
     };
     Ok(Redirect::to(&link).into_response())
 }
@@ -140,35 +133,26 @@ struct LastCommit {
 }
 
 /// Sends the line about the last commit of a file or folder. A page loads it later, as it may need a long walk.
-pub async fn last_commit(
-    visitor: &Visitor,
-    name: &str,
-    path: &[u8],
-    revision: &str,
-) -> Result<Response, Problem> {
-    let found = newest_commit(visitor, name, path, revision).await?.map(|commit| {
+pub async fn last_commit(visitor: &Visitor, at: &Location) -> Result<Response, Problem> {
+    let found = newest_commit(visitor, at).await?.map(|commit| {
         let age = text::age(&commit.committed_at, OffsetDateTime::now_utc());
-        (Row::new(name, commit), age)
+        (Row::new(&at.repository, commit), age)
     });
     Ok(html(render_part(&LastCommit { found })?))
 }
 
-async fn newest_commit(
-    visitor: &Visitor,
-    name: &str,
-    path: &[u8],
-    revision: &str,
-) -> Result<Option<Commit>, Problem> {
+async fn newest_commit(visitor: &Visitor, at: &Location) -> Result<Option<Commit>, Problem> {
     #[derive(Deserialize)]
     struct Newest {
         commits: Vec<Commit>,
     }
-    let asked = match (path, revision) {
-        ([], "") => "/commits?limit=1".to_owned(),
-        ([], _) => format!("/commits?limit=1&rev={}", links::value(revision)),
-        _ => format!("/history{}&limit=1", links::api_path(path, revision)),
+    let newest = links::api(&at.repository, "/commits?limit=1");
+    let asked = match (at.path.as_slice(), at.revision.as_str()) {
+        ([], "") => newest,
+        ([], revision) => format!("{newest}&rev={}", links::value(revision)),
+        _ => format!("{}&limit=1", at.api("/history")),
     };
-    Ok(visitor.get::<Newest>(&links::api(name, &asked)).await?.commits.into_iter().next())
+    Ok(visitor.get::<Newest>(&asked).await?.commits.into_iter().next())
 }
 
 /// The blame column.
@@ -180,15 +164,9 @@ pub struct Origins {
     pub note: Option<&'static str>,
 }
 
-pub async fn origins(
-    visitor: &Visitor,
-    name: &str,
-    path: &[u8],
-    revision: &str,
-) -> Result<Origins, Problem> {
-    let asked = links::api(name, &format!("/blame{}", links::api_path(path, revision)));
+pub async fn origins(visitor: &Visitor, at: &Location) -> Result<Origins, Problem> {
     let BlameReport { blame: FileBlame { lines, commits }, unfinished, .. } =
-        visitor.get(&asked).await?;
+        visitor.get(&at.api("/blame")).await?;
     let (unknown, reason) = match unfinished {
         true => (
             "not found yet",
@@ -205,7 +183,7 @@ pub async fn origins(
     for part in lines {
         let commit = part.commit.and_then(|id| commits.get(&*id));
         let entry = match commit {
-            Some(commit) => origin(name, commit, part.previous.as_ref(), now),
+            Some(commit) => origin(&at.repository, commit, part.previous.as_ref(), now),
             None => Html(unknown.to_owned()),
         };
         let class = commit.and_then(|commit| age_class(commit, now)).unwrap_or_default();

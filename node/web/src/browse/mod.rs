@@ -8,6 +8,7 @@ pub(crate) mod files;
 mod finder;
 pub(crate) mod forge_paths;
 mod history;
+pub(crate) mod location;
 mod matches;
 mod names;
 pub(crate) mod overview;

@@ -9,6 +9,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::future::join_all;
 
 use super::files::FolderEntry;
+use super::location::Location;
 use crate::visitor::Visitor;
 use crate::{frame, links};
 
@@ -30,9 +31,9 @@ pub async fn link(visitor: &Visitor, name: &str, revision: &str, entries: &mut [
         let found =
             listed.iter().find(|one| bytes_of(&one.path, one.path_base64.as_deref()) == entry.path);
         let Some(name) = found.and_then(|one| one.repository.as_deref()) else { return };
-        let root = links::api(name, &format!("/tree{}", links::api_path(b"", &entry.object)));
-        if visitor.get::<Tree>(&root).await.is_ok() {
-            entry.link = links::path("tree", name, b"", &entry.object);
+        let root = Location::new(name, b"", &entry.object);
+        if visitor.get::<Tree>(&root.api("/tree")).await.is_ok() {
+            entry.link = root.link("tree");
         }
     }))
     .await;

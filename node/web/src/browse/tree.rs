@@ -7,9 +7,10 @@ use axum::response::Response;
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use super::files::{FolderEntry, entries};
+use super::location::Location;
+use crate::filters;
 use crate::frame::{Html, html, render_part};
 use crate::visitor::Visitor;
-use crate::{filters, links};
 
 /// Maximum number of open folders on a page.
 const MAX_DEPTH: usize = 16;
@@ -52,38 +53,26 @@ impl Level {
     }
 }
 
-/// Renders the tree with all folders down to `path` open. On failure, renders the error message instead, since the page
+/// Renders the tree with all folders down to `at` open. On failure, renders the error message instead, since the page
 /// is useful without the tree.
-pub async fn beside(
-    visitor: &Visitor,
-    name: &str,
-    path: &[u8],
-    revision: &str,
-    is_folder: bool,
-) -> Html {
-    opened(visitor, name, path, revision, is_folder).await.unwrap_or_else(|problem| {
+pub async fn beside(visitor: &Visitor, at: &Location, is_folder: bool) -> Html {
+    opened(visitor, at, is_folder).await.unwrap_or_else(|problem| {
         let reason = crate::code::message(problem.detail());
         Html(format!("<p class=\"dim\">The files cannot be listed: {reason}</p>"))
     })
 }
 
-async fn opened(
-    visitor: &Visitor,
-    name: &str,
-    path: &[u8],
-    revision: &str,
-    is_folder: bool,
-) -> Result<Html, Problem> {
+async fn opened(visitor: &Visitor, at: &Location, is_folder: bool) -> Result<Html, Problem> {
     let mut paths = vec![Vec::new()];
-    for part in path.split(|byte| *byte == b'/').filter(|part| !part.is_empty()) {
+    for part in at.path.split(|byte| *byte == b'/').filter(|part| !part.is_empty()) {
         let parent = paths.last().filter(|parent| !parent.is_empty());
         paths.push(
             parent.map_or_else(|| part.to_vec(), |parent| [parent.as_slice(), part].join(&b'/')),
         );
     }
     let count = (paths.len() - usize::from(!is_folder)).min(MAX_DEPTH);
-    let requests: Vec<_> =
-        paths.iter().take(count).map(|folder| entries(visitor, name, folder, revision)).collect();
+    let above = Vec::from_iter(paths.iter().take(count).map(|folder| at.with_path(folder)));
+    let requests: Vec<_> = above.iter().map(|folder| entries(visitor, folder)).collect();
     let mut folders: Vec<Vec<FolderEntry>> =
         stream::iter(requests).buffered(CONCURRENT_FOLDERS).try_collect().await?;
     let current = paths.len() - 1;
@@ -91,7 +80,7 @@ async fn opened(
         && let Some(only) = folders.last().and_then(|last| only_folder(last))
     {
         let path = only.path.clone();
-        folders.push(entries(visitor, name, &path, revision).await?);
+        folders.push(entries(visitor, &at.with_path(&path)).await?);
         paths.push(path);
     }
     let (mut below, mut joined, mut is_current) = (Html::default(), String::new(), false);
@@ -106,7 +95,7 @@ async fn opened(
         if let Some(entry) = entries.iter_mut().find(|entry| Some(&*entry.path) == open) {
             entry.name.push_str(&joined);
         }
-        let link = links::path("tree", name, folder, revision);
+        let link = at.with_path(folder).link("tree");
         let level = Level::new(entries, link, open, SHOWN_ENTRIES);
         below = Html(render_part(&Level { is_current, below, ..level })?);
         (joined, is_current) = (String::new(), false);
@@ -126,20 +115,15 @@ pub struct ChainEnd {
     entries: Vec<FolderEntry>,
 }
 
-pub async fn chain_end(
-    visitor: &Visitor,
-    name: &str,
-    path: &[u8],
-    revision: &str,
-) -> Result<ChainEnd, Problem> {
+pub async fn chain_end(visitor: &Visitor, at: &Location) -> Result<ChainEnd, Problem> {
     let mut end = ChainEnd {
         joined: String::new(),
-        link: links::path("tree", name, path, revision),
-        entries: entries(visitor, name, path, revision).await?,
+        link: at.link("tree"),
+        entries: entries(visitor, at).await?,
     };
     for _ in 0..MAX_DEPTH {
         let Some(only) = only_folder(&end.entries) else { break };
-        let entries = entries(visitor, name, &only.path, revision).await?;
+        let entries = entries(visitor, &at.with_path(&only.path)).await?;
         let (joined, link) = (format!("{}/{}", end.joined, only.name), only.link.clone());
         end = ChainEnd { joined, link, entries };
     }
@@ -147,13 +131,8 @@ pub async fn chain_end(
 }
 
 /// Sends the entries of a folder that is opened in the tree.
-pub async fn level(
-    visitor: &Visitor,
-    name: &str,
-    path: &[u8],
-    revision: &str,
-) -> Result<Response, Problem> {
-    let ChainEnd { joined, link, entries } = chain_end(visitor, name, path, revision).await?;
+pub async fn level(visitor: &Visitor, at: &Location) -> Result<Response, Problem> {
+    let ChainEnd { joined, link, entries } = chain_end(visitor, at).await?;
     let joined = crate::code::plain(&joined).into_owned();
     Ok(html(render_part(&Level { joined, ..Level::new(entries, link, None, MAX_LOADED) })?))
 }

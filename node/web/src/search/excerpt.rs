@@ -12,9 +12,10 @@ use axum::http::Uri;
 use axum::response::Response;
 use serde::Deserialize;
 
+use crate::browse::location::Location;
 use crate::browse::pull_requests;
 use crate::frame::{html, render_part};
-use crate::links::{self, Target};
+use crate::links::Target;
 use crate::snippets::{Excerpt, Snippets};
 use crate::visitor::Visitor;
 
@@ -49,8 +50,7 @@ pub async fn lines(
             Problem::parameter("rev", "the pull request has changed; search again")
         })?
     } else {
-        let asked = links::api(&name, &format!("/file{}", links::api_path(&path, &wanted.rev)));
-        visitor.get(&asked).await?
+        visitor.get(&Location::new(&name, &path, &wanted.rev).api("/file")).await?
     };
     let chunks = blocking::run(move || {
         let language = detect(&path, file.content.as_bytes()).map_or("", Language::name);

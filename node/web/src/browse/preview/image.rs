@@ -6,7 +6,7 @@ use aeterna_node_request::problem::Problem;
 use axum::http::{HeaderName, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 
-use super::{View, binary, notebook};
+use super::{Location, View, binary, notebook};
 use crate::links;
 use crate::visitor::Visitor;
 
@@ -18,14 +18,8 @@ const RESOURCE_POLICY: HeaderName = HeaderName::from_static("cross-origin-resour
 const SVG_HEAD: usize = 8 << 10;
 
 /// Sends a file or a notebook output, provided that its content is an image.
-pub async fn image(
-    visitor: &Visitor,
-    name: &str,
-    path: &[u8],
-    view: &View,
-) -> Result<Response, Problem> {
-    let asked = links::api(name, &format!("/file{}", links::api_path(path, &view.rev)));
-    let file: File = visitor.get(&asked).await?;
+pub async fn image(visitor: &Visitor, at: &Location, view: &View) -> Result<Response, Problem> {
+    let file: File = visitor.get(&at.api("/file")).await?;
     let (cell, output) = (view.cell, view.output);
     let read = move || match cell {
         Some(cell) => notebook::image(&file.content, cell, output).unwrap_or_default(),

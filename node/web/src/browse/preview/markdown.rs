@@ -5,7 +5,7 @@ use pulldown_cmark::{
     Alignment, BlockQuoteKind, CodeBlockKind, Event, Options, Parser, Tag, TextMergeWithOffset,
 };
 
-use super::location::id;
+use super::destination::id;
 use super::raw_html;
 use super::writer::{Writer, shortened};
 

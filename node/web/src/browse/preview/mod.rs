@@ -3,9 +3,9 @@
 //! Only [`writer`] produces markup from a repository's text.
 
 mod binary;
+mod destination;
 pub mod fuzzing;
 pub(crate) mod image;
-mod location;
 mod markdown;
 mod notebook;
 mod raw_html;
@@ -22,10 +22,10 @@ use axum::response::{IntoResponse, Redirect, Response};
 use serde::Deserialize;
 
 pub use self::image::image;
-pub use self::location::Location;
 pub use self::readme::{Readme, readme};
 use self::writer::{Rendered, Writer};
 use super::files::Breadcrumbs;
+use super::location::Location;
 use crate::frame::{Html, page_with_status};
 use crate::visitor::Visitor;
 use crate::{filters, links, text};
@@ -38,7 +38,6 @@ const MAX_NOTEBOOK: usize = 32 << 20;
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub struct View {
-    rev: String,
     /// Requests the source instead of the preview, as on GitHub.
     plain: Option<String>,
     /// A query whose matches are marked. If it is not empty, the source is shown.

@@ -6,9 +6,8 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
-use super::location::Location;
-use super::markdown;
 use super::writer::{Rendered, Writer, shortened};
+use super::{Location, markdown};
 use crate::links;
 
 const MAX_OUTPUT: usize = 6_000;

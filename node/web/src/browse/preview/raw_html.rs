@@ -3,7 +3,7 @@
 
 use pulldown_cmark::{Event, Parser};
 
-use super::location::id;
+use super::destination::id;
 use super::writer::{Writer, shortened};
 
 /// Longer tags, in bytes, are shown as text.

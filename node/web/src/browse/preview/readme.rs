@@ -5,9 +5,8 @@ use aeterna_node_request::blocking;
 use aeterna_node_request::problem::Problem;
 use askama::Template;
 
-use super::location::Location;
 use super::writer::{Rendered, Writer};
-use super::{language, markdown};
+use super::{Location, language, markdown};
 use crate::browse::files::FolderEntry;
 use crate::frame::Html;
 use crate::visitor::Visitor;
@@ -42,7 +41,7 @@ pub struct Readme {
 /// Renders a folder's README, if it has one. On failure, an error message is rendered instead.
 pub async fn readme(
     visitor: &Visitor,
-    folder: Location,
+    folder: &Location,
     entries: &[FolderEntry],
 ) -> Option<Readme> {
     let files = entries.iter().filter(|entry| !matches!(&*entry.kind, "folder" | "submodule"));
@@ -50,7 +49,7 @@ pub async fn readme(
     let name = NAMES.iter().find_map(find)?.name.clone();
     let slash: &[u8] =
         if folder.path.is_empty() || folder.path.ends_with(b"/") { b"" } else { b"/" };
-    let location = Location { path: [&folder.path, slash, name.as_bytes()].concat(), ..folder };
+    let location = folder.with_path(&[folder.path.as_slice(), slash, name.as_bytes()].concat());
     let link = location.link("file");
     let listed: usize = entries.iter().map(|entry| 2 * entry.link.len() + entry.name.len()).sum();
     let limit = MAX_README.saturating_sub(listed).max(MIN_README);
@@ -66,11 +65,11 @@ async fn render(
     mut location: Location,
     limit: usize,
 ) -> Result<(Html, Option<String>), Problem> {
-    let mut file = read(visitor, &location).await?;
+    let mut file: File = visitor.get(&location.api("/file")).await?;
     if file.kind == "symlink"
         && let Some(target) = location.join(file.content.as_bytes())
     {
-        file = read(visitor, &target).await?;
+        file = visitor.get(&target.api("/file")).await?;
         location = target;
     }
     blocking::run(move || {
@@ -93,9 +92,4 @@ async fn render(
         (html, rest)
     })
     .await
-}
-
-async fn read(visitor: &Visitor, location: &Location) -> Result<File, Problem> {
-    let file = format!("/file{}", links::api_path(&location.path, &location.revision));
-    visitor.get(&links::api(&location.repository, &file)).await
 }

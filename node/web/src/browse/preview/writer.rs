@@ -3,7 +3,8 @@
 
 use std::collections::HashMap;
 
-use super::location::{Destination, Location, id};
+use super::destination::{Destination, id};
+use crate::browse::location::Location;
 use crate::code::{Code, escape, plain};
 use crate::frame::Html;
 use crate::highlight::snippet_colours;

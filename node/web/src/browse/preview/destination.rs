@@ -4,6 +4,7 @@ use aeterna_syntax::languages::base_name;
 use percent_encoding::percent_decode_str;
 use url::{ParseError, Url};
 
+use crate::browse::location::Location;
 use crate::code::plain;
 use crate::links;
 
@@ -11,13 +12,6 @@ use crate::links;
 const MAX_LINK: usize = 2_000;
 /// Prefix of the ids in a document, so that they cannot collide with the page's own ids.
 const ID_PREFIX: &str = "doc-";
-
-#[derive(Clone, Debug)]
-pub struct Location {
-    pub repository: String,
-    pub path: Vec<u8>,
-    pub revision: String,
-}
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum Destination {
@@ -27,18 +21,6 @@ pub enum Destination {
 }
 
 impl Location {
-    pub fn new(repository: &str, path: &[u8], revision: &str) -> Self {
-        Self {
-            repository: repository.to_owned(),
-            path: path.to_vec(),
-            revision: revision.to_owned(),
-        }
-    }
-
-    pub(super) fn link(&self, kind: &str) -> String {
-        links::path(kind, &self.repository, &self.path, &self.revision)
-    }
-
     pub(super) fn file_name(&self) -> String {
         plain(&String::from_utf8_lossy(base_name(&self.path))).into_owned()
     }
