@@ -334,7 +334,7 @@ async fn file(
     };
     let kind = if with_origins { "blame" } else { "file" };
     let place = Breadcrumbs::new(&repository, kind, path, revision);
-    let preview = Preview::of(at.clone(), &file, view, MAX_SHOWN).await?;
+    let preview = Preview::of(at.clone(), &file, view).await?;
     let language = detect(path, file.content.as_bytes());
     let mut about: Vec<String> =
         language.iter().map(|language| language.name().to_owned()).collect();

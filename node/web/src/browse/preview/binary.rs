@@ -16,12 +16,6 @@ pub struct Kind {
     pub image: Option<&'static str>,
 }
 
-impl Kind {
-    pub fn is_image(self) -> bool {
-        self.image.is_some()
-    }
-}
-
 const fn image(offset: usize, signature: &'static [u8], media_type: &'static str) -> Kind {
     Kind { offset, signature, name: "Image", image: Some(media_type) }
 }

@@ -5,9 +5,7 @@ use super::{Location, MAX_PAGE};
 
 pub fn markdown(text: &str) -> String {
     let location = Location::new("a", b"a.md", "");
-    let mut writer = Writer::new(&location, MAX_PAGE, 1);
-    let next = super::markdown::write_page(text, 0, &mut writer);
-    writer.finish(next).html.0
+    super::markdown::render(text, 0, Writer::new(&location, MAX_PAGE, 1)).html.0
 }
 
 pub fn notebook(text: &str) -> Option<String> {

@@ -7,7 +7,7 @@ use pulldown_cmark::{
 
 use super::destination::id;
 use super::raw_html;
-use super::writer::{Writer, shortened};
+use super::writer::{Rendered, Writer, shortened};
 
 /// Larger documents, in bytes, are shown as source.
 pub const MAX_SOURCE: usize = 1 << 20;
@@ -22,9 +22,10 @@ const OPTIONS: Options = Options::ENABLE_FOOTNOTES
     .union(Options::ENABLE_TASKLISTS)
     .union(Options::ENABLE_GFM);
 
-/// Writes the blocks from byte offset `from` until the page is full. Returns the offset at which the next page begins.
-pub fn write_page(text: &str, from: usize, writer: &mut Writer<'_>) -> Option<usize> {
-    blocks(text, writer, Some(from))
+/// Renders the blocks from byte offset `from` until the page is full.
+pub fn render(text: &str, from: usize, mut writer: Writer<'_>) -> Rendered {
+    let next = blocks(text, &mut writer, Some(from));
+    writer.finish(next)
 }
 
 /// Writes all blocks, and closes the raw HTML that they leave open.

@@ -24,7 +24,7 @@ use serde::Deserialize;
 pub use self::image::image;
 pub use self::readme::{Readme, readme};
 use self::writer::{Rendered, Writer};
-use super::files::Breadcrumbs;
+use super::files::{Breadcrumbs, MAX_SHOWN};
 use super::location::Location;
 use crate::frame::{Html, page_with_status};
 use crate::visitor::Visitor;
@@ -98,13 +98,7 @@ pub struct Preview {
 impl Preview {
     const SOURCE: Self = Self { forms: None, body: Body::Source };
 
-    /// `max_source` is the size in bytes above which the page shows no source.
-    pub async fn of(
-        location: Location,
-        file: &File,
-        view: &View,
-        max_source: usize,
-    ) -> Result<Self, Problem> {
+    pub async fn of(location: Location, file: &File, view: &View) -> Result<Self, Problem> {
         let kind = binary::kind(&binary::head(file));
         let is_binary = file.content.contains('\0');
         let size = text::size(file.size_bytes);
@@ -120,7 +114,7 @@ impl Preview {
                 "The repository has only a pointer to this file. `git lfs pull` fetches it.";
             return Ok(absent(format!("File in Git LFS, {}", text::size(size)), reason, None));
         }
-        if is_binary && kind.is_some_and(binary::Kind::is_image) {
+        if is_binary && kind.is_some_and(|kind| kind.image.is_some()) {
             return Ok(Self { forms: None, body: location.image() });
         }
         let download = Some(location.link("raw"));
@@ -129,8 +123,8 @@ impl Preview {
             return Ok(absent(title, "This file is binary.", download));
         }
         let preview = Self::of_text(location, file, view).await?;
-        if preview.shows_source() && file.content.len() > max_source {
-            let limit = text::size(max_source as u64);
+        if preview.shows_source() && file.content.len() > MAX_SHOWN {
+            let limit = text::size(MAX_SHOWN as u64);
             let reason = format!("This file is too large to be shown; the limit is {limit}.");
             return Ok(absent(format!("Text, {size}"), &reason, download));
         }
@@ -142,41 +136,32 @@ impl Preview {
     }
 
     async fn of_text(location: Location, file: &File, view: &View) -> Result<Self, Problem> {
-        let size = file.content.len();
-        let format = match language(&location.path, &file.content) {
+        let (size, page) = (file.content.len(), location.link("file"));
+        let forms = Some((page.clone(), links::with(&page, "plain=1")));
+        let is_notebook = match language(&location.path, &file.content) {
             _ if file.kind == "symlink" => return Ok(Self::SOURCE),
-            "Markdown" if size <= markdown::MAX_SOURCE => Format::Markdown,
-            "Jupyter Notebook" if size <= MAX_NOTEBOOK => Format::Notebook,
-            "SVG" => Format::Svg,
+            "Markdown" if size <= markdown::MAX_SOURCE => false,
+            "Jupyter Notebook" if size <= MAX_NOTEBOOK => true,
+            "SVG" if view.wants_source() => return Ok(Self { forms, body: Body::Source }),
+            "SVG" => return Ok(Self { forms, body: location.image() }),
             _ => return Ok(Self::SOURCE),
         };
-        let page = location.link("file");
-        let forms = Some((page.clone(), links::with(&page, "plain=1")));
-        let (content, from) = (file.content.clone(), view.from);
-        let rendered = match format {
-            _ if view.wants_source() => None,
-            Format::Svg => return Ok(Self { forms, body: location.image() }),
-            Format::Markdown => Some(
-                blocking::run(move || {
-                    let mut writer = Writer::new(&location, MAX_PAGE, 1);
-                    let next = markdown::write_page(&content, from, &mut writer);
-                    writer.finish(next)
-                })
-                .await?,
-            ),
-            Format::Notebook => {
-                let commit = file.commit.clone();
-                let render = move || {
-                    notebook::render(&content, from, &commit, Writer::new(&location, MAX_PAGE, 1))
-                };
-                let Some(rendered) = blocking::run(render).await? else { return Ok(Self::SOURCE) };
-                Some(rendered)
+        if view.wants_source() {
+            return Ok(Self { forms, body: Body::Source });
+        }
+        let (content, commit, from) = (file.content.clone(), file.commit.clone(), view.from);
+        let rendered = blocking::run(move || {
+            let writer = Writer::new(&location, MAX_PAGE, 1);
+            match is_notebook {
+                true => notebook::render(&content, from, &commit, writer),
+                false => Some(markdown::render(&content, from, writer)),
             }
-        };
-        let body = rendered.map_or(Body::Source, |Rendered { html, next, is_cut }| {
-            let next = next.map(|next| links::with(&page, &format!("from={next}")));
-            Body::Document { html, first: (from > 0).then_some(page), next, is_cut }
         });
+        let Some(Rendered { html, next, is_cut }) = rendered.await? else {
+            return Ok(Self::SOURCE);
+        };
+        let next = next.map(|next| links::with(&page, &format!("from={next}")));
+        let body = Body::Document { html, first: (from > 0).then_some(page), next, is_cut };
         Ok(Self { forms, body })
     }
 }
@@ -211,12 +196,6 @@ pub async fn refused(
         }
         _ => Err(problem),
     }
-}
-
-enum Format {
-    Markdown,
-    Notebook,
-    Svg,
 }
 
 fn language(path: &[u8], content: &str) -> &'static str {

@@ -74,16 +74,15 @@ async fn render(
     }
     blocking::run(move || {
         let mut writer = Writer::new(&location, limit, 2);
-        let next = match language(&location.path, &file.content) {
+        let Rendered { html, next, is_cut } = match language(&location.path, &file.content) {
             "Markdown" if file.content.len() <= markdown::MAX_SOURCE => {
-                markdown::write_page(&file.content, 0, &mut writer)
+                markdown::render(&file.content, 0, writer)
             }
             language => {
                 writer.code_block(language, &file.content, "plain");
-                None
+                writer.finish(None)
             }
         };
-        let Rendered { html, next, is_cut } = writer.finish(next);
         let page = location.link("file");
         let rest = match next {
             _ if is_cut => Some(page),
