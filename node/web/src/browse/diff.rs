@@ -1,15 +1,14 @@
 //! One page of the changed files of a commit or comparison. A page may end inside a file.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
 use aeterna_node_api::commits::{ChangedFile, Diff};
 use aeterna_node_api::repos::TreeEntry;
-use aeterna_node_request::blocking;
 use aeterna_node_request::problem::Problem;
 use aeterna_repo::ManagerError;
 
+use super::files::colouring;
 use super::history::shortened;
 use crate::frame::{Html, Pages};
 use crate::hunks::{self, Rows};
@@ -97,7 +96,10 @@ pub async fn page(
     if cursor.is_some() && diff.files.is_empty() {
         return Err(invalid_cursor(()));
     }
-    let (diff, files, next) = rendered(name, diff, start).await?;
+    let repository = name.to_owned();
+    let rendered =
+        colouring(COLOUR_DEADLINE, move |stop| (fitting(&repository, &diff, start, stop), diff));
+    let ((files, next), diff) = rendered.await?;
     let on_page = offset..offset + files.len();
     let link = |number: usize| match on_page.contains(&number) {
         true => format!("#f{number}"),
@@ -145,28 +147,7 @@ fn path_of(entry: Option<&TreeEntry>) -> Html {
     shortened(entry.map_or("", |entry| &entry.path), MAX_PATH_BYTES)
 }
 
-/// Renders files on a blocking thread. Returns them with the start of the next page.
-async fn rendered(
-    name: &str,
-    diff: Diff,
-    start: Position,
-) -> Result<(Diff, Vec<ShownFile>, Option<Position>), Problem> {
-    let (name, stop) = (name.to_owned(), Arc::new(AtomicUsize::new(0)));
-    let stopped = Arc::clone(&stop);
-    // The timer is a separate task, so that it still stops the highlighting after the client has disconnected.
-    let timer = tokio::spawn(async move {
-        tokio::time::sleep(COLOUR_DEADLINE).await;
-        stop.store(1, Ordering::Relaxed);
-    });
-    let done = blocking::run(move || {
-        let (files, next) = fitting(&name, &diff, start, &stopped);
-        (diff, files, next)
-    });
-    let done = done.await;
-    timer.abort();
-    done
-}
-
+/// Renders the files that fit on a page. Returns them with the start of the next page.
 fn fitting(
     name: &str,
     diff: &Diff,

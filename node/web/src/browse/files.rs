@@ -7,6 +7,7 @@ use std::time::Duration;
 use aeterna_index::languages::{Language, detect};
 use aeterna_index::search::new_query;
 use aeterna_node_api::repos::{File, Repository, RepositoryReport, Tree};
+use aeterna_node_request::blocking;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::submodules::Located;
@@ -15,7 +16,7 @@ use askama::Template;
 use axum::http::{HeaderValue, Uri, header};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
-use tokio::task::{JoinHandle, spawn_blocking};
+use tokio::task::spawn_blocking;
 
 use super::branches::{self, Branches};
 use super::finder::{self, Finder};
@@ -29,7 +30,7 @@ use super::{names, pull_requests, submodules, tree};
 use crate::admin::repositories::{events, not_indexed, nothing, overview, removal};
 use crate::code::{Code, Mark, file as code_of_file, plain};
 use crate::frame::{Frame, Html, Pages, html, page, render_part};
-use crate::highlight::{Styles, colours};
+use crate::highlight::colours;
 use crate::links::{self, Target};
 use crate::outline::{self, Entry};
 use crate::visitor::Visitor;
@@ -418,12 +419,13 @@ pub async fn render_file(
     let text = Arc::new(text);
     let shared = Arc::clone(&text);
     let outline = spawn_blocking(move || outline::of(language, &shared));
-    let is_long = text.len() > MAX_PARSED;
-    let (shared, stop) = (Arc::clone(&text), Arc::new(AtomicUsize::new(usize::from(is_long))));
-    let stopped = Arc::clone(&stop);
-    let name = language.map_or("", Language::name);
-    let coloured = spawn_blocking(move || colours(name, &shared, &stopped));
-    let styles = colours_or_none(coloured, &stop).await;
+    let (shared, name) = (Arc::clone(&text), language.map_or("", Language::name));
+    let styles = colouring(COLOUR_DEADLINE, move |stop| {
+        stop.fetch_or(usize::from(shared.len() > MAX_PARSED), Ordering::Relaxed);
+        colours(name, &shared, stop)
+    });
+    // If the highlighting fails, the text gets no colours.
+    let styles = styles.await.unwrap_or_default();
     let code = spawn_blocking(move || {
         code_of_file(&Code { text: &text, styles: &styles, marks: &marks }, &origins)
     });
@@ -435,13 +437,21 @@ pub async fn render_file(
     Ok((Some(code), outline.await.unwrap_or_default()))
 }
 
-/// Waits for the highlighting. If it fails, the text gets no colours.
-async fn colours_or_none(mut coloured: JoinHandle<Styles>, stop: &AtomicUsize) -> Styles {
-    tokio::select! {
-        styles = &mut coloured => return styles.unwrap_or_default(),
-        () = tokio::time::sleep(COLOUR_DEADLINE) => stop.store(1, Ordering::Relaxed),
-    }
-    coloured.await.unwrap_or_default()
+/// Runs `work` on a blocking thread. After `deadline`, its flag tells the highlighting to stop parsing.
+pub async fn colouring<T: Send + 'static>(
+    deadline: Duration,
+    work: impl FnOnce(&AtomicUsize) -> T + Send + 'static,
+) -> Result<T, Problem> {
+    let stop = Arc::new(AtomicUsize::new(0));
+    let stopped = Arc::clone(&stop);
+    // The timer is a separate task, so that it still stops the highlighting after the client has disconnected.
+    let timer = tokio::spawn(async move {
+        tokio::time::sleep(deadline).await;
+        stop.store(1, Ordering::Relaxed);
+    });
+    let done = blocking::run(move || work(&stopped)).await;
+    timer.abort();
+    done
 }
 
 /// Sends the exact bytes of a file. Browsers always show them as plain text.
