@@ -8,8 +8,8 @@ use aeterna_index::search::new_query;
 use aeterna_node_api::definitions::{Candidates, Definitions, all_symbols};
 use aeterna_node_api::names::Name;
 use aeterna_node_api::navigation::{
-    Confidence, DEFAULT_FILES, Lookup as Kind, MAX_FILES, Navigation, Place, PositionParameters,
-    add_gap, gaps_of,
+    Confidence, DEFAULT_FILES, Lookup as Kind, MAX_FILES, Navigation, PositionParameters, add_gap,
+    gaps_of,
 };
 use aeterna_node_api::notes::Note;
 use aeterna_node_api::repos::Repository;
@@ -49,9 +49,9 @@ const NO_SCIP_INDEX: &str = "noScipIndex";
 /// A name, and the file in which it occurs.
 struct Lookup<'a> {
     visitor: &'a Visitor,
-    scope: Scope,
-    /// The revision to use in links to files of this repository.
-    revision: String,
+    wanted: &'a FileParameters,
+    scope: &'a Scope,
+    origin: Origin<'a>,
     path: &'a [u8],
     languages: Vec<&'static str>,
     /// The name without its qualifiers and arguments.
@@ -79,21 +79,20 @@ pub async fn get(
         panel.notes.push(format!("Type one name of at most {MAX_NAME} bytes."));
         return tool(visitor, &repository, wanted, title, &panel);
     }
-    let scope = Scope::new(&repository, &wanted.rev);
-    let revision = if scope.is_substitute { scope.revision.clone() } else { wanted.rev.clone() };
-    let languages = family(detect(path, b""));
-    let lookup = Lookup { visitor, scope, revision, path, languages, name, read };
+    let scope = &Scope::new(&repository, &wanted.rev);
     let origin = Origin {
         repository: &repository.name,
         revision: &wanted.rev,
         path: &String::from_utf8_lossy(path),
-        searched: &lookup.revision,
+        searched: if scope.is_substitute { &scope.revision } else { &wanted.rev },
     };
-    let found = lookup.at(wanted, Kind::Definitions).await?;
+    let languages = family(detect(path, b""));
+    let lookup = Lookup { visitor, wanted, scope, origin, path, languages, name, read };
+    let found = lookup.at(Kind::Definitions).await?;
     if wanted.part == "card" {
         let card = match found {
             Some(found) => Card {
-                definitions: best(&found).iter().map(|place| origin.definition(place)).collect(),
+                definitions: lookup.best(&found),
                 hover: found.hover.as_deref().map(places::hover),
             },
             None => Card { definitions: lookup.definitions(1).await?.0, hover: None },
@@ -101,16 +100,10 @@ pub async fn get(
         return tool(visitor, &repository, wanted, title, &card);
     }
     match found {
-        Some(found) => lookup.resolved(wanted, &origin, found, &mut panel).await?,
-        None => lookup.by_name(wanted, &repository, &mut panel).await?,
+        Some(found) => lookup.resolved(found, &mut panel).await?,
+        None => lookup.by_name(&repository, &mut panel).await?,
     }
     tool(visitor, &repository, wanted, title, &Panel { searches: lookup.searches(), ..panel })
-}
-
-/// Returns the results with the highest confidence.
-fn best(found: &Navigation) -> &[Place] {
-    let mut groups = found.results.chunk_by(|one, next| one.confidence == next.confidence);
-    groups.next().unwrap_or_default()
 }
 
 fn notes(gaps: impl Iterator<Item = Skipped>) -> Vec<(bool, Html)> {
@@ -126,6 +119,13 @@ impl Lookup<'_> {
         new_query(word(self.name)).with_option(Qualifier::Case, "yes")
     }
 
+    /// Returns the definitions with the highest confidence.
+    fn best(&self, found: &Navigation) -> Vec<Definition> {
+        let mut groups = found.results.chunk_by(|one, next| one.confidence == next.confidence);
+        let best = groups.next().unwrap_or_default();
+        best.iter().map(|place| self.origin.definition(place)).collect()
+    }
+
     fn searches(&self) -> Vec<(&'static str, String)> {
         let defined = new_query(symbol(self.name)).with_option(Qualifier::Case, "yes");
         vec![
@@ -136,33 +136,33 @@ impl Lookup<'_> {
     }
 
     /// Returns the link to this lookup, with the page of uses that begins at `cursor`.
-    fn link(&self, wanted: &FileParameters, cursor: Option<&str>) -> String {
-        let page = links::path("name", &self.scope.repository, self.path, &wanted.rev);
-        let mut link = links::with(&page, &format!("q={}", links::value(wanted.q.trim())));
-        link.extend(wanted.line.map(|line| format!("&line={line}")));
-        link.extend(wanted.column.map(|column| format!("&column={column}")));
+    fn link(&self, cursor: Option<&str>) -> String {
+        let page = links::path("name", &self.scope.repository, self.path, &self.wanted.rev);
+        let mut link = links::with(&page, &format!("q={}", links::value(self.wanted.q.trim())));
+        link.extend(self.wanted.line.map(|line| format!("&line={line}")));
+        link.extend(self.wanted.column.map(|column| format!("&column={column}")));
         links::page_of(&link, cursor)
     }
 
     /// Looks up the name at the request's position through the API. Returns `None` if the request has no position, or
     /// if the position is not on a name, as in a comment.
-    async fn at(&self, wanted: &FileParameters, kind: Kind) -> Result<Option<Navigation>, Problem> {
-        let (Some(line), Ok(path)) = (wanted.line, str::from_utf8(self.path)) else {
+    async fn at(&self, kind: Kind) -> Result<Option<Navigation>, Problem> {
+        let (Some(line), Ok(path)) = (self.wanted.line, str::from_utf8(self.path)) else {
             return Ok(None);
         };
         let position = PositionParameters {
             repo: self.scope.repository.clone(),
             path: path.to_owned(),
-            rev: Some(wanted.rev.clone()),
+            rev: Some(self.wanted.rev.clone()),
             line,
-            column: wanted.column,
+            column: self.wanted.column,
             name: Some(self.name.to_owned()),
             context: (kind == Kind::Definitions).then_some(signature::CONTEXT as u32),
             files: match kind {
                 Kind::Implementations => Some(MAX_FILES),
-                _ => (wanted.part != QUICK_PART).then_some(DEFAULT_FILES),
+                _ => (self.wanted.part != QUICK_PART).then_some(DEFAULT_FILES),
             },
-            cursor: wanted.cursor.clone().filter(|_| kind == Kind::References),
+            cursor: self.wanted.cursor.clone().filter(|_| kind == Kind::References),
         };
         let uri = format!("/api/v1/{}?{}", kind.as_str(), position.encoded());
         match self.visitor.get::<Navigation>(&uri).await {
@@ -171,25 +171,19 @@ impl Lookup<'_> {
         }
     }
 
-    async fn resolved(
-        &self,
-        wanted: &FileParameters,
-        origin: &Origin<'_>,
-        found: Navigation,
-        panel: &mut Panel,
-    ) -> Result<(), Problem> {
-        let references = match wanted.part.as_str() {
+    async fn resolved(&self, found: Navigation, panel: &mut Panel) -> Result<(), Problem> {
+        let references = match self.wanted.part.as_str() {
             IMPLEMENTATIONS_PART => Navigation::default(),
-            _ => self.at(wanted, Kind::References).await?.unwrap_or_default(),
+            _ => self.at(Kind::References).await?.unwrap_or_default(),
         };
         let kind = found.results.first().and_then(|place| place.kind.as_deref());
         let may_be_implemented =
             found.exact || kind.is_some_and(|kind| IMPLEMENTED.contains(&kind));
         let mut implementations = Navigation::default();
-        if may_be_implemented && wanted.part == QUICK_PART {
-            panel.implementations = Some(self.link(wanted, None));
-        } else if may_be_implemented && wanted.part != USES_PART {
-            implementations = self.at(wanted, Kind::Implementations).await?.unwrap_or_default();
+        if may_be_implemented && self.wanted.part == QUICK_PART {
+            panel.implementations = Some(self.link(None));
+        } else if may_be_implemented && self.wanted.part != USES_PART {
+            implementations = self.at(Kind::Implementations).await?.unwrap_or_default();
         }
         // The panel already shows that the definition is not indexed.
         implementations.skipped.retain(|gap| gap.reason != NO_SCIP_INDEX);
@@ -200,29 +194,23 @@ impl Lookup<'_> {
             Some(Confidence::SameName) => "by name",
         };
         panel.hover = found.hover.as_deref().map(places::hover);
-        panel.definitions = best(&found).iter().map(|place| origin.definition(place)).collect();
-        panel.groups.extend(origin.implementations(&implementations));
-        panel.groups.extend(origin.references(&references, self.used().text()));
-        panel.next = references.next_cursor.as_deref().map(|next| self.link(wanted, Some(next)));
+        panel.definitions = self.best(&found);
+        panel.groups.extend(self.origin.implementations(&implementations));
+        panel.groups.extend(self.origin.references(&references, self.used().text()));
+        panel.next = references.next_cursor.as_deref().map(|next| self.link(Some(next)));
         let answers = [found, references, implementations];
         panel.gaps.extend(notes(answers.into_iter().flat_map(|one| one.skipped)));
         Ok(())
     }
 
     /// Fills the panel with all definitions and uses of the name, found by text search.
-    async fn by_name(
-        &self,
-        wanted: &FileParameters,
-        repository: &Repository,
-        panel: &mut Panel,
-    ) -> Result<(), Problem> {
+    async fn by_name(&self, repository: &Repository, panel: &mut Panel) -> Result<(), Problem> {
         let ((mut definitions, gaps), gaps_of_uses) =
-            tokio::try_join!(self.definitions(MAX_DEFINITIONS + 1), self.uses(wanted, panel))?;
+            tokio::try_join!(self.definitions(MAX_DEFINITIONS + 1), self.uses(panel))?;
         panel.gaps.extend(notes(gaps.into_iter().chain(gaps_of_uses)));
         if self.scope.is_substitute {
-            panel
-                .notes
-                .push(format!("This commit is not indexed; {} was searched.", self.revision));
+            let searched = self.origin.searched;
+            panel.notes.push(format!("This commit is not indexed; {searched} was searched."));
         }
         if repository.symbols != "ready" {
             let note = "The definitions of this repository are still being indexed.";
@@ -303,18 +291,14 @@ impl Lookup<'_> {
 
     /// Adds a page of uses to the panel, and returns why some may be missing. The first page also has the nearest files,
     /// which a later page may repeat.
-    async fn uses(
-        &self,
-        wanted: &FileParameters,
-        panel: &mut Panel,
-    ) -> Result<Vec<Skipped>, Problem> {
+    async fn uses(&self, panel: &mut Panel) -> Result<Vec<Skipped>, Problem> {
         let search = |query, cursor| {
             scope::search_from(self.visitor, query, FILES_OF_SEARCH, Some(0), cursor)
         };
         let [file, folder, all] = self.widening(&self.used());
-        let mut all = search(all, wanted.cursor.clone()).await?;
+        let mut all = search(all, self.wanted.cursor.clone()).await?;
         let mut results = std::mem::take(&mut all.results);
-        if wanted.cursor.is_none() && all.next_cursor.is_some() {
+        if self.wanted.cursor.is_none() && all.next_cursor.is_some() {
             let (file, folder) = tokio::try_join!(search(file, None), search(folder, None))?;
             results.extend(file.results.into_iter().chain(folder.results));
         }
@@ -337,7 +321,7 @@ impl Lookup<'_> {
             let is_test = is_test(result.path.as_bytes());
             files.push(Uses { path: result.path.clone(), is_test, link, lines, has_more });
         }
-        panel.next = all.next_cursor.as_deref().map(|next| self.link(wanted, Some(next)));
+        panel.next = all.next_cursor.as_deref().map(|next| self.link(Some(next)));
         panel.groups =
             vec![Group::of_uses(Confidence::SameName, files, all.complete, panel.next.is_some())];
         Ok(gaps_of(&all).collect())
@@ -364,6 +348,7 @@ impl Lookup<'_> {
     fn page(&self, result: &SearchResult) -> String {
         let path = links::bytes(&result.path, result.path_base64.as_deref());
         let is_here = result.repository == self.scope.repository;
-        links::path("file", &result.repository, &path, if is_here { &self.revision } else { "" })
+        let revision = if is_here { self.origin.searched } else { "" };
+        links::path("file", &result.repository, &path, revision)
     }
 }
