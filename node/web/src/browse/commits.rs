@@ -83,23 +83,12 @@ fn revision_parameters(base: &str, revision: &str) -> String {
     }
 }
 
-fn link(name: &str, part: &str, (base, revision): (&str, &str)) -> String {
+fn link(name: &str, part: &str, base: &str, revision: &str) -> String {
     format!("{}{}", links::part_of(name, part), revision_parameters(base, revision))
-}
-
-fn commits_of(name: &str, revision: &str) -> String {
-    link(name, "commits", ("", revision))
 }
 
 fn counted(number: usize, one: &str, several: &str) -> String {
     format!("{} {}", text::number(number as u64), if number == 1 { one } else { several })
-}
-
-struct Parent {
-    short: String,
-    link: String,
-    /// Link to the diff against this parent; `None` for the first parent.
-    changes: Option<String>,
 }
 
 #[derive(Template)]
@@ -113,15 +102,12 @@ struct CommitPage<'a> {
     authored: String,
     /// The committer and the time, if they differ from the author's.
     committed: Option<(Html, String)>,
-    parents: Vec<Parent>,
-    more_parents: usize,
+    parents: &'a [String],
     /// The indexed branches and tags that contain the commit; none if it is not in the index of the history.
     containing: Vec<String>,
     /// Titles and URLs of pages on the forge.
     upstream: Vec<(String, String)>,
     files: String,
-    history: String,
-    compare: String,
     /// `None` if the server lacks the parent.
     diff: Option<DiffPage>,
 }
@@ -155,11 +141,6 @@ async fn commit(
     let whole = commit.message.trim();
     let (summary, body) = whole.split_once('\n').unwrap_or((whole, ""));
     let summary = if summary.is_empty() { "No message" } else { summary.trim_end() };
-    let parents = commit.parents.iter().take(MAX_PARENTS).enumerate().map(|(at, parent)| Parent {
-        short: text::commit(parent).to_owned(),
-        link: links::commit(name, parent),
-        changes: (at > 0).then(|| link(name, "compare", (parent, id))),
-    });
     let (authored, committed) = (text::time(&commit.authored_at), text::time(&commit.committed_at));
     let differs = commit.committer != commit.author || committed != authored;
     let site = Site::of(visitor, repository).await;
@@ -174,12 +155,9 @@ async fn commit(
         authored,
         committed: differs.then(|| (person(&commit.committer), committed)),
         upstream: site.map(|site| site.commit(id, whole)).unwrap_or_default(),
-        parents: parents.collect(),
-        more_parents: commit.parents.len().saturating_sub(MAX_PARENTS),
+        parents: &commit.parents,
         containing: containing(visitor, name, id).await.unwrap_or_default(),
         files: links::path("tree", name, b"", id),
-        history: link(name, "commits", ("", id)),
-        compare: link(name, "compare", (text::commit(id), "HEAD")),
         diff,
     };
     page(&frame(visitor, name, summary), &shown)
@@ -221,14 +199,14 @@ async fn commits(
     let found = commit_list(visitor, name, (base, revision), (offset, LISTED_COMMITS)).await?;
     // Links to later pages use commit ids, since branches move.
     let fixed_base = found.divergence.as_ref().map_or("", |divergence| &divergence.base);
-    let fixed = link(name, "commits", (fixed_base, &found.commit));
+    let fixed = link(name, "commits", fixed_base, &found.commit);
     let next = found.next_offset.map(|offset| offset.to_string());
     let shown = CommitsPage {
         name,
         revision: short(revision, &found.commit),
         base: short(base, fixed_base),
         files: links::path("tree", name, b"", revision),
-        compare: link(name, "compare", (base, revision)),
+        compare: link(name, "compare", base, revision),
         commits: found.commits.into_iter().map(|commit| Row::new(name, commit)).collect(),
         is_cut_off: found.cut_off,
         pages: Pages::new(&fixed, wanted.cursor.as_deref(), next.as_deref()),
@@ -315,7 +293,7 @@ async fn compare(
         fields,
         is_direct: wanted.direct,
         branches: branches.collect(),
-        swapped: format!("{}{direct}", link(name, "compare", (revision, base))),
+        swapped: format!("{}{direct}", link(name, "compare", revision, base)),
         comparison,
     };
     page_with_status(status, &frame(visitor, name, "Compare"), &shown)
@@ -336,7 +314,7 @@ async fn comparison(
         found.divergence.ok_or_else(Problem::internal)?;
     let ancestor = merge_base.filter(|ancestor| !wanted.direct && ancestor != base);
     let direct = if wanted.direct { "&direct=true" } else { "" };
-    let list = format!("{}{direct}", link(name, "compare", (base, revision)));
+    let list = format!("{}{direct}", link(name, "compare", base, revision));
     let compared = revision_parameters(ancestor.as_deref().unwrap_or(base), revision);
     let cursor = wanted.cursor.as_deref();
     let commits = found.commits.into_iter().filter(|_| cursor.is_none());
@@ -344,7 +322,7 @@ async fn comparison(
     Ok(Comparison {
         ahead: counted(ahead, "commit", "commits"),
         behind: (behind > 0).then(|| counted(behind, "commit", "commits")),
-        all: (commits.len() < ahead).then(|| link(name, "commits", (base, revision))),
+        all: (commits.len() < ahead).then(|| link(name, "commits", base, revision)),
         commits,
         is_cut_off: found.cut_off,
         ancestor: ancestor.map(|id| (text::commit(&id).to_owned(), links::commit(name, &id))),
