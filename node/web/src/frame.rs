@@ -23,16 +23,8 @@ use super::{assets, links};
 const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
      img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
+/// The pages whose links stand in the header, and not in the menu that opens from it.
 const MAIN_PAGES: [&str; 3] = ["/repositories", "/saved", "/help"];
-
-#[derive(Clone, Debug)]
-pub struct Link {
-    pub to: &'static str,
-    pub name: &'static str,
-    pub is_here: bool,
-    /// Whether the link stands in the header, and not in the menu that opens from it.
-    pub is_main: bool,
-}
 
 #[derive(Clone, Debug, Default)]
 pub struct Frame {
@@ -43,7 +35,9 @@ pub struct Frame {
     pub sign_in: Option<String>,
     /// The key under which the browser stores recent searches: the tenant and the principal.
     pub visitor: String,
-    pub links: Vec<Link>,
+    /// The path and the name of each page in the menu.
+    pub links: Vec<(&'static str, &'static str)>,
+    pub here: &'static str,
     pub has_search: bool,
     /// Whether results appear on this page while a query is typed.
     pub is_search: bool,
@@ -60,15 +54,12 @@ impl Frame {
     }
 
     /// Marks the menu's link to the current page.
-    pub fn at(mut self, page: &str) -> Self {
-        for link in &mut self.links {
-            link.is_here = link.to == page;
-        }
-        self
+    pub fn at(self, here: &'static str) -> Self {
+        Self { here, ..self }
     }
 
-    pub fn links(&self, is_main: bool) -> Vec<&Link> {
-        self.links.iter().filter(|link| link.is_main == is_main).collect()
+    pub fn links(&self, is_main: bool) -> Vec<(&'static str, &'static str)> {
+        self.links.iter().copied().filter(|(to, _)| MAIN_PAGES.contains(to) == is_main).collect()
     }
 
     pub fn live(self, is_live: bool) -> Self {
@@ -104,14 +95,7 @@ impl Visitor {
             name: signs_in.then(|| self.caller.principal.clone()),
             sign_in: self.sign_in.clone(),
             visitor: format!("{}/{}", self.caller.tenant, self.caller.principal),
-            links: links
-                .map(|(to, name, _)| Link {
-                    to,
-                    name,
-                    is_here: false,
-                    is_main: MAIN_PAGES.contains(&to),
-                })
-                .collect(),
+            links: links.map(|(to, name, _)| (to, name)).collect(),
             has_search: true,
             ..Frame::default()
         }
@@ -123,16 +107,10 @@ impl Visitor {
 struct Layout<'a, T: Template> {
     frame: &'a Frame,
     content: &'a T,
-    style: &'static str,
-    script: &'static str,
-    icon: &'static str,
 }
 
 pub fn render(frame: &Frame, content: &impl Template) -> Result<String, Problem> {
-    let [style, script, icon] = [&assets::STYLE, &assets::SCRIPT, &assets::ICON];
-    let layout =
-        Layout { frame, content, style: style.link(), script: script.link(), icon: icon.link() };
-    layout.render().map_err(unrendered)
+    render_part(&Layout { frame, content })
 }
 
 pub fn render_part(content: &impl Template) -> Result<String, Problem> {
