@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use url::Url;
 use uuid::Uuid;
 
-use super::frame::{Form, page, page_with_status};
+use super::frame::Form;
 use super::sign_in::public_url;
 use super::visitor::Visitor;
 use super::{cookies, links, text};
@@ -141,7 +141,7 @@ async fn shown(visitor: &Visitor, failure: Option<Failure>) -> Result<Response, 
     let list: AccountLinkList = visitor.get("/api/v1/account-links").await?;
     let rows = rows(visitor, &list);
     let content = AccountsPage { principal: &visitor.caller.principal, rows, failure };
-    page_with_status(status, &visitor.frame("Accounts").at(PAGE), &content)
+    visitor.frame("Accounts").at(PAGE).with_status(status).send(&content)
 }
 
 pub async fn list(visitor: Visitor) -> Result<Response, Problem> {
@@ -235,7 +235,7 @@ async fn start(visitor: &Visitor, headers: &HeaderMap, forge: &str) -> Result<Re
     let url = for_browsers(&url, settings);
     let refresh =
         HeaderValue::from_str(&format!("0; url={url}")).map_err(|_| Problem::internal())?;
-    let mut response = page(&visitor.frame("Accounts").at(PAGE), &OnwardPage { forge, url: &url })?;
+    let mut response = visitor.frame("Accounts").at(PAGE).send(&OnwardPage { forge, url: &url })?;
     let headers = response.headers_mut();
     headers.insert(header::REFRESH, refresh);
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));

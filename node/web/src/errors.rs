@@ -7,7 +7,7 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 
 use super::code::message;
-use super::frame::{Frame, Html, page_with_status};
+use super::frame::{Frame, Html};
 
 #[derive(Template)]
 #[template(path = "error.html")]
@@ -23,7 +23,7 @@ struct ErrorPage<'a> {
 pub fn shown(problem: Problem, mut response: Response) -> Response {
     let frame = response.extensions_mut().remove::<Frame>().unwrap_or_else(|| Frame::alone(""));
     let body = problem.body();
-    let frame = Frame { title: body.title.clone(), ..frame };
+    let frame = Frame { status: problem.status(), title: body.title.clone(), ..frame };
     let page = ErrorPage {
         status: body.status,
         title: &body.title,
@@ -32,7 +32,7 @@ pub fn shown(problem: Problem, mut response: Response) -> Response {
         request_id: &body.request_id,
         sign_in: frame.sign_in.as_deref().filter(|_| body.status == 404),
     };
-    let Ok(page) = page_with_status(problem.status(), &frame, &page) else { return response };
+    let Ok(page) = frame.send(&page) else { return response };
     let (mut parts, _) = response.into_parts();
     let (page, body) = page.into_parts();
     for name in [header::CONTENT_LENGTH, header::CONTENT_ENCODING, header::TRANSFER_ENCODING] {

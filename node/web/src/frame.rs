@@ -28,6 +28,7 @@ const MAIN_PAGES: [&str; 3] = ["/repositories", "/saved", "/help"];
 
 #[derive(Clone, Debug, Default)]
 pub struct Frame {
+    pub status: StatusCode,
     pub title: String,
     pub query: String,
     pub name: Option<String>,
@@ -43,7 +44,7 @@ pub struct Frame {
     pub is_search: bool,
     /// Whether the search box is large.
     pub is_start: bool,
-    /// Whether the page refreshes itself.
+    /// Whether the content of the page changes by itself.
     pub is_live: bool,
 }
 
@@ -64,6 +65,19 @@ impl Frame {
 
     pub fn live(self, is_live: bool) -> Self {
         Self { is_live, ..self }
+    }
+
+    pub fn with_status(self, status: StatusCode) -> Self {
+        Self { status, ..self }
+    }
+
+    /// A page with a refused form is not refreshed, as that would clear the entered values.
+    fn refreshes(&self) -> bool {
+        self.is_live && self.status.is_success()
+    }
+
+    pub fn send(&self, content: &impl Template) -> Result<Response, Problem> {
+        Ok((self.status, html(render(self, content)?)).into_response())
     }
 }
 
@@ -109,7 +123,7 @@ struct Layout<'a, T: Template> {
     content: &'a T,
 }
 
-pub fn render(frame: &Frame, content: &impl Template) -> Result<String, Problem> {
+fn render(frame: &Frame, content: &impl Template) -> Result<String, Problem> {
     render_part(&Layout { frame, content })
 }
 
@@ -120,18 +134,6 @@ pub fn render_part(content: &impl Template) -> Result<String, Problem> {
 pub fn unrendered(error: askama::Error) -> Problem {
     tracing::error!(%error, "cannot render a page");
     Problem::internal()
-}
-
-pub fn page(frame: &Frame, content: &impl Template) -> Result<Response, Problem> {
-    page_with_status(StatusCode::OK, frame, content)
-}
-
-pub fn page_with_status(
-    status: StatusCode,
-    frame: &Frame,
-    content: &impl Template,
-) -> Result<Response, Problem> {
-    Ok((status, html(render(frame, content)?)).into_response())
 }
 
 /// The content of a page that is only known later.

@@ -6,7 +6,7 @@ use axum::extract::Path;
 use axum::http::StatusCode;
 use axum::response::Response;
 
-use super::frame::{self, Html};
+use super::frame::Html;
 use super::visitor::Visitor;
 use crate::manual;
 
@@ -22,5 +22,5 @@ pub async fn page(visitor: Visitor, Path(name): Path<String>) -> Result<Response
         Problem::new(StatusCode::NOT_FOUND, "not-found", detail)
     })?;
     let frame = visitor.frame(page.title()).at("/help");
-    frame::page(&frame, &HelpPage { text: Html(manual::html_of(visitor.manual, page)) })
+    frame.send(&HelpPage { text: Html(manual::html_of(visitor.manual, page)) })
 }

@@ -13,7 +13,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Redirect, Response};
 use url::form_urlencoded;
 
-use super::frame::{Frame, page_with_status};
+use super::frame::Frame;
 use super::sign_in::local;
 
 #[derive(Template)]
@@ -28,8 +28,8 @@ pub fn refusal(access: &Access, failure: &ProxyFailure) -> Response {
     let ProxyFailure::Refused(reason) = failure else { return refused(failure) };
     tracing::info!(%failure, "a request through the proxy is refused");
     let page = ProxyPage { failure: Some(reason.clone()), sign_out: access.proxy_sign_out_url() };
-    page_with_status(StatusCode::UNAUTHORIZED, &Frame::alone("Not signed in"), &page)
-        .into_response()
+    let frame = Frame::alone("Not signed in").with_status(StatusCode::UNAUTHORIZED);
+    frame.send(&page).into_response()
 }
 
 /// Sends people whom the proxy has signed in from the sign-in page to the page that they wanted. With `?with=token`,
@@ -70,7 +70,7 @@ pub async fn continue_sign_out(
     let refresh =
         sign_out.as_ref().and_then(|url| HeaderValue::try_from(format!("0; url={url}")).ok());
     let page = ProxyPage { failure: None, sign_out };
-    let mut response = page_with_status(StatusCode::OK, &Frame::alone("Sign out"), &page)?;
+    let mut response = Frame::alone("Sign out").send(&page)?;
     // The other headers remove the session's cookie and the cached pages.
     let mut kept = std::mem::take(ended.headers_mut());
     kept.remove(header::LOCATION);

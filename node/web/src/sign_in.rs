@@ -23,7 +23,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use url::Url;
 
-use super::frame::{Form, Frame, page_with_status};
+use super::frame::{Form, Frame};
 use super::{cookies, links};
 
 /// Maximum length of the URL to return to after a sign-in, which must fit in a cookie.
@@ -106,7 +106,7 @@ fn shown(state: &ServerState, to: &str, failure: Option<Failure>) -> Response {
         link => link,
     };
     let page = SignInPage { provider, to, start, proxy, failure, is_wrong_token };
-    page_with_status(status, &Frame::alone("Sign in"), &page).into_response()
+    Frame::alone("Sign in").with_status(status).send(&page).into_response()
 }
 
 pub async fn show(

@@ -9,7 +9,6 @@ use axum::response::Response;
 use serde::Deserialize;
 use uuid::Uuid;
 
-use crate::frame::page;
 use crate::visitor::Visitor;
 use crate::{filters, text};
 
@@ -99,5 +98,5 @@ pub async fn list(
     let AuditList { records, next_cursor } = visitor.get(&asked).await?;
     let older = (after > chain.start.sequence).then(|| after.saturating_sub(PAGE_SIZE));
     let rows = records.into_iter().rev().map(Row::from).collect();
-    page(&visitor.frame("Audit").at("/audit"), &AuditPage { rows, newer: next_cursor, older })
+    visitor.frame("Audit").at("/audit").send(&AuditPage { rows, newer: next_cursor, older })
 }

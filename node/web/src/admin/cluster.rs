@@ -10,7 +10,6 @@ use aeterna_node_request::problem::Problem;
 use askama::Template;
 use axum::response::Response;
 
-use crate::frame::page;
 use crate::text;
 use crate::visitor::Visitor;
 
@@ -180,15 +179,12 @@ pub async fn show(visitor: Visitor) -> Result<Response, Problem> {
     };
     let shards = shards.into_iter().map(sized).collect();
     let frame = visitor.frame("Cluster").at("/cluster").live(true);
-    page(
-        &frame,
-        &ClusterPage {
-            status: report.status,
-            notes: report.notes,
-            nodes,
-            unassigned,
-            shards,
-            events,
-        },
-    )
+    frame.send(&ClusterPage {
+        status: report.status,
+        notes: report.notes,
+        nodes,
+        unassigned,
+        shards,
+        events,
+    })
 }

@@ -15,7 +15,7 @@ use axum::response::Response;
 use serde::Deserialize;
 
 use crate::draft::Draft;
-use crate::frame::{Form, Pages, page_with_status};
+use crate::frame::{Form, Pages};
 use crate::visitor::Visitor;
 use crate::{links, text};
 
@@ -97,7 +97,7 @@ async fn shown(visitor: &Visitor, first: usize, sent: Sent) -> Result<Response, 
         takes_http: visitor.state.config.allow_http,
         lacks: visitor.lacks(Action::ManageConnections),
     };
-    page_with_status(status, &visitor.frame("Credentials").at("/credentials"), &shown)
+    visitor.frame("Credentials").at("/credentials").with_status(status).send(&shown)
 }
 
 #[derive(Deserialize)]

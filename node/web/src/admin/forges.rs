@@ -24,7 +24,7 @@ use self::token::ForgeToken;
 use super::repositories::nothing;
 use crate::code::message;
 use crate::draft::Draft;
-use crate::frame::{Form, Html, page, page_with_status};
+use crate::frame::{Form, Html};
 use crate::visitor::Visitor;
 
 /// States of a repository whose first job has not ended.
@@ -153,15 +153,11 @@ async fn shown(
             && (one.listed_at.is_none() || one.added + one.failed < one.repositories)
     };
     let is_adding = connections.iter().any(|one| is_adding(&one.connection));
-    let is_live = !draft.is_refused() && (busy > 0 || is_adding || is_watching);
-    let frame = visitor.frame("Forges").at("/forges").live(is_live);
+    let is_live = busy > 0 || is_adding || is_watching;
+    let frame = visitor.frame("Forges").at("/forges").live(is_live).with_status(draft.status());
     let lacks = visitor.lacks(Action::ManageCredentials);
     let takes_http = visitor.state.config.allow_http;
-    page_with_status(
-        draft.status(),
-        &frame,
-        &ForgesPage { connections, busy, lacks, is_watching, takes_http, form, draft },
-    )
+    frame.send(&ForgesPage { connections, busy, lacks, is_watching, takes_http, form, draft })
 }
 
 pub async fn connect(visitor: Visitor, Form(form): Form<ConnectForm>) -> Result<Response, Problem> {
@@ -216,7 +212,7 @@ async fn preview(
         sealed_token,
         replaces,
     };
-    let mut response = page(&visitor.frame(title).at("/forges"), &shown)?;
+    let mut response = visitor.frame(title).at("/forges").send(&shown)?;
     response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     Ok(response)
 }

@@ -16,7 +16,7 @@ use serde::Deserialize;
 
 use self::trial::Trial;
 use super::person::PersonForm;
-use crate::frame::{Fields, page};
+use crate::frame::Fields;
 use crate::text;
 use crate::visitor::Visitor;
 
@@ -109,7 +109,7 @@ pub async fn show(
     Parameters(wanted): Parameters<PolicyParameters>,
 ) -> Result<Response, Problem> {
     let shown = PoliciesPage::load(&visitor, wanted).await?;
-    page(&visitor.frame("Policies").at("/policies"), &shown)
+    visitor.frame("Policies").at("/policies").send(&shown)
 }
 
 pub async fn try_in_force(visitor: Visitor, fields: Fields) -> Result<Response, Problem> {
@@ -117,5 +117,5 @@ pub async fn try_in_force(visitor: Visitor, fields: Fields) -> Result<Response, 
     shown.person = PersonForm::read(&visitor, &fields);
     shown.repository = fields.text("repository").to_owned();
     shown.trial = Some(trial::run(&visitor, &shown.person, &shown.repository, None).await?);
-    page(&visitor.frame("Policies").at("/policies"), &shown)
+    visitor.frame("Policies").at("/policies").send(&shown)
 }

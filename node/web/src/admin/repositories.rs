@@ -21,7 +21,7 @@ use crate::browse::files::listed;
 use crate::browse::location::Location;
 use crate::browse::overview;
 use crate::draft::Draft;
-use crate::frame::{Form, Pages, page_with_status};
+use crate::frame::{Form, Frame, Pages};
 use crate::links::{self, Target};
 use crate::visitor::Visitor;
 use crate::{filters, text};
@@ -202,9 +202,7 @@ async fn list_page(
         };
     let is_busy = indexing.as_ref().is_some_and(IndexingStatus::is_pending)
         || repositories.iter().any(|(one, _)| one.is_busy());
-    // Do not refresh a page with a refused form, as that would clear the entered values.
-    let is_live = !draft.is_refused() && is_busy;
-    let frame = visitor.frame("Repositories").at("/repositories").live(is_live);
+    let frame = visitor.frame("Repositories").at("/repositories").live(is_busy);
     let may_add = visitor.may(Action::AddRepository);
     let may_connect = visitor.may(Action::ManageConnections);
     let may_see_disk = visitor.may(Action::ViewCluster);
@@ -212,23 +210,19 @@ async fn list_page(
     let is_offered = |stage: &Stage| STATES.contains(stage) || stage.as_str() == wanted.state;
     let states = Stage::ALL.into_iter().filter(is_offered);
     let states = states.map(Stage::as_str).collect();
-    page_with_status(
-        draft.status(),
-        &frame,
-        &ListPage {
-            wanted,
-            states,
-            repositories,
-            is_partly_sorted,
-            pages,
-            may_add,
-            may_connect,
-            refusal,
-            may_see_disk,
-            indexing,
-            draft,
-        },
-    )
+    frame.with_status(draft.status()).send(&ListPage {
+        wanted,
+        states,
+        repositories,
+        is_partly_sorted,
+        pages,
+        may_add,
+        may_connect,
+        refusal,
+        may_see_disk,
+        indexing,
+        draft,
+    })
 }
 
 #[derive(Template)]
@@ -250,7 +244,7 @@ pub async fn disk(visitor: Visitor) -> Result<Response, Problem> {
     let mut rows = vec![("All repositories".to_owned(), sizes(usage.total))];
     rows.extend(usage.largest.into_iter().map(|one| (one.name, sizes(one.bytes))));
     let frame = visitor.frame("Disk usage").at("/repositories");
-    page_with_status(StatusCode::OK, &frame, &DiskPage { rows, is_complete: usage.complete })
+    frame.send(&DiskPage { rows, is_complete: usage.complete })
 }
 
 #[derive(Deserialize)]
@@ -472,9 +466,9 @@ impl Overview {
 
     async fn page(mut self, visitor: &Visitor) -> Result<Response, Problem> {
         self.holders = cluster::holders(visitor, &self.shown.about).await;
-        let is_live = self.shown.is_busy() && !self.draft.is_refused() && self.tab != "remove";
+        let is_live = self.shown.is_busy() && self.tab != "remove";
         let frame = visitor.frame(&self.shown.about.name).live(is_live);
         let query = format!("{} ", Qualifier::Repository.with(&self.shown.about.name));
-        page_with_status(self.draft.status(), &crate::frame::Frame { query, ..frame }, &self)
+        Frame { status: self.draft.status(), query, ..frame }.send(&self)
     }
 }

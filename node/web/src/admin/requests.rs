@@ -13,7 +13,7 @@ use serde::Deserialize;
 
 use super::repositories::{RepositoryView, nothing};
 use crate::draft::Draft;
-use crate::frame::{Form, Pages, page_with_status};
+use crate::frame::{Form, Pages};
 use crate::visitor::Visitor;
 use crate::{links, text};
 
@@ -75,12 +75,8 @@ async fn list_page(
     let list = format!("/requests{filter}");
     let pages = Pages::new(&list, wanted.cursor.as_deref(), found.next_cursor.as_deref());
     let requests = found.requests.into_iter().map(RequestView::from).collect();
-    let frame = visitor.frame("Requests").at("/requests");
-    page_with_status(
-        draft.status(),
-        &frame,
-        &ListPage { wanted, states: STATES, requests, pages, draft },
-    )
+    let frame = visitor.frame("Requests").at("/requests").with_status(draft.status());
+    frame.send(&ListPage { wanted, states: STATES, requests, pages, draft })
 }
 
 #[derive(Deserialize)]
@@ -135,7 +131,7 @@ async fn request_page(visitor: &Visitor, id: &str, draft: Draft) -> Result<Respo
         None if about.state == "pending" => !may_approve,
         None => about.state == "approved" && !about.added && about.error.is_none(),
     };
-    let frame = visitor.frame("Request").at("/requests").live(is_live && !draft.is_refused());
+    let frame = visitor.frame("Request").at("/requests").live(is_live);
     let shown = RequestPage {
         request: about.into(),
         repository,
@@ -145,7 +141,7 @@ async fn request_page(visitor: &Visitor, id: &str, draft: Draft) -> Result<Respo
         is_own,
         draft,
     };
-    page_with_status(shown.draft.status(), &frame, &shown)
+    frame.with_status(shown.draft.status()).send(&shown)
 }
 
 /// `decision` is the name of the button that was pressed.

@@ -13,7 +13,7 @@ use serde::Deserialize;
 
 use super::person::PersonForm;
 use crate::draft::Draft;
-use crate::frame::{Fields, Pages, page_with_status};
+use crate::frame::{Fields, Pages};
 use crate::visitor::Visitor;
 use crate::{links, text};
 
@@ -92,7 +92,7 @@ impl TokensPage {
 
     fn send(&self, visitor: &Visitor) -> Result<Response, Problem> {
         let status = self.draft.status().max(self.issued.status());
-        page_with_status(status, &visitor.frame("Tokens").at("/tokens"), self)
+        visitor.frame("Tokens").at("/tokens").with_status(status).send(self)
     }
 }
 

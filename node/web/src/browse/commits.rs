@@ -19,7 +19,7 @@ use super::diff::{self, DiffPage};
 use super::history::{Row, person};
 use super::upstream::Site;
 use crate::code::message;
-use crate::frame::{Frame, Html, Pages, page, page_with_status};
+use crate::frame::{Frame, Html, Pages};
 use crate::search::searches::{request, within_limits};
 use crate::visitor::Visitor;
 use crate::{filters, links, text};
@@ -160,7 +160,7 @@ async fn commit(
         files: links::path("tree", name, b"", id),
         diff,
     };
-    page(&frame(visitor, name, summary), &shown)
+    frame(visitor, name, summary).send(&shown)
 }
 
 async fn commit_list(
@@ -212,7 +212,7 @@ async fn commits(
         pages: Pages::new(&fixed, wanted.cursor.as_deref(), next.as_deref()),
     };
     let query = format!("{} ", super::scope::filters(repository, revision));
-    page(&Frame { query, ..frame(visitor, name, "Commits") }, &shown)
+    Frame { query, ..frame(visitor, name, "Commits") }.send(&shown)
 }
 
 fn or_default<'a>(repository: &'a Repository, revision: &'a str) -> &'a str {
@@ -296,7 +296,7 @@ async fn compare(
         swapped: format!("{}{direct}", link(name, "compare", revision, base)),
         comparison,
     };
-    page_with_status(status, &frame(visitor, name, "Compare"), &shown)
+    frame(visitor, name, "Compare").with_status(status).send(&shown)
 }
 
 fn is_about_revision(problem: &Problem) -> bool {

@@ -29,7 +29,7 @@ use super::upstream::{Site, Upstream};
 use super::{names, pull_requests, submodules, tree};
 use crate::admin::repositories::{events, not_indexed, nothing, overview, removal};
 use crate::code::{Code, Mark, file as code_of_file, plain};
-use crate::frame::{Frame, Html, Pages, html, page, render_part};
+use crate::frame::{Frame, Html, Pages, html, render_part};
 use crate::highlight::colours;
 use crate::links::{self, Target};
 use crate::outline::{self, Entry};
@@ -248,7 +248,7 @@ pub fn tool(
     }
     let place = Breadcrumbs::new(repository, "tree", b"", &wanted.rev);
     let frame = Frame { title: format!("{title} · {}", repository.name), ..place.frame(visitor) };
-    page(&frame, &ToolPage { place, title, content: Html(content) })
+    frame.send(&ToolPage { place, title, content: Html(content) })
 }
 
 #[derive(Template)]
@@ -271,7 +271,7 @@ async fn folder(
     place.filters = aeterna_query::all_of([place.filters, scope::folder(&at.path)]);
     let tree = tree::beside(visitor, at, true).await;
     let path = String::from_utf8_lossy(&at.path).into_owned();
-    page(&place.frame(visitor), &FolderPage { place, path, tree, folder })
+    place.frame(visitor).send(&FolderPage { place, path, tree, folder })
 }
 
 #[derive(Template)]
@@ -324,11 +324,7 @@ async fn file(
         Err(problem) if problem.body().code == "revision-not-indexed" && !revision.is_empty() => {
             let (detail, link) = (problem.detail(), links::path("file", name, path, ""));
             let page = RevisionPage { revision, detail, link };
-            return crate::frame::page_with_status(
-                problem.status(),
-                &visitor.frame(revision),
-                &page,
-            );
+            return visitor.frame(revision).with_status(problem.status()).send(&page);
         }
         Err(problem) => return preview::refused(visitor, at, problem).await,
         Ok(answers) => answers,
@@ -406,7 +402,7 @@ async fn file(
     if shown.matches.is_some() {
         query.clone_into(&mut frame.query);
     }
-    page(&frame, &shown)
+    frame.send(&shown)
 }
 
 /// Builds the file's markup and outline on blocking threads.

@@ -15,7 +15,7 @@ use time::format_description::well_known::Rfc3339;
 use super::files::Breadcrumbs;
 use super::location::Location;
 use crate::code::{escape, plain};
-use crate::frame::{Html, Pages, html, page, render_part};
+use crate::frame::{Html, Pages, html, render_part};
 use crate::visitor::Visitor;
 use crate::{filters, links, text};
 
@@ -111,7 +111,7 @@ pub async fn history(
         pages: Pages::new(&at.link("history"), cursor, found.next_cursor.as_deref()),
         place,
     };
-    page(&shown.place.frame(visitor), &shown)
+    shown.place.frame(visitor).send(&shown)
 }
 
 /// Redirects to the commit that last changed a file. The commit is read from git, since the index stores only its

@@ -16,7 +16,7 @@ use super::files::{MAX_SHOWN, render_file};
 use super::matches::{self, Matches};
 use super::scope;
 use crate::admin::repositories::nothing;
-use crate::frame::{Frame, Html, page};
+use crate::frame::{Frame, Html};
 use crate::search::searches::{read_found, request, within_limits};
 use crate::visitor::Visitor;
 use crate::{filters, links};
@@ -98,5 +98,5 @@ pub async fn get(
         changes: (links::search(own.text()), links::search(all.text())),
         code,
     };
-    page(&Frame { query, ..visitor.frame(&title) }, &shown)
+    Frame { query, ..visitor.frame(&title) }.send(&shown)
 }

@@ -10,8 +10,8 @@ use futures_util::future::join_all;
 
 use super::files::FolderEntry;
 use super::location::Location;
+use crate::links;
 use crate::visitor::Visitor;
-use crate::{frame, links};
 
 /// Number of submodules of one page that are looked up.
 const MAX_LINKED: usize = 50;
@@ -73,7 +73,7 @@ pub async fn redirect(
                 commit: submodule.commit.chars().take(SHOWN_DIGITS).collect(),
                 url: submodule.url.filter(|url| links::forge(url) == *url),
             };
-            return frame::page(&visitor.frame(&shown.path), &shown);
+            return visitor.frame(&shown.path).send(&shown);
         }
     };
     let page = if path.is_empty() { "tree" } else { page };

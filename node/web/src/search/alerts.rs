@@ -16,7 +16,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use serde::Deserialize;
 
 use crate::draft::Draft;
-use crate::frame::{Form, page, page_with_status};
+use crate::frame::Form;
 use crate::visitor::Visitor;
 use crate::{links, text};
 
@@ -45,7 +45,7 @@ pub async fn list(
 ) -> Result<Response, Problem> {
     let AlertList { alerts } = visitor.get(&format!("/api/v1/alerts?all={all}")).await?;
     let may_see_all = visitor.has_sign_in() && visitor.may(Action::ManageTokens);
-    page(&visitor.frame("Alerts").at(MENU), &AlertsPage { alerts, all, may_see_all })
+    visitor.frame("Alerts").at(MENU).send(&AlertsPage { alerts, all, may_see_all })
 }
 
 #[derive(Default, Deserialize)]
@@ -96,7 +96,7 @@ fn form(
     ];
     let has_mail = visitor.state.config.smtp_host.0.is_some();
     let shown = NewPage { given, edited, has_mail, urls, draft };
-    page_with_status(shown.draft.status(), &visitor.frame(shown.title()).at(MENU), &shown)
+    visitor.frame(shown.title()).at(MENU).with_status(shown.draft.status()).send(&shown)
 }
 
 async fn edit_form(visitor: &Visitor, id: &str, draft: Draft) -> Result<Response, Problem> {
@@ -261,7 +261,7 @@ async fn shown(
         }
     }
     let is_locked = alert.held && !visitor.may(Action::ManageTokens);
-    page(&frame, &AlertPage { alert, is_own, is_locked, secrets, events, deliveries, stale })
+    frame.send(&AlertPage { alert, is_own, is_locked, secrets, events, deliveries, stale })
 }
 
 pub async fn show(visitor: Visitor, Path(id): Path<String>) -> Result<Response, Problem> {

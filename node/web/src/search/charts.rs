@@ -20,7 +20,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 use super::export;
-use crate::frame::{Frame, Later, page_with_status, render_late, streamed};
+use crate::frame::{Frame, Later, render_late, streamed};
 use crate::visitor::Visitor;
 use crate::{filters, links, text};
 
@@ -337,15 +337,15 @@ pub async fn page(
         export,
     };
     if chart.given.stopped {
-        return page_with_status(StatusCode::OK, &frame, &chart);
+        return frame.send(&chart);
     }
     let (sender, progress) = Progress::channel();
     let mut counting: PendingTable =
         Box::pin(chart.given.clone().count(visitor, SHOWN_VALUES, sender));
     match timeout(PROGRESS_INTERVAL, &mut counting).await {
-        Ok(Ok(table)) => page_with_status(StatusCode::OK, &frame, &chart.filled(table)),
+        Ok(Ok(table)) => frame.send(&chart.filled(table)),
         Ok(Err(problem)) if problem.status() == StatusCode::BAD_REQUEST => {
-            page_with_status(problem.status(), &frame, &chart.failed(&problem))
+            frame.with_status(problem.status()).send(&chart.failed(&problem))
         }
         Ok(Err(problem)) => Err(problem),
         Err(_) => with_progress(&frame, chart, counting, progress),

@@ -41,9 +41,7 @@ use super::versions;
 use crate::changes::changing;
 use crate::chosen::{qualified, removable};
 use crate::facets::nouns_of;
-use crate::frame::{
-    Frame, Html, Pages, html, page, page_with_status, render_part, streamed_twice, unrendered,
-};
+use crate::frame::{Frame, Html, Pages, html, render_part, streamed_twice, unrendered};
 use crate::results::{Kind, Listing, PAGE_BYTES};
 use crate::visitor::Visitor;
 use crate::{links, text};
@@ -161,7 +159,7 @@ struct Help {
 }
 
 pub async fn help(visitor: Visitor) -> Result<Response, Problem> {
-    page(&visitor.frame("Help").at("/help"), &Help { manual: visitor.manual })
+    visitor.frame("Help").at("/help").send(&Help { manual: visitor.manual })
 }
 
 pub async fn search(
@@ -216,7 +214,7 @@ pub async fn search(
     let title = format!("{} · Search", query.text().chars().take(80).collect::<String>());
     let frame = Frame { query: query.to_string(), is_search: true, ..visitor.frame(&title) };
     if !status.is_success() {
-        return page_with_status(status, &frame, &results);
+        return frame.with_status(status).send(&results);
     }
     let (counted, row) = (results.counted.clone(), results.kinds.clone());
     let visitor = Arc::new(visitor);

@@ -16,7 +16,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use crate::draft::Draft;
-use crate::frame::{Form, page, page_with_status};
+use crate::frame::Form;
 use crate::links;
 use crate::visitor::Visitor;
 
@@ -102,7 +102,7 @@ fn list(
     (entries, default_set): (Vec<Entry>, Option<String>),
 ) -> Result<Response, Problem> {
     let shown = ListPage { kind, entries, default_set, has_sign_in: visitor.has_sign_in() };
-    page(&visitor.frame(kind.title).at(SEARCHES.page), &shown)
+    visitor.frame(kind.title).at(SEARCHES.page).send(&shown)
 }
 
 pub async fn list_searches(visitor: Visitor) -> Result<Response, Problem> {
@@ -170,7 +170,7 @@ struct FormPage {
 
 fn form(visitor: &Visitor, kind: Kind, fields: Fields, draft: Draft) -> Result<Response, Problem> {
     let shown = FormPage { kind, fields, draft, has_sign_in: visitor.has_sign_in() };
-    page_with_status(shown.draft.status(), &visitor.frame(kind.title).at(SEARCHES.page), &shown)
+    visitor.frame(kind.title).at(SEARCHES.page).with_status(shown.draft.status()).send(&shown)
 }
 
 #[derive(Deserialize)]

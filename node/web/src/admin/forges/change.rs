@@ -11,7 +11,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use super::form::ConnectForm;
 use super::{Connected, preview, save, token};
 use crate::draft::Draft;
-use crate::frame::{Form, page_with_status};
+use crate::frame::Form;
 use crate::visitor::Visitor;
 
 /// The fields that an error can refer to.
@@ -57,11 +57,10 @@ async fn shown(
         || visitor.has_sign_in()
             && connection.kind.parse::<Kind>().is_ok_and(Kind::reveals_readers);
     let (takes_http, credential) = (visitor.state.config.allow_http, stored.map(|one| one.prefix));
-    page_with_status(
-        draft.status(),
-        &visitor.frame("Change a connection").at("/forges"),
-        &ChangePage { connected, form, draft, lacks, takes_http, takes_permissions, credential },
-    )
+    let frame = visitor.frame("Change a connection").at("/forges").with_status(draft.status());
+    let shown =
+        ChangePage { connected, form, draft, lacks, takes_http, takes_permissions, credential };
+    frame.send(&shown)
 }
 
 pub async fn submit(

@@ -12,7 +12,7 @@ use serde::Deserialize;
 
 use super::Connected;
 use crate::draft::Draft;
-use crate::frame::{Form, page_with_status};
+use crate::frame::Form;
 use crate::visitor::Visitor;
 
 const EVERYTHING: &str = "*";
@@ -58,12 +58,9 @@ async fn shown(visitor: &Visitor, connected: Connected, draft: Draft) -> Result<
     let has_repositories = connection.repositories > 0 || is_removing;
     let (by_forge, is_emptied) =
         (connection.permissions == Permissions::Forge, is_emptied(connection));
-    let is_live = is_emptied && has_repositories && !draft.is_refused();
-    page_with_status(
-        draft.status(),
-        &visitor.frame("Remove a connection").at("/forges").live(is_live),
-        &RemovePage { connected, draft, by_forge, is_emptied, has_repositories },
-    )
+    let frame = visitor.frame("Remove a connection").at("/forges").with_status(draft.status());
+    let frame = frame.live(is_emptied && has_repositories);
+    frame.send(&RemovePage { connected, draft, by_forge, is_emptied, has_repositories })
 }
 
 pub async fn submit(

@@ -18,7 +18,7 @@ use super::changes::{Changes, compare};
 use super::trial::{self, Trial};
 use super::{POLICIES, PolicyParameters, read};
 use crate::admin::person::PersonForm;
-use crate::frame::{Fields, page_with_status};
+use crate::frame::Fields;
 use crate::visitor::Visitor;
 
 /// Precedes a document's name in the name of its field.
@@ -144,7 +144,7 @@ impl Editor {
 
     fn send(&self, visitor: &Visitor) -> Result<Response, Problem> {
         let status = self.refusal.as_ref().map_or(StatusCode::OK, Problem::status);
-        page_with_status(status, &visitor.frame("Edit the policies").at("/policies"), self)
+        visitor.frame("Edit the policies").at("/policies").with_status(status).send(self)
     }
 }
 

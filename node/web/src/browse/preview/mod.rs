@@ -26,7 +26,7 @@ pub use self::readme::{Readme, readme};
 use self::writer::{Rendered, Writer};
 use super::files::{Breadcrumbs, MAX_SHOWN};
 use super::location::Location;
-use crate::frame::{Html, page_with_status};
+use crate::frame::Html;
 use crate::visitor::Visitor;
 use crate::{filters, links, text};
 
@@ -188,11 +188,8 @@ pub async fn refused(
             let (title, reason) = ("File too large".to_owned(), problem.detail().to_owned());
             let preview =
                 Preview { forms: None, body: Body::Absent { title, reason, download: None } };
-            page_with_status(
-                problem.status(),
-                &place.frame(visitor),
-                &TooLargePage { place, preview },
-            )
+            let frame = place.frame(visitor).with_status(problem.status());
+            frame.send(&TooLargePage { place, preview })
         }
         _ => Err(problem),
     }
