@@ -1,7 +1,9 @@
 //! A rejected form submission: the entered values, and the error shown beside its field.
 
 use aeterna_node_request::problem::Problem;
+use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
+use axum::http::request::Parts;
 
 use super::code::message;
 use super::frame::Html;
@@ -43,6 +45,15 @@ pub struct Draft {
     /// The field with the error; empty if the error is about the whole form.
     field: &'static str,
     error: Option<(StatusCode, Html)>,
+}
+
+/// A request gets the empty form. After a refusal, the form's handler calls the page's handler with the draft.
+impl<S: Send + Sync> FromRequestParts<S> for Draft {
+    type Rejection = Problem;
+
+    async fn from_request_parts(_: &mut Parts, _: &S) -> Result<Self, Problem> {
+        Ok(Self::default())
+    }
 }
 
 impl Draft {

@@ -156,13 +156,6 @@ struct ListPage {
 pub async fn list(
     visitor: Visitor,
     Parameters(wanted): Parameters<ListParameters>,
-) -> Result<Response, Problem> {
-    list_page(&visitor, wanted, Draft::default()).await
-}
-
-async fn list_page(
-    visitor: &Visitor,
-    wanted: ListParameters,
     draft: Draft,
 ) -> Result<Response, Problem> {
     let mut filter = format!("?name={}", links::value(&wanted.name));
@@ -191,7 +184,7 @@ async fn list_page(
     let pages =
         Pages::new(&format!("/repositories{filter}"), wanted.cursor.as_deref(), next.as_deref());
     let overviews =
-        overview::describe(visitor, &Vec::from_iter(found.iter().map(|one| &one.repository)), 0)
+        overview::describe(&visitor, &Vec::from_iter(found.iter().map(|one| &one.repository)), 0)
             .await;
     let repositories = Vec::from_iter(found.into_iter().map(RepositoryView::new).zip(overviews));
     // Visitors get no progress, and the list does not depend on it.
@@ -286,7 +279,7 @@ pub async fn add(visitor: Visitor, Form(form): Form<AddForm>) -> Result<Response
         Err(problem) => {
             let url = without_secrets(&request.url);
             let draft = Draft::refused(problem, &[("url", &url), ("branches", &form.branches)])?;
-            list_page(&visitor, ListParameters::default(), draft).await
+            list(visitor, Parameters(ListParameters::default()), draft).await
         }
     }
 }
@@ -325,7 +318,7 @@ pub async fn change(visitor: Visitor, uri: Uri, request: Request) -> Result<Resp
                     ("branches", &*form.branches),
                     ("excluded", form.excluded.as_deref().unwrap_or_default()),
                 ];
-                overview_with(&visitor, &name, Draft::refused(problem, &values)?).await
+                overview(&visitor, &name, Draft::refused(problem, &values)?).await
             }
         };
     }
@@ -378,11 +371,7 @@ struct Overview {
 /// Maximum number of listed branches. The branch menu of a file's page offers the rest.
 const MAX_BRANCHES: usize = 100;
 
-pub async fn overview(visitor: &Visitor, name: &str) -> Result<Response, Problem> {
-    overview_with(visitor, name, Draft::default()).await
-}
-
-async fn overview_with(visitor: &Visitor, name: &str, draft: Draft) -> Result<Response, Problem> {
+pub async fn overview(visitor: &Visitor, name: &str, draft: Draft) -> Result<Response, Problem> {
     let repository: RepositoryReport = visitor.get(&links::api(name, "")).await?;
     let folder = match repository.revisions.is_empty() || repository.any_archive().is_some() {
         true => None,

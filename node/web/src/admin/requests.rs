@@ -57,13 +57,6 @@ struct ListPage {
 pub async fn list(
     visitor: Visitor,
     Parameters(wanted): Parameters<ListParameters>,
-) -> Result<Response, Problem> {
-    list_page(&visitor, wanted, Draft::default()).await
-}
-
-async fn list_page(
-    visitor: &Visitor,
-    wanted: ListParameters,
     draft: Draft,
 ) -> Result<Response, Problem> {
     let filter = match wanted.state.as_str() {
@@ -93,7 +86,7 @@ pub async fn create(visitor: Visitor, Form(form): Form<RequestForm>) -> Result<R
         Err(problem) => {
             let url = without_secrets(&request.url);
             let draft = Draft::refused(problem, &[("url", &url), ("reason", &request.reason)])?;
-            list_page(&visitor, ListParameters::default(), draft).await
+            list(visitor, Parameters(ListParameters::default()), draft).await
         }
     }
 }
@@ -111,13 +104,13 @@ struct RequestPage {
     draft: Draft,
 }
 
-pub async fn show(visitor: Visitor, Path(id): Path<String>) -> Result<Response, Problem> {
-    request_page(&visitor, &id, Draft::default()).await
-}
-
-async fn request_page(visitor: &Visitor, id: &str, draft: Draft) -> Result<Response, Problem> {
+pub async fn show(
+    visitor: Visitor,
+    Path(id): Path<String>,
+    draft: Draft,
+) -> Result<Response, Problem> {
     let about: RepositoryRequest =
-        visitor.get(&format!("/api/v1/requests/{}", links::value(id))).await?;
+        visitor.get(&format!("/api/v1/requests/{}", links::value(&id))).await?;
     let [may_approve, may_reject] = [Action::ApproveRepository, Action::RejectRepository]
         .map(|action| visitor.may_decide(action, &about));
     let is_own = about.requested_by == visitor.caller.principal;
@@ -171,7 +164,7 @@ pub async fn decide(
         Ok(_) => Ok(Redirect::to(&page).into_response()),
         Err(problem) => {
             let draft = Draft::refused(problem, &[("comment", &body.comment)])?;
-            request_page(&visitor, &id, draft).await
+            show(visitor, Path(id), draft).await
         }
     }
 }

@@ -29,6 +29,7 @@ use super::upstream::{Site, Upstream};
 use super::{names, pull_requests, submodules, tree};
 use crate::admin::repositories::{events, not_indexed, nothing, overview, removal};
 use crate::code::{Code, Mark, file as code_of_file, plain};
+use crate::draft::Draft;
 use crate::frame::{Frame, Html, Pages, html, render_part};
 use crate::highlight::colours;
 use crate::links::{self, Target};
@@ -73,7 +74,7 @@ pub async fn get(
     let Target { name, part, path } = Target::read(uri.path()).ok_or_else(nothing)?;
     let (at, cursor) = (Location::new(&name, &path, &wanted.rev), wanted.cursor.as_deref());
     let answer = match part.as_str() {
-        "" => overview(&visitor, &name).await,
+        "" => overview(&visitor, &name, Draft::default()).await,
         "events" => events(&visitor, &name).await,
         "remove" => removal(&visitor, &name).await,
         "not-indexed" => not_indexed(&visitor, &name, cursor).await,
