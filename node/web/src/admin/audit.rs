@@ -22,7 +22,6 @@ pub struct AuditParameters {
 
 struct Row {
     record: AuditEntry,
-    at: String,
     /// The requested operation, such as `Archive repository`.
     change: String,
     /// The record's resource, with short ids.
@@ -42,7 +41,7 @@ impl From<AuditEntry> for Row {
         }
         let object = with_short_ids(tried.unwrap_or(&record.resource));
         let url = url.filter(|url| *url != record.resource);
-        Self { at: text::time(&record.at), change, object, url, record }
+        Self { change, object, url, record }
     }
 }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use aeterna_access::Action;
-use aeterna_node_api::cluster::{ClusterReport, ClusterStatus, Node, Restore, Shard, ShardList};
+use aeterna_node_api::cluster::{ClusterReport, Node, Restore, Shard, ShardList};
 use aeterna_node_api::cluster_events::{ClusterEvent, ClusterEventList};
 use aeterna_node_api::repos::Repository;
 use aeterna_node_request::problem::Problem;
@@ -40,12 +40,11 @@ struct NodeView {
 #[derive(Template)]
 #[template(path = "cluster.html")]
 struct ClusterPage {
-    status: ClusterStatus,
-    notes: Vec<String>,
+    report: ClusterReport,
     nodes: Vec<NodeView>,
     /// Numbers of the shards that have no owner.
     unassigned: Vec<u32>,
-    shards: Vec<(Shard, String)>,
+    shards: Vec<Shard>,
     events: Vec<ClusterEvent>,
 }
 
@@ -155,36 +154,17 @@ impl NodeView {
 }
 
 pub async fn show(visitor: Visitor) -> Result<Response, Problem> {
-    let (mut report, ShardList { shards, .. }, ClusterEventList { events }): (ClusterReport, _, _) =
-        tokio::try_join!(
-            visitor.get("/api/v1/cluster"),
-            visitor.get("/api/v1/cluster/shards"),
-            visitor.get("/api/v1/cluster/events"),
-        )?;
+    let (report, ShardList { shards, .. }, ClusterEventList { events }) = tokio::try_join!(
+        visitor.get::<ClusterReport>("/api/v1/cluster"),
+        visitor.get("/api/v1/cluster/shards"),
+        visitor.get("/api/v1/cluster/events"),
+    )?;
     let silent = visitor.state.cluster.as_ref().map(|cluster| cluster.unreachable());
     let is_silent =
         |node: &Node| silent.iter().flatten().any(|(name, _)| name.as_str() == node.name);
-    let view = |node: Node, report: &ClusterReport| {
-        let is_silent = is_silent(&node);
-        NodeView::new(node, report, &shards, is_silent)
-    };
-    let nodes = std::mem::take(&mut report.status.nodes)
-        .into_iter()
-        .map(|node| view(node, &report))
-        .collect();
+    let view = |node: &Node| NodeView::new(node.clone(), &report, &shards, is_silent(node));
+    let nodes = report.status.nodes.iter().map(view).collect();
     let unassigned = shards.iter().filter(|one| one.owner.is_none()).map(|one| one.shard).collect();
-    let sized = |shard: Shard| {
-        let size = text::size(shard.bytes);
-        (shard, size)
-    };
-    let shards = shards.into_iter().map(sized).collect();
     let frame = visitor.frame("Cluster").at("/cluster").live(true);
-    frame.send(&ClusterPage {
-        status: report.status,
-        notes: report.notes,
-        nodes,
-        unassigned,
-        shards,
-        events,
-    })
+    frame.send(&ClusterPage { report, nodes, unassigned, shards, events })
 }

@@ -53,8 +53,7 @@ struct Sent {
 #[derive(Template)]
 #[template(path = "credentials.html")]
 struct CredentialsPage {
-    /// Each credential with its expiry date.
-    credentials: Vec<(Credential, String)>,
+    credentials: Vec<Credential>,
     pages: Pages,
     outcome: Option<Outcome>,
     /// The form that adds a credential.
@@ -77,11 +76,7 @@ async fn shown(visitor: &Visitor, first: usize, sent: Sent) -> Result<Response, 
     let [cursor, next] = [(first > 0, first), (next < credentials.len(), next)]
         .map(|(exists, number)| exists.then(|| number.to_string()));
     let pages = Pages::new("/credentials", cursor.as_deref(), next.as_deref());
-    let with_end = |credential: Credential| {
-        let end = credential.expires_at.as_deref().map(text::time).unwrap_or_default();
-        (credential, end)
-    };
-    let credentials = credentials.into_iter().skip(first).take(PAGE_SIZE).map(with_end).collect();
+    let credentials = credentials.into_iter().skip(first).take(PAGE_SIZE).collect();
     let Sent { id, prefix, outcome, draft } = sent;
     let status = draft.status();
     let (draft, refused) =

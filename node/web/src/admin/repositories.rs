@@ -61,12 +61,6 @@ pub struct RepositoryView {
     pub about: RepositoryReport,
     /// Branch names with their commits.
     pub branches: String,
-    /// Time and size of the last indexing.
-    pub indexed: String,
-    /// Number of documents in all branches.
-    pub files: String,
-    /// Size of the mirror.
-    pub size: String,
     /// Topics, each with a link to the other repositories that have it.
     pub topics: Vec<(String, String)>,
     /// Progress of the running job.
@@ -95,9 +89,6 @@ impl RepositoryView {
             topics: topics.collect(),
             link: links::repository(&about.name),
             branches,
-            indexed: about.indexed_at.as_deref().map(text::time).unwrap_or_default(),
-            files: text::number(about.document_count),
-            size: text::size(about.size_bytes),
             progress,
             about,
         }
@@ -363,7 +354,7 @@ struct Overview {
     globs: String,
     excluded: String,
     draft: Draft,
-    events: Vec<(String, Event)>,
+    events: Vec<Event>,
     files: Vec<(NotIndexedFile, String)>,
     pages: Pages,
 }
@@ -395,7 +386,6 @@ pub async fn events(visitor: &Visitor, name: &str) -> Result<Response, Problem> 
     let repository: RepositoryReport = visitor.get(&links::api(name, "")).await?;
     let events = links::api(name, &format!("/events?limit={LISTED}"));
     let EventList { events } = visitor.get(&events).await?;
-    let events = events.into_iter().map(|event| (text::time(&event.at), event)).collect();
     Overview { events, ..Overview::new(visitor, repository, "events") }.page(visitor).await
 }
 

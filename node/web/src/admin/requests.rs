@@ -26,30 +26,12 @@ pub struct ListParameters {
     cursor: Option<String>,
 }
 
-struct RequestView {
-    about: RepositoryRequest,
-    link: String,
-    at: String,
-    decided_at: String,
-}
-
-impl From<RepositoryRequest> for RequestView {
-    fn from(about: RepositoryRequest) -> Self {
-        Self {
-            link: format!("/requests/{}", about.id),
-            at: text::time(&about.requested_at),
-            decided_at: about.decided_at.as_deref().map(text::time).unwrap_or_default(),
-            about,
-        }
-    }
-}
-
 #[derive(Template)]
 #[template(path = "requests.html")]
 struct ListPage {
     wanted: ListParameters,
     states: [&'static str; 4],
-    requests: Vec<RequestView>,
+    requests: Vec<RepositoryRequest>,
     pages: Pages,
     draft: Draft,
 }
@@ -64,10 +46,9 @@ pub async fn list(
         state => format!("?state={}", links::value(state)),
     };
     let asked = links::page_of(&format!("/api/v1/requests{filter}"), wanted.cursor.as_deref());
-    let found: RequestList = visitor.get(&asked).await?;
+    let RequestList { requests, next_cursor } = visitor.get(&asked).await?;
     let list = format!("/requests{filter}");
-    let pages = Pages::new(&list, wanted.cursor.as_deref(), found.next_cursor.as_deref());
-    let requests = found.requests.into_iter().map(RequestView::from).collect();
+    let pages = Pages::new(&list, wanted.cursor.as_deref(), next_cursor.as_deref());
     let frame = visitor.frame("Requests").at("/requests").with_status(draft.status());
     frame.send(&ListPage { wanted, states: STATES, requests, pages, draft })
 }
@@ -94,7 +75,7 @@ pub async fn create(visitor: Visitor, Form(form): Form<RequestForm>) -> Result<R
 #[derive(Template)]
 #[template(path = "request.html")]
 struct RequestPage {
-    request: RequestView,
+    request: RepositoryRequest,
     /// The added repository, if the visitor may find it.
     repository: Option<RepositoryView>,
     may_sync: bool,
@@ -109,32 +90,33 @@ pub async fn show(
     Path(id): Path<String>,
     draft: Draft,
 ) -> Result<Response, Problem> {
-    let about: RepositoryRequest =
+    let request: RepositoryRequest =
         visitor.get(&format!("/api/v1/requests/{}", links::value(&id))).await?;
     let [may_approve, may_reject] = [Action::ApproveRepository, Action::RejectRepository]
-        .map(|action| visitor.may_decide(action, &about));
-    let is_own = about.requested_by == visitor.caller.principal;
+        .map(|action| visitor.may_decide(action, &request));
+    let is_own = request.requested_by == visitor.caller.principal;
     let repository =
-        about.repository.clone().map(|one| RepositoryView::new(RepositoryReport::new(one, None)));
-    let may_sync =
-        about.repository.as_ref().is_some_and(|one| visitor.may_with(Action::SyncRepository, one));
+        request.repository.clone().map(|one| RepositoryView::new(RepositoryReport::new(one, None)));
+    let may_sync = request
+        .repository
+        .as_ref()
+        .is_some_and(|one| visitor.may_with(Action::SyncRepository, one));
     let is_live = match &repository {
         // A failed fetch is repeated, at the latest when a credential is added.
         Some(shown) => shown.is_busy() || shown.about.last_error.is_some(),
-        None if about.state == "pending" => !may_approve,
-        None => about.state == "approved" && !about.added && about.error.is_none(),
+        None if request.state == "pending" => !may_approve,
+        None => request.state == "approved" && !request.added && request.error.is_none(),
     };
-    let frame = visitor.frame("Request").at("/requests").live(is_live);
-    let shown = RequestPage {
-        request: about.into(),
+    let frame = visitor.frame("Request").at("/requests").live(is_live).with_status(draft.status());
+    frame.send(&RequestPage {
+        request,
         repository,
         may_sync,
         may_approve,
         may_reject,
         is_own,
         draft,
-    };
-    frame.with_status(shown.draft.status()).send(&shown)
+    })
 }
 
 /// `decision` is the name of the button that was pressed.

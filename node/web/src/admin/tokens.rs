@@ -24,38 +24,19 @@ pub struct ListParameters {
     cursor: Option<String>,
 }
 
-struct TokenView {
-    about: Token,
-    roles: String,
-    groups: String,
-    state: String,
-    last_used: String,
-    is_valid: bool,
-}
-
-impl From<Token> for TokenView {
-    fn from(about: Token) -> Self {
-        let state = match (&about.revoked_at, &about.expires_at) {
-            (Some(at), _) => format!("revoked {}", text::time(at)),
-            (None, _) if about.suspended => "suspended until its owner signs in".to_owned(),
-            (None, Some(at)) => format!("until {}", text::time(at)),
-            (None, None) => "no end".to_owned(),
-        };
-        Self {
-            roles: about.roles.iter().map(String::as_str).collect::<Vec<_>>().join(", "),
-            groups: about.groups.iter().map(String::as_str).collect::<Vec<_>>().join(", "),
-            last_used: about.last_used_at.as_deref().map(text::time).unwrap_or_default(),
-            is_valid: about.revoked_at.is_none(),
-            state,
-            about,
-        }
+fn validity(token: &Token) -> String {
+    match (&token.revoked_at, &token.expires_at) {
+        (Some(at), _) => format!("revoked {}", text::time(at)),
+        (None, _) if token.suspended => "suspended until its owner signs in".to_owned(),
+        (None, Some(at)) => format!("until {}", text::time(at)),
+        (None, None) => "no end".to_owned(),
     }
 }
 
 #[derive(Template)]
 #[template(path = "tokens.html")]
 struct TokensPage {
-    tokens: Vec<TokenView>,
+    tokens: Vec<Token>,
     all: bool,
     /// What the visitor lacks to manage the tokens of others.
     lacks: Option<String>,
@@ -79,7 +60,7 @@ impl TokensPage {
         let list = format!("/tokens{filter}");
         Ok(Self {
             pages: Pages::new(&list, wanted.cursor.as_deref(), found.next_cursor.as_deref()),
-            tokens: found.tokens.into_iter().map(TokenView::from).collect(),
+            tokens: found.tokens,
             all: wanted.all,
             lacks: visitor.lacks(Action::ManageTokens),
             has_parent: matches!(visitor.caller.sign_in, SignInMethod::Token(_)),
