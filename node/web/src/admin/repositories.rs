@@ -17,7 +17,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use serde::Deserialize;
 
 use super::cluster;
-use crate::browse::files::listed;
+use crate::browse::files::{Folder, listed};
 use crate::browse::location::Location;
 use crate::browse::overview;
 use crate::draft::Draft;
@@ -333,14 +333,20 @@ pub fn nothing() -> Problem {
     Problem::new(StatusCode::NOT_FOUND, "not-found", "there is no such page")
 }
 
+enum Tab {
+    Files(Option<Box<Folder>>),
+    Events(Vec<Event>),
+    /// Each file with its link.
+    NotIndexed(Vec<(NotIndexedFile, String)>, Pages),
+    Removal,
+}
+
 #[derive(Template)]
 #[template(path = "repository.html")]
 struct Overview {
     shown: RepositoryView,
-    /// The overview, `events`, `not-indexed` or `remove`.
-    tab: &'static str,
+    tab: Tab,
     revisions: Vec<(String, String, String)>,
-    folder: Option<crate::browse::files::Folder>,
     may_see_events: bool,
     may_sync: bool,
     may_archive: bool,
@@ -354,9 +360,6 @@ struct Overview {
     globs: String,
     excluded: String,
     draft: Draft,
-    events: Vec<Event>,
-    files: Vec<(NotIndexedFile, String)>,
-    pages: Pages,
 }
 
 /// Maximum number of listed branches. The branch menu of a file's page offers the rest.
@@ -367,26 +370,25 @@ pub async fn overview(visitor: &Visitor, name: &str, draft: Draft) -> Result<Res
     let folder = match repository.revisions.is_empty() || repository.any_archive().is_some() {
         true => None,
         // While the shard moves to another node, the page omits the folder.
-        false => listed(visitor, &Location::new(name, b"", ""), None).await.ok(),
+        false => listed(visitor, &Location::new(name, b"", ""), None).await.ok().map(Box::new),
     };
-    let overview = Overview { folder, draft, ..Overview::new(visitor, repository, "") };
-    overview.page(visitor).await
+    tab_page(visitor, repository, Tab::Files(folder), draft).await
 }
 
 /// Asks whether to remove a repository.
 pub async fn removal(visitor: &Visitor, name: &str) -> Result<Response, Problem> {
-    let overview = Overview::new(visitor, visitor.get(&links::api(name, "")).await?, "remove");
-    if !overview.may_remove {
+    let repository: RepositoryReport = visitor.get(&links::api(name, "")).await?;
+    if !visitor.may_with(Action::RemoveRepository, &repository) {
         return Err(visitor.forbidden(Action::RemoveRepository));
     }
-    overview.page(visitor).await
+    tab_page(visitor, repository, Tab::Removal, Draft::default()).await
 }
 
 pub async fn events(visitor: &Visitor, name: &str) -> Result<Response, Problem> {
     let repository: RepositoryReport = visitor.get(&links::api(name, "")).await?;
     let events = links::api(name, &format!("/events?limit={LISTED}"));
     let EventList { events } = visitor.get(&events).await?;
-    Overview { events, ..Overview::new(visitor, repository, "events") }.page(visitor).await
+    tab_page(visitor, repository, Tab::Events(events), Draft::default()).await
 }
 
 pub async fn not_indexed(
@@ -406,48 +408,42 @@ pub async fn not_indexed(
         (file, link)
     };
     let files = files.into_iter().map(linked).collect();
-    Overview { files, pages, ..Overview::new(visitor, repository, "not-indexed") }
-        .page(visitor)
-        .await
+    tab_page(visitor, repository, Tab::NotIndexed(files, pages), Draft::default()).await
 }
 
-impl Overview {
-    fn new(visitor: &Visitor, repository: RepositoryReport, tab: &'static str) -> Self {
-        let revisions = repository.revisions.iter().take(MAX_BRANCHES).map(|revision| {
-            let link = links::path("tree", &repository.name, b"", &revision.name);
-            (link, revision.name.clone(), text::commit(&revision.commit).to_owned())
-        });
-        let may_remove = visitor.may_with(Action::RemoveRepository, &repository);
-        Self {
-            revisions: revisions.collect(),
-            may_see_events: !visitor.caller.is_visitor(),
-            may_sync: visitor.may_with(Action::SyncRepository, &repository),
-            may_archive: visitor.may_with(Action::ArchiveRepository, &repository),
-            idle_time: match visitor.state.config.idle_days().of(&visitor.caller.tenant) {
-                0 => None,
-                1 => Some("after a day without use".to_owned()),
-                days => Some(format!("after {days} days without use")),
-            },
-            may_set: may_remove && visitor.may(Action::AddRepository),
-            may_remove,
-            holders: Vec::new(),
-            globs: repository.branches.join(" "),
-            excluded: repository.exclude_paths.join("\n"),
-            shown: RepositoryView::new(repository),
-            tab,
-            folder: None,
-            draft: Draft::default(),
-            events: Vec::new(),
-            files: Vec::new(),
-            pages: Pages::default(),
-        }
-    }
-
-    async fn page(mut self, visitor: &Visitor) -> Result<Response, Problem> {
-        self.holders = cluster::holders(visitor, &self.shown.about).await;
-        let is_live = self.shown.is_busy() && self.tab != "remove";
-        let frame = visitor.frame(&self.shown.about.name).live(is_live);
-        let query = format!("{} ", Qualifier::Repository.with(&self.shown.about.name));
-        Frame { status: self.draft.status(), query, ..frame }.send(&self)
-    }
+async fn tab_page(
+    visitor: &Visitor,
+    repository: RepositoryReport,
+    tab: Tab,
+    draft: Draft,
+) -> Result<Response, Problem> {
+    let holders = cluster::holders(visitor, &repository).await;
+    let revisions = repository.revisions.iter().take(MAX_BRANCHES).map(|revision| {
+        let link = links::path("tree", &repository.name, b"", &revision.name);
+        (link, revision.name.clone(), text::commit(&revision.commit).to_owned())
+    });
+    let may_remove = visitor.may_with(Action::RemoveRepository, &repository);
+    let page = Overview {
+        revisions: revisions.collect(),
+        may_see_events: !visitor.caller.is_visitor(),
+        may_sync: visitor.may_with(Action::SyncRepository, &repository),
+        may_archive: visitor.may_with(Action::ArchiveRepository, &repository),
+        idle_time: match visitor.state.config.idle_days().of(&visitor.caller.tenant) {
+            0 => None,
+            1 => Some("after a day without use".to_owned()),
+            days => Some(format!("after {days} days without use")),
+        },
+        may_set: may_remove && visitor.may(Action::AddRepository),
+        may_remove,
+        holders,
+        globs: repository.branches.join(" "),
+        excluded: repository.exclude_paths.join("\n"),
+        shown: RepositoryView::new(repository),
+        tab,
+        draft,
+    };
+    let is_live = page.shown.is_busy() && !matches!(page.tab, Tab::Removal);
+    let frame = visitor.frame(&page.shown.about.name).live(is_live);
+    let query = format!("{} ", Qualifier::Repository.with(&page.shown.about.name));
+    Frame { status: page.draft.status(), query, ..frame }.send(&page)
 }
