@@ -239,7 +239,7 @@ async fn start(visitor: &Visitor, headers: &HeaderMap, forge: &str) -> Result<Re
     let headers = response.headers_mut();
     headers.insert(header::REFRESH, refresh);
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    cookies::keep_link(&state.config, headers, Some(&cookie));
+    cookies::LINK.keep(&state.config, headers, Some(&cookie));
     Ok(response)
 }
 
@@ -253,7 +253,7 @@ pub async fn callback(
         Ok(()) => Redirect::to(PAGE).into_response(),
         Err(failure) => shown(&visitor, Some(failure)).await?,
     };
-    cookies::keep_link(&visitor.state.config, response.headers_mut(), None);
+    cookies::LINK.keep(&visitor.state.config, response.headers_mut(), None);
     Ok(response)
 }
 
@@ -264,7 +264,8 @@ async fn finish(
     callback: &Callback,
 ) -> Result<(), Failure> {
     let (state, caller) = (&visitor.state, &*visitor.caller);
-    let pending = cookies::link(&state.config, headers)
+    let pending = cookies::LINK
+        .find(&state.config, headers)
         .and_then(|cookie| state.manager.identities()?.unseal(PURPOSE, cookie).ok())
         .and_then(|text| serde_json::from_str::<Pending>(text.expose()).ok())
         .filter(|pending| pending.tenant == caller.tenant && pending.principal == caller.principal);

@@ -1,15 +1,23 @@
 //! Sign-in cookies. Scripts cannot read them, and browsers do not send them with cross-site form submissions.
 
+use aeterna_access::oidc::BROWSER_DEADLINE;
+use aeterna_access::session::SESSION_TIME;
 use aeterna_node_http_listener::base_path::BasePath;
 use aeterna_node_request::cookies::cookies;
 use aeterna_node_service::config::Config;
 use axum::http::{HeaderMap, HeaderValue, header};
+use time::Duration;
 
-const SESSION: &str = "aeterna-session";
+pub struct Cookie {
+    name: &'static str,
+    lifetime: Duration,
+}
+
+pub const SESSION: Cookie = Cookie { name: "aeterna-session", lifetime: SESSION_TIME };
 /// Holds a pending sign-in at the identity provider.
-const SIGN_IN: &str = "aeterna-sign-in";
+pub const SIGN_IN: Cookie = Cookie { name: "aeterna-sign-in", lifetime: BROWSER_DEADLINE };
 /// Holds a pending link of an account on a forge.
-const LINK: &str = "aeterna-link";
+pub const LINK: Cookie = Cookie { name: "aeterna-link", lifetime: BROWSER_DEADLINE };
 
 /// Whether browsers reach the server over TLS.
 pub fn is_secure(config: &Config) -> bool {
@@ -27,58 +35,26 @@ fn full_name(config: &Config, name: &str) -> String {
     }
 }
 
-fn find<'h>(config: &Config, headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
-    let name = full_name(config, name);
-    cookies(headers).find(|(of, _)| *of == name).map(|(_, value)| value)
-}
+impl Cookie {
+    pub fn find<'h>(&self, config: &Config, headers: &'h HeaderMap) -> Option<&'h str> {
+        let name = full_name(config, self.name);
+        cookies(headers).find(|(of, _)| *of == name).map(|(_, value)| value)
+    }
 
-pub fn session<'h>(config: &Config, headers: &'h HeaderMap) -> Option<&'h str> {
-    find(config, headers, SESSION)
-}
-
-pub fn sign_in<'h>(config: &Config, headers: &'h HeaderMap) -> Option<&'h str> {
-    find(config, headers, SIGN_IN)
-}
-
-pub fn link<'h>(config: &Config, headers: &'h HeaderMap) -> Option<&'h str> {
-    find(config, headers, LINK)
-}
-
-/// Builds a cookie with a lifetime in seconds; 0 deletes it.
-fn set(config: &Config, name: &str, value: &str, seconds: i64) -> Option<HeaderValue> {
-    let secure = if is_secure(config) { "; Secure" } else { "" };
-    let name = full_name(config, name);
-    let path = BasePath::of(config);
-    let path = path.as_ref().map_or("/", BasePath::as_str);
-    let text =
-        format!("{name}={value}; Path={path}; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}");
-    // This cannot fail: all values are generated here, from valid characters.
-    HeaderValue::from_str(&text).ok()
-}
-
-/// Sets the session cookie, or deletes it for `None`.
-pub fn keep_session(config: &Config, headers: &mut HeaderMap, value: Option<&str>) {
-    let seconds = value.map_or(0, |_| aeterna_access::session::SESSION_TIME.whole_seconds());
-    let cookie = set(config, SESSION, value.unwrap_or_default(), seconds);
-    add(headers, cookie);
-}
-
-/// Sets the sign-in cookie, or deletes it for `None`.
-pub fn keep_sign_in(config: &Config, headers: &mut HeaderMap, value: Option<&str>) {
-    let seconds = value.map_or(0, |_| aeterna_access::oidc::BROWSER_DEADLINE.whole_seconds());
-    let cookie = set(config, SIGN_IN, value.unwrap_or_default(), seconds);
-    add(headers, cookie);
-}
-
-/// Sets the cookie of a pending link, or deletes it for `None`.
-pub fn keep_link(config: &Config, headers: &mut HeaderMap, value: Option<&str>) {
-    let seconds = value.map_or(0, |_| aeterna_access::oidc::BROWSER_DEADLINE.whole_seconds());
-    add(headers, set(config, LINK, value.unwrap_or_default(), seconds));
-}
-
-fn add(headers: &mut HeaderMap, cookie: Option<HeaderValue>) {
-    if let Some(cookie) = cookie {
-        headers.append(header::SET_COOKIE, cookie);
+    /// Sets the cookie, or deletes it for `None`.
+    pub fn keep(&self, config: &Config, headers: &mut HeaderMap, value: Option<&str>) {
+        let seconds = value.map_or(0, |_| self.lifetime.whole_seconds());
+        let secure = if is_secure(config) { "; Secure" } else { "" };
+        let (name, value) = (full_name(config, self.name), value.unwrap_or_default());
+        let path = BasePath::of(config);
+        let path = path.as_ref().map_or("/", BasePath::as_str);
+        let text = format!(
+            "{name}={value}; Path={path}; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}"
+        );
+        // This cannot fail: all values are generated here, from valid characters.
+        if let Ok(cookie) = HeaderValue::from_str(&text) {
+            headers.append(header::SET_COOKIE, cookie);
+        }
     }
 }
 
@@ -91,7 +67,7 @@ mod tests {
         let mut config = Config::default();
         let of = |config: &Config, text: &str| {
             let headers = HeaderMap::from_iter([(header::COOKIE, text.parse().unwrap())]);
-            session(config, &headers).map(str::to_owned)
+            SESSION.find(config, &headers).map(str::to_owned)
         };
         assert_eq!(of(&config, "a=b; aeterna-session=x_-1").as_deref(), Some("x_-1"));
         assert_eq!(of(&config, "xaeterna-session=x; a"), None);
@@ -108,7 +84,7 @@ mod tests {
             let line = [other, b"; aeterna-session=x; ", other].concat();
             let headers =
                 HeaderMap::from_iter([(header::COOKIE, HeaderValue::from_bytes(&line).unwrap())]);
-            assert_eq!(session(&Config::default(), &headers), Some("x"));
+            assert_eq!(SESSION.find(&Config::default(), &headers), Some("x"));
         }
     }
 
@@ -117,7 +93,7 @@ mod tests {
         let mut config = Config::default();
         let cookie = |config: &Config, value| {
             let mut headers = HeaderMap::new();
-            keep_session(config, &mut headers, value);
+            SESSION.keep(config, &mut headers, value);
             headers[header::SET_COOKIE].to_str().unwrap().to_owned()
         };
         let text = cookie(&config, Some("x"));

@@ -62,12 +62,12 @@ struct Pending<T> {
 fn redirect_to(state: &ServerState, page: &Url, sign_in: impl Serialize, to: &str) -> Response {
     let cookie = URL_SAFE_NO_PAD.encode(json(&Pending { sign_in, to: to.to_owned() }));
     let mut response = Redirect::to(page.as_str()).into_response();
-    cookies::keep_sign_in(&state.config, response.headers_mut(), Some(&cookie));
+    cookies::SIGN_IN.keep(&state.config, response.headers_mut(), Some(&cookie));
     response
 }
 
 fn pending<T: DeserializeOwned>(state: &ServerState, headers: &HeaderMap) -> Option<Pending<T>> {
-    let cookie = cookies::sign_in(&state.config, headers)?;
+    let cookie = cookies::SIGN_IN.find(&state.config, headers)?;
     serde_json::from_slice(&URL_SAFE_NO_PAD.decode(cookie).ok()?).ok()
 }
 
@@ -151,7 +151,7 @@ fn begun(state: &ServerState, cookie: Result<Secret, SignInFailure>, to: &str) -
         Err(failure) => return failed(state, to, &failure),
     };
     let mut response = Redirect::to(to).into_response();
-    cookies::keep_session(&state.config, response.headers_mut(), Some(cookie.expose()));
+    cookies::SESSION.keep(&state.config, response.headers_mut(), Some(cookie.expose()));
     response
 }
 
@@ -240,7 +240,7 @@ pub async fn finish(
         Ok(login) => begun(&state, state.access.begin_login_session(&login).await, to),
         Err(error) => refused(&state, to, &error),
     };
-    cookies::keep_sign_in(&state.config, response.headers_mut(), None);
+    cookies::SIGN_IN.keep(&state.config, response.headers_mut(), None);
     response
 }
 
@@ -261,7 +261,7 @@ async fn finish_at_github(
         Ok(cookie) => begun(state, Ok(cookie), local(&to)),
         Err(failure) => refused_by_github(state, local(&to), &failure),
     };
-    cookies::keep_sign_in(&state.config, response.headers_mut(), None);
+    cookies::SIGN_IN.keep(&state.config, response.headers_mut(), None);
     response
 }
 
@@ -289,7 +289,7 @@ pub async fn end(
     State(state): State<Arc<ServerState>>,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    if let Some(cookie) = cookies::session(&state.config, &headers) {
+    if let Some(cookie) = cookies::SESSION.find(&state.config, &headers) {
         state
             .access
             .end_session(cookie)
@@ -299,7 +299,7 @@ pub async fn end(
     let mut response = Redirect::to("/sign-in").into_response();
     let headers = response.headers_mut();
     headers.insert(CLEAR_SITE_DATA, HeaderValue::from_static("\"cache\""));
-    cookies::keep_session(&state.config, headers, None);
+    cookies::SESSION.keep(&state.config, headers, None);
     Ok(response)
 }
 

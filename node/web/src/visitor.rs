@@ -89,7 +89,7 @@ pub async fn admit(
     if state.is_isolated() && !matches!(page, Some("/cluster" | "/help/{*page}")) {
         return isolated().into_response();
     }
-    let cookie = cookies::session(&state.config, request.headers());
+    let cookie = cookies::SESSION.find(&state.config, request.headers());
     let local = SignedInActor::find(request.extensions());
     let is_local = local.is_some();
     let signed_in = match local {
