@@ -242,6 +242,11 @@ impl Fields {
     }
 }
 
+/// Splits the text of a field into its trimmed entries, without empty ones.
+pub fn entries_of<T: FromIterator<String>>(text: &str, separators: &[char]) -> T {
+    text.split(separators).map(str::trim).filter(|one| !one.is_empty()).map(str::to_owned).collect()
+}
+
 /// The pagination links of a list.
 #[derive(Clone, Debug, Default)]
 pub struct Pages {

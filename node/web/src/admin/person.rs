@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use aeterna_access::Action;
 use aeterna_access::caller::{ADMINISTRATOR, DEVELOPER, LEAD, OPERATOR};
 
-use crate::frame::Fields;
+use crate::frame::{Fields, entries_of};
 use crate::visitor::Visitor;
 
 const BUILT_IN_ROLES: [&str; 4] = [DEVELOPER, LEAD, ADMINISTRATOR, OPERATOR];
@@ -49,12 +49,7 @@ impl PersonForm {
     }
 
     pub fn group_names(&self) -> BTreeSet<String> {
-        self.groups
-            .lines()
-            .map(str::trim)
-            .filter(|name| !name.is_empty())
-            .map(str::to_owned)
-            .collect()
+        entries_of(&self.groups, &['\n'])
     }
 
     /// Returns each role that is offered, and whether it is chosen.

@@ -21,7 +21,7 @@ use crate::browse::files::{Folder, listed};
 use crate::browse::location::Location;
 use crate::browse::overview;
 use crate::draft::Draft;
-use crate::frame::{Form, Frame, Pages};
+use crate::frame::{Form, Frame, Pages, entries_of};
 use crate::links::{self, Target};
 use crate::visitor::Visitor;
 use crate::{filters, text};
@@ -293,13 +293,7 @@ pub async fn change(visitor: Visitor, uri: Uri, request: Request) -> Result<Resp
         let change = ChangeRequest {
             name: Some(form.name.trim().to_owned()),
             branches: Some(globs_of(&form.branches)),
-            exclude_paths: form.excluded.as_ref().map(|text| {
-                text.lines()
-                    .map(str::trim)
-                    .filter(|line| !line.is_empty())
-                    .map(str::to_owned)
-                    .collect()
-            }),
+            exclude_paths: form.excluded.as_ref().map(|text| entries_of(text, &['\n'])),
         };
         return match visitor.patch::<RepositoryReport>(&links::api(&name, ""), &change).await {
             Ok(changed) => Ok(Redirect::to(&links::repository(&changed.name)).into_response()),

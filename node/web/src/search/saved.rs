@@ -16,7 +16,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use crate::draft::Draft;
-use crate::frame::Form;
+use crate::frame::{Form, entries_of};
 use crate::links;
 use crate::visitor::Visitor;
 
@@ -128,10 +128,6 @@ pub struct Fields {
     groups: String,
 }
 
-fn split(text: &str) -> BTreeSet<String> {
-    text.split(',').map(str::trim).filter(|name| !name.is_empty()).map(str::to_owned).collect()
-}
-
 fn joined(names: BTreeSet<String>, separator: &str) -> String {
     Vec::from_iter(names).join(separator)
 }
@@ -153,8 +149,8 @@ impl Fields {
     fn sharing(&self) -> Sharing {
         Sharing {
             everyone: self.everyone,
-            people: split(&self.people),
-            groups: split(&self.groups),
+            people: entries_of(&self.people, &[',']),
+            groups: entries_of(&self.groups, &[',']),
         }
     }
 }
@@ -245,7 +241,7 @@ pub async fn save_search(
 pub async fn save_set(visitor: Visitor, Form(fields): Form<Fields>) -> Result<Response, Problem> {
     let definition = SetDefinition {
         repositories: fields.repositories.split_whitespace().map(str::to_owned).collect(),
-        topics: split(&fields.topics),
+        topics: entries_of(&fields.topics, &[',']),
         query: fields.query.clone(),
     };
     let description = fields.description.clone();

@@ -8,6 +8,7 @@ use aeterna_node_request::problem::Problem;
 use serde::Deserialize;
 
 use super::Connected;
+use crate::frame::entries_of;
 
 /// A form has the token as it was typed, and its preview has it encrypted.
 #[derive(Default, Deserialize)]
@@ -47,14 +48,10 @@ const COMMAS: Separators = Separators { written: ", ", read: &[','] };
 const WORDS: Separators = Separators { written: " ", read: &[' ', ','] };
 
 impl Separators {
-    fn split(&self, text: &str) -> Vec<String> {
-        let entries = text.split(self.read).map(str::trim).filter(|one| !one.is_empty());
-        entries.map(str::to_owned).collect()
-    }
-
     /// Keeps the stored list if its field was not edited, because an entry may itself hold a separator.
     fn edited(&self, text: &str, stored: &[String]) -> Option<Vec<String>> {
-        Some(self.split(text)).filter(|entries| *entries != self.split(&stored.join(self.written)))
+        let before: Vec<String> = entries_of(&stored.join(self.written), self.read);
+        Some(entries_of::<Vec<String>>(text, self.read)).filter(|entries| *entries != before)
     }
 }
 
