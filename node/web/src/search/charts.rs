@@ -19,7 +19,7 @@ use serde::Deserialize;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::export;
+use super::export::Csv;
 use crate::frame::{Frame, Later, render_late, streamed};
 use crate::visitor::Visitor;
 use crate::{filters, links, text};
@@ -387,23 +387,16 @@ pub async fn csv(
     if let Some(problem) = table.failure {
         return Err(problem);
     }
-    let mut text = String::from(export::BYTE_ORDER_MARK);
-    export::write_row(
-        &[if given.is_trend() { "date" } else { "value" }, "matches", "files"],
-        &mut text,
-    );
+    let mut csv = Csv::new(&[if given.is_trend() { "date" } else { "value" }, "matches", "files"]);
     let cell = |figure: Figure| figure.number().map(|_| figure.to_string()).unwrap_or_default();
     for row in &table.rows {
-        export::write_row(&[&row.value, &cell(row.matches), &cell(row.files)], &mut text);
+        csv.row(&[&row.value, &cell(row.matches), &cell(row.files)]);
     }
     let mut reasons = Vec::from_iter(table.skipped.iter().map(Skipped::sentence));
     if table.other_values > 0 {
         reasons.push(format!("{} less frequent values are left out", table.other_values));
     }
-    if !reasons.is_empty() {
-        export::write_row(&[&format!("Not complete: {}", reasons.join(". ")), "", ""], &mut text);
-    }
-    Ok(export::download("counts", text, reasons.is_empty()))
+    Ok(csv.download("counts", &reasons))
 }
 
 #[cfg(test)]

@@ -35,7 +35,7 @@ const COLUMNS_OF_PULL_REQUESTS: [&str; 4] = ["pr", "pr_title", "pr_author", "pr_
 /// forms.
 const FORMULA_STARTS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
 /// Excel reads a file as UTF-8 only if it starts with this mark.
-pub const BYTE_ORDER_MARK: char = '\u{feff}';
+const BYTE_ORDER_MARK: char = '\u{feff}';
 
 #[derive(Debug, Deserialize)]
 pub struct ExportParameters {
@@ -63,28 +63,20 @@ pub async fn csv(
     };
     let further: &[&str] =
         if query.searches_pull_requests() { &COLUMNS_OF_PULL_REQUESTS } else { &[] };
-    let mut table = Table::new(server.as_str().trim_end_matches('/'), &[columns, further].concat());
-    table.lists_dependencies = query.searches_dependencies();
+    let mut table = Table {
+        server: server.as_str().trim_end_matches('/').to_owned(),
+        csv: Csv::new(&[columns, further].concat()),
+        lists_dependencies: query.searches_dependencies(),
+        ..Table::default()
+    };
     let request = request(&visitor, Purpose::Export, &query, SearchParameters::default())?;
     let rows = request.limits.documents.min(MAX_ROWS);
     let request = request.at_most(rows).with_page_size(rows).with_mode(SearchMode::Exact);
-    let (text, is_complete) = within_limits(&visitor, request, move |search| {
+    within_limits(&visitor, request, move |search| {
         let report = search.answer(&mut table)?;
         Ok(table.end(&report.answer))
     })
-    .await?;
-    Ok(download("results", text, is_complete))
-}
-
-pub fn download(name: &str, text: String, is_complete: bool) -> Response {
-    let ending = if is_complete { "" } else { "-incomplete" };
-    let disposition = format!("attachment; filename=\"{name}{ending}.csv\"");
-    let headers = [
-        (header::CONTENT_TYPE, "text/csv; charset=utf-8"),
-        (header::CONTENT_DISPOSITION, &disposition),
-        (header::CACHE_CONTROL, "private, no-cache"),
-    ];
-    (headers, text).into_response()
+    .await
 }
 
 impl Sink for Table {
@@ -97,11 +89,11 @@ impl Sink for Table {
     }
 }
 
+#[derive(Default)]
 struct Table {
     /// The server's URL, without a slash at its end.
     server: String,
-    text: String,
-    columns: usize,
+    csv: Csv,
     rows: usize,
     is_full: bool,
     lists_dependencies: bool,
@@ -110,21 +102,6 @@ struct Table {
 }
 
 impl Table {
-    fn new(server: &str, columns: &[&str]) -> Self {
-        let mut text = String::from(BYTE_ORDER_MARK);
-        write_row(columns, &mut text);
-        let columns = columns.len();
-        Self {
-            server: server.to_owned(),
-            text,
-            columns,
-            rows: 0,
-            is_full: false,
-            lists_dependencies: false,
-            cut_files: 0,
-        }
-    }
-
     fn add(&mut self, result: &FoundResult) {
         self.cut_files += usize::from(result.ranges_cut);
         if let Some(change) = &result.change {
@@ -199,7 +176,7 @@ impl Table {
     }
 
     fn row(&mut self, result: &FoundResult, cells: &[&str]) {
-        self.is_full |= self.rows == MAX_ROWS || self.text.len() >= MAX_BYTES;
+        self.is_full |= self.rows == MAX_ROWS || self.csv.text.len() >= MAX_BYTES;
         if !self.is_full {
             let number;
             let mut cells = cells.to_vec();
@@ -207,14 +184,12 @@ impl Table {
                 number = one.number.to_string();
                 cells.extend([&number, &one.title, &one.author, &one.url].map(String::as_str));
             }
-            cells.resize(self.columns, "");
-            write_row(&cells, &mut self.text);
+            self.csv.row(&cells);
             self.rows += 1;
         }
     }
 
-    /// Returns the CSV text and whether it is complete. The last row of an incomplete file gives the reasons.
-    fn end(mut self, answer: &SearchAnswer) -> (String, bool) {
+    fn end(mut self, answer: &SearchAnswer) -> Response {
         answer.related.iter().for_each(|passage| self.add(&passage.clone().into()));
         let mut reasons: Vec<String> = answer.skipped.iter().map(Skipped::sentence).collect();
         if self.is_full || answer.next_cursor.is_some() {
@@ -228,13 +203,7 @@ impl Table {
         if reasons.is_empty() && !answer.complete {
             reasons.push("the search stopped early".to_owned());
         }
-        if !reasons.is_empty() {
-            let notice = format!("Not complete: {}", reasons.join(". "));
-            let mut cells = vec![""; self.columns];
-            cells[0] = &notice;
-            write_row(&cells, &mut self.text);
-        }
-        (self.text, reasons.is_empty())
+        self.csv.download("results", &reasons)
     }
 }
 
@@ -243,14 +212,44 @@ fn matching_lines(chunk: &Chunk) -> impl Iterator<Item = (u32, &str)> {
     (chunk.start.line..).zip(chunk.content.lines())
 }
 
-pub fn write_row(cells: &[&str], into: &mut String) {
-    for (at, cell) in cells.iter().enumerate() {
-        if at > 0 {
-            into.push(',');
-        }
-        write_cell(cell, into);
+#[derive(Default)]
+pub struct Csv {
+    text: String,
+    columns: usize,
+}
+
+impl Csv {
+    pub fn new(columns: &[&str]) -> Self {
+        let mut csv = Self { text: String::from(BYTE_ORDER_MARK), columns: columns.len() };
+        csv.row(columns);
+        csv
     }
-    into.push_str("\r\n");
+
+    /// Columns without a cell stay empty.
+    pub fn row(&mut self, cells: &[&str]) {
+        for at in 0..self.columns {
+            if at > 0 {
+                self.text.push(',');
+            }
+            write_cell(cells.get(at).copied().unwrap_or_default(), &mut self.text);
+        }
+        self.text.push_str("\r\n");
+    }
+
+    /// The last row of an incomplete file gives the `reasons`.
+    pub fn download(mut self, name: &str, reasons: &[String]) -> Response {
+        if !reasons.is_empty() {
+            self.row(&[format!("Not complete: {}", reasons.join(". ")).as_str()]);
+        }
+        let ending = if reasons.is_empty() { "" } else { "-incomplete" };
+        let disposition = format!("attachment; filename=\"{name}{ending}.csv\"");
+        let headers = [
+            (header::CONTENT_TYPE, "text/csv; charset=utf-8"),
+            (header::CONTENT_DISPOSITION, &disposition),
+            (header::CACHE_CONTROL, "private, no-cache"),
+        ];
+        (headers, self.text).into_response()
+    }
 }
 
 /// Writes a cell in quotes and on one line, with an apostrophe before anything that could be a formula.
