@@ -12,6 +12,7 @@ const BUILT_IN_ROLES: [&str; 4] = [DEVELOPER, LEAD, ADMINISTRATOR, OPERATOR];
 /// Maximum number of roles that a form offers, and of roles and groups in a trial.
 pub const MAX_NAMES: usize = 1_000;
 
+#[derive(Default)]
 pub struct PersonForm {
     pub principal: String,
     pub roles: BTreeSet<String>,
@@ -27,12 +28,7 @@ impl PersonForm {
             visitor.state.access.policies_in_force().filter(|_| visitor.may(Action::ViewPolicies));
         let other_roles =
             policies.iter().flat_map(|policies| policies.roles()).map(str::to_owned).collect();
-        Self {
-            principal: String::new(),
-            roles: BTreeSet::new(),
-            groups: String::new(),
-            other_roles,
-        }
+        Self { other_roles, ..Self::default() }
     }
 
     pub fn read(visitor: &Visitor, fields: &Fields) -> Self {

@@ -36,12 +36,10 @@ const STATES: [Stage; 5] =
     [Stage::Ready, Stage::Approved, Stage::Indexing, Stage::Error, Stage::Archived];
 
 #[derive(Debug, Default, Deserialize)]
+#[serde(default)]
 pub struct ListParameters {
-    #[serde(default)]
     name: String,
-    #[serde(default)]
     state: String,
-    #[serde(default)]
     sort: Order,
     cursor: Option<String>,
 }

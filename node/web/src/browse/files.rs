@@ -47,18 +47,15 @@ const COLOUR_DEADLINE: Duration = Duration::from_millis(400);
 const PAGE_ENTRIES: usize = 500;
 
 #[derive(Debug, Default, Deserialize)]
+#[serde(default)]
 pub struct FileParameters {
-    #[serde(default)]
     pub rev: String,
     pub cursor: Option<String>,
     /// Depending on the page: the query whose matches are marked, the file finder's input, or the name to look up.
-    #[serde(default)]
     pub q: String,
     /// Names a fragment to send instead of the whole page, for requests from the browser's script.
-    #[serde(default)]
     pub part: String,
     /// The kind of page that the menu of branches links to.
-    #[serde(default)]
     pub page: String,
     /// The position of the name that is looked up.
     pub line: Option<u32>,

@@ -29,7 +29,7 @@ const MAX_TYPED: usize = 120;
 /// Further words of the input are ignored.
 const MAX_WORDS: usize = 8;
 
-#[derive(Template)]
+#[derive(Default, Template)]
 #[template(path = "finder.html")]
 pub struct Finder {
     action: String,
@@ -43,13 +43,8 @@ pub struct Finder {
 impl Finder {
     /// Returns the empty form, without results.
     pub fn new(name: &str, revision: &str) -> Self {
-        Self {
-            action: links::path("find", name, b"", ""),
-            revision: plain(revision).into_owned(),
-            typed: String::new(),
-            files: Vec::new(),
-            notes: Vec::new(),
-        }
+        let action = links::path("find", name, b"", "");
+        Self { action, revision: plain(revision).into_owned(), ..Self::default() }
     }
 }
 

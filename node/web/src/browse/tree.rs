@@ -20,7 +20,7 @@ const SHOWN_ENTRIES: usize = 60;
 const MAX_LOADED: usize = 2_000;
 const CONCURRENT_FOLDERS: usize = 4;
 
-#[derive(Template)]
+#[derive(Default, Template)]
 #[template(path = "tree_level.html")]
 struct Level {
     entries: Vec<FolderEntry>,
@@ -48,8 +48,7 @@ impl Level {
         let after = entries.len().saturating_sub(most);
         entries.truncate(most);
         let open = open.unwrap_or_default();
-        let (below, joined) = (Html::default(), String::new());
-        Self { entries, open, is_current: false, below, link, before, after, joined }
+        Self { entries, open, link, before, after, ..Self::default() }
     }
 }
 

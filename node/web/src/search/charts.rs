@@ -198,7 +198,7 @@ struct Bar {
     tick: Option<String>,
 }
 
-#[derive(Template)]
+#[derive(Default, Template)]
 #[template(path = "charts.html")]
 struct ChartPage {
     given: ChartParameters,
@@ -326,16 +326,8 @@ pub async fn page(
     };
     let frame =
         Frame { query: given.q.clone(), ..visitor.frame(&format!("Counts of {}", given.q)) };
-    let chart = ChartPage {
-        tabs: ways.into_iter().map(tab).collect(),
-        given,
-        table: Table::default(),
-        bars: Vec::new(),
-        ticks: Vec::new(),
-        is_zero: false,
-        error: None,
-        export,
-    };
+    let tabs = ways.into_iter().map(tab).collect();
+    let chart = ChartPage { given, tabs, export, ..ChartPage::default() };
     if chart.given.stopped {
         return frame.send(&chart);
     }

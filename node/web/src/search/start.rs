@@ -26,6 +26,7 @@ const WITH_EXAMPLES: usize = 6;
 const EXAMPLES: usize = 2;
 
 /// The first repositories that the visitor may find.
+#[derive(Default)]
 pub struct Searched {
     pub repositories: Vec<Repository>,
     pub has_more: bool,
@@ -136,7 +137,7 @@ fn is_plural(noun: &str) -> bool {
         && !["ss", "us", "is", "alias", "canvas"].iter().any(|end| noun.ends_with(end))
 }
 
-#[derive(Template)]
+#[derive(Default, Template)]
 #[template(path = "home.html")]
 struct Home {
     searched: Searched,
@@ -162,15 +163,7 @@ impl Home {
             .state
             .access
             .unlinked_notices(&visitor.caller, searched.repositories.is_empty());
-        Ok(Self {
-            searched,
-            saved,
-            lacks_saved,
-            unlinked,
-            invitations: Vec::new(),
-            cards: Vec::new(),
-            tasks: Vec::new(),
-        })
+        Ok(Self { searched, saved, lacks_saved, unlinked, ..Self::default() })
     }
 
     /// Adds the cards and examples, which need searches.

@@ -24,7 +24,7 @@ use crate::visitor::Visitor;
 /// Precedes a document's name in the name of its field.
 const DOCUMENT_FIELD: &str = "document:";
 
-#[derive(Template)]
+#[derive(Default, Template)]
 #[template(path = "policies_edit.html")]
 struct Editor {
     documents: BTreeMap<String, String>,
@@ -64,19 +64,7 @@ impl Editor {
         if documents.is_empty() {
             documents.insert(DEFAULT_DOCUMENT.to_owned(), String::new());
         }
-        Self {
-            documents,
-            replaces,
-            comment: String::new(),
-            person: PersonForm::new(visitor),
-            repository: String::new(),
-            saves: false,
-            refusal: None,
-            finding: None,
-            warnings: Vec::new(),
-            changes: None,
-            trial: None,
-        }
+        Self { documents, replaces, person: PersonForm::new(visitor), ..Self::default() }
     }
 
     fn finding_in(&self, document: &str) -> Option<&Finding> {
