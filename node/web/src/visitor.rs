@@ -18,7 +18,6 @@ use aeterna_node_request::proxy::{person, person_name};
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::SignInFailure;
 use aeterna_node_service::telemetry::request::current;
-use aeterna_repo::ManagerError;
 use aeterna_repo_send_sync::SendSync;
 use axum::Router;
 use axum::extract::{FromRequestParts, MatchedPath, Request, State};
@@ -211,9 +210,7 @@ impl Visitor {
         object: &str,
     ) -> Result<(), Problem> {
         let (is_allowed, object) = (self.may(action), Object::from(object));
-        let recorded =
-            self.state.access.record(&self.caller, action, &object, operation, is_allowed);
-        recorded.await.map_err(ManagerError::from)?;
+        self.state.access.record(&self.caller, action, &object, operation, is_allowed).await?;
         if is_allowed { Ok(()) } else { Err(self.forbidden(action)) }
     }
 

@@ -12,7 +12,6 @@ use aeterna_node_api::connections::{
 };
 use aeterna_node_api::repos::RepositoryList;
 use aeterna_node_request::problem::Problem;
-use aeterna_repo::ManagerError;
 use askama::Template;
 use axum::extract::{Path, RawQuery};
 use axum::http::{HeaderValue, Method, header};
@@ -45,8 +44,8 @@ impl Connected {
     async fn read(visitor: &Visitor, id: &str) -> Result<Self, Problem> {
         let id = Uuid::parse_str(id).map_err(|_| nothing())?;
         let report: ConnectionReport = visitor.get(&format!("/api/v1/connections/{id}")).await?;
-        let stored = visitor.state.manager.catalog().connection_and_owner(id).await;
-        let (stored, _) = stored.map_err(ManagerError::from)?.ok_or_else(nothing)?;
+        let stored = visitor.state.manager.catalog().connection_and_owner(id).await?;
+        let (stored, _) = stored.ok_or_else(nothing)?;
         Ok(Self { id, report, address: without_secrets(&stored.url), url: stored.url })
     }
 

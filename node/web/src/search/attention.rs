@@ -4,7 +4,6 @@ use aeterna_access::Action;
 use aeterna_node_api::requests::RequestList;
 use aeterna_node_api::search::{Count, Relation};
 use aeterna_node_request::problem::Problem;
-use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::without_waiting;
 
 use crate::text;
@@ -59,9 +58,8 @@ async fn connections(visitor: &Visitor) -> Result<Option<Task>, Problem> {
     if !visitor.may(Action::ManageConnections) {
         return Ok(None);
     }
-    let all = visitor.state.manager.catalog().connections(Some(&visitor.caller.tenant)).await;
-    let failing =
-        all.map_err(ManagerError::from)?.iter().filter(|one| one.last_error.is_some()).count();
+    let all = visitor.state.manager.catalog().connections(Some(&visitor.caller.tenant)).await?;
+    let failing = all.iter().filter(|one| one.last_error.is_some()).count();
     let count = Count { value: failing as u64, relation: Relation::Eq };
     let text = text::counted(
         count,

@@ -3,7 +3,6 @@
 
 use aeterna_node_api::connections::{Connection, Permissions};
 use aeterna_node_request::problem::Problem;
-use aeterna_repo::ManagerError;
 use askama::Template;
 use axum::extract::Path;
 use axum::http::Method;
@@ -53,8 +52,7 @@ async fn shown(visitor: &Visitor, connected: Connected, draft: Draft) -> Result<
     let connection = &connected.report.connection;
     // A repository leaves the count when its removal begins, so this is read after the count. It includes hidden
     // repositories, whose existence the refusal to remove the connection reveals too.
-    let is_removing = visitor.state.manager.catalog().has_pending_removals(connected.id).await;
-    let is_removing = is_removing.map_err(ManagerError::from)?;
+    let is_removing = visitor.state.manager.catalog().has_pending_removals(connected.id).await?;
     let has_repositories = connection.repositories > 0 || is_removing;
     let (by_forge, is_emptied) =
         (connection.permissions == Permissions::Forge, is_emptied(connection));

@@ -19,7 +19,6 @@ use aeterna_node_request::blocking;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::tried::TriedRepository;
 use aeterna_node_service::access::{Access, PolicyChangeError};
-use aeterna_repo::ManagerError;
 
 use super::{MAX_TRIED, SOMEONE, may_read_tokens};
 use crate::visitor::Visitor;
@@ -197,7 +196,7 @@ async fn known_callers(visitor: &Visitor, gaps: &mut Vec<String>) -> Result<Vec<
     for (found, noun, action) in
         [(people, "sign-ins", "ViewAudit"), (tokens, "tokens", "ManageTokens")]
     {
-        let Some((callers, has_more)) = found.transpose().map_err(ManagerError::from)? else {
+        let Some((callers, has_more)) = found.transpose()? else {
             gaps.push(format!(
                 "{noun} were not compared, because that needs the action `{action}`"
             ));

@@ -8,7 +8,6 @@ use aeterna_access::{Action, Actor, SignInMethod};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::tried::{MAX_NAME_BYTES, TriedRepository};
 use aeterna_node_service::access::{Access, PolicyChangeError};
-use aeterna_repo::ManagerError;
 use uuid::Uuid;
 
 use super::{MAX_TRIED, SOMEONE, may_read_tokens};
@@ -167,14 +166,14 @@ async fn person_of(visitor: &Visitor, name: &str, form: &PersonForm) -> Result<P
     }
     let is_name_alone = !form.principal.is_empty() && form.groups.is_empty();
     if is_name_alone && visitor.may(Action::ViewAudit) {
-        let record = visitor.state.manager.catalog().person_record(tenant, name).await;
-        if let Some((known, _)) = record.map_err(ManagerError::from)?.last_sign_in {
+        let record = visitor.state.manager.catalog().person_record(tenant, name).await?;
+        if let Some((known, _)) = record.last_sign_in {
             person = person.with(known, "from their last sign-in");
         }
     }
     if is_name_alone && may_read_tokens(visitor) {
-        let found = visitor.state.access.token_callers(tenant, Some(name), MAX_TOKENS).await;
-        let (tokens, has_more) = found.map_err(ManagerError::from)?;
+        let (tokens, has_more) =
+            visitor.state.access.token_callers(tenant, Some(name), MAX_TOKENS).await?;
         person = person.with_tokens(tokens, has_more);
     }
     if person.callers.is_empty() {
