@@ -3,7 +3,7 @@
 use aeterna_node_api::bytes_of;
 use aeterna_node_api::change_lines::short_commit;
 use aeterna_node_api::origin::{FoundResult, PullRequest};
-use aeterna_node_api::search::{Chunk, Count, ForgePage, Relation, ResultType};
+use aeterna_node_api::search::{Chunk, ForgePage, ResultType};
 use aeterna_node_api::worth::LineWorths;
 use aeterna_query::regex::escaped;
 use aeterna_query::{Qualifier, Query};
@@ -180,9 +180,8 @@ fn matching(query: &Query, result: &FoundResult) -> Option<(String, String)> {
     };
     let files = removable(query).into_iter().find(is_reduction)?.without;
     let (one, several) = nouns_of(&files);
-    let count = Count { value: result.match_count, relation: Relation::Eq };
     let query = files.with_filter(&Qualifier::Repository.with(result.outer_repository()));
-    Some((text::counted(count, one, several), links::search(query.text())))
+    Some((text::exactly(result.match_count, one, several), links::search(query.text())))
 }
 
 /// Prepares a file with as many lines as fit. `narrowed` is given if the page also has other files.

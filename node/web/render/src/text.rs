@@ -26,6 +26,11 @@ pub fn counted(count: Count, one: &str, several: &str) -> String {
     format!("{}{more} {unit}", number(value))
 }
 
+/// Like [`counted`], for an exact number.
+pub fn exactly(value: u64, one: &str, several: &str) -> String {
+    counted(Count { value, relation: Relation::Eq }, one, several)
+}
+
 pub fn size(bytes: u64) -> String {
     let mut size = bytes as f64;
     let mut units = ["kB", "MB", "GB", "TB"].into_iter();

@@ -87,10 +87,6 @@ fn link(name: &str, part: &str, base: &str, revision: &str) -> String {
     format!("{}{}", links::part_of(name, part), revision_parameters(base, revision))
 }
 
-fn counted(number: usize, one: &str, several: &str) -> String {
-    format!("{} {}", text::number(number as u64), if number == 1 { one } else { several })
-}
-
 #[derive(Template)]
 #[template(path = "commit.html")]
 struct CommitPage<'a> {
@@ -320,8 +316,8 @@ async fn comparison(
     let commits = found.commits.into_iter().filter(|_| cursor.is_none());
     let commits: Vec<Row> = commits.map(|commit| Row::new(name, commit)).collect();
     Ok(Comparison {
-        ahead: counted(ahead, "commit", "commits"),
-        behind: (behind > 0).then(|| counted(behind, "commit", "commits")),
+        ahead: text::exactly(ahead as u64, "commit", "commits"),
+        behind: (behind > 0).then(|| text::exactly(behind as u64, "commit", "commits")),
         all: (commits.len() < ahead).then(|| link(name, "commits", base, revision)),
         commits,
         is_cut_off: found.cut_off,

@@ -114,9 +114,8 @@ pub async fn page(
     let after_list = first_listed + list.len();
     let next = next.map(|(file, line)| format!("{file}.{line}"));
     let total = |count: fn(&ShownFile) -> usize| files.iter().map(count).sum::<usize>();
-    let unit = if diff.file_count == 1 { "changed file" } else { "changed files" };
     Ok(DiffPage {
-        count: format!("{} {unit}", text::number(diff.file_count as u64)),
+        count: text::exactly(diff.file_count as u64, "changed file", "changed files"),
         totals: (files.len() == diff.file_count)
             .then(|| (total(|file| file.added), total(|file| file.removed))),
         lacks_files: diff.files_cut,

@@ -334,12 +334,7 @@ async fn file(
     let mut about: Vec<String> =
         language.iter().map(|language| language.name().to_owned()).collect();
     if preview.shows_source() {
-        let lines = file.content.lines().count() as u64;
-        about.push(format!(
-            "{} {}",
-            text::number(lines),
-            if lines == 1 { "line" } else { "lines" }
-        ));
+        about.push(text::exactly(file.content.lines().count() as u64, "line", "lines"));
     }
     about.push(text::size(file.size_bytes));
     about.extend(file.encoding.clone());

@@ -303,8 +303,7 @@ async fn pasted(
     kind: PastedKind,
 ) -> Result<Results, Problem> {
     let SearchAnswer { related, alerts, skipped, stats, .. } = answer;
-    let places = Count { value: related.len() as u64, relation: Relation::Eq };
-    let places = text::counted(places, "place", "places");
+    let places = text::exactly(related.len() as u64, "place", "places");
     let exact = typed.with_pattern_type(PatternType::Literal);
     let has_words =
         kind == PastedKind::Message && !exact.text().contains('\n') && exact.tree().is_ok();
@@ -375,9 +374,7 @@ async fn shown(
     let stats = &answer.stats;
     let (one, several) = nouns_of(&query);
     let documents = match Counting::for_query(&query) {
-        _ if is_question => {
-            text::counted(Count { value: files, relation: Relation::Eq }, one, several)
-        }
+        _ if is_question => text::exactly(files, one, several),
         Counting::Documents => text::counted(stats.document_count, one, several),
         Counting::Repositories => text::counted(stats.document_count, "repository", "repositories"),
         Counting::DocumentsOfRepositories => {

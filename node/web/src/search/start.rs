@@ -2,7 +2,6 @@
 
 use aeterna_access::Action;
 use aeterna_node_api::repos;
-use aeterna_node_api::search::{Count, Relation};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::visible::visible_repositories;
 use aeterna_repo::{ListFilter, Repository};
@@ -75,14 +74,13 @@ struct Card {
 impl Card {
     fn new(repository: &repos::Repository, overview: &Overview) -> Self {
         let is_searched = !repository.revisions.is_empty() && repository.state != "archived";
-        let files = Count { value: repository.document_count, relation: Relation::Eq };
         Self {
             link: links::repository(&repository.name),
             name: repository.name.clone(),
             description: repository.description.clone().unwrap_or_default(),
             state: (!is_searched).then(|| label_of(&repository.state).to_owned()),
             language: overview.language.clone(),
-            size: text::counted(files, "file", "files"),
+            size: text::exactly(repository.document_count, "file", "files"),
             changed: overview.changed.as_deref().map(text::date),
         }
     }
