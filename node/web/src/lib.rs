@@ -45,8 +45,8 @@ use aeterna_node_http_listener::layers;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::config::Config;
 use aeterna_node_web_render::{
-    amount, changes, chosen, code, facets, filters, fuzzy, highlight, hunks, links, outline,
-    results, snippets, text,
+    amount, changes, chosen, code, facets, filters, fuzzy, hunks, links, outline, results,
+    snippets, text,
 };
 use axum::Router;
 use axum::handler::Handler;

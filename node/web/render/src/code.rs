@@ -5,7 +5,8 @@ use std::borrow::Cow;
 use std::fmt::Write;
 use std::ops::Range;
 
-use super::highlight::{Style, Styles};
+use aeterna_syntax::highlight::{Style, Styles};
+
 use super::html::Html;
 pub use super::messages::{clause, message, message_about, note};
 

@@ -7,9 +7,9 @@ use std::sync::atomic::AtomicUsize;
 use aeterna_index::languages::detect;
 use aeterna_node_api::commits::{ChangedFile, Hunk};
 use aeterna_node_api::repos::TreeEntry;
+use aeterna_syntax::highlight::{Styles, colours};
 
 use super::code::{Code, Mark, escape};
-use super::highlight::{Styles, colours};
 use super::html::Html;
 
 /// Longer lines are truncated; the file's own page shows them in full.

@@ -16,7 +16,6 @@ pub mod facets;
 pub mod filters;
 pub mod folders;
 pub mod fuzzy;
-pub mod highlight;
 pub mod html;
 pub mod hunks;
 pub mod links;

@@ -1,7 +1,7 @@
 //! Builds the URLs of pages, and escapes the names in them.
 
 use aeterna_index::search::new_query;
-use aeterna_node_api::bytes_of;
+pub use aeterna_node_api::bytes_of as bytes;
 use aeterna_node_api::links::SEPARATOR;
 pub use aeterna_node_api::links::{api, api_path, commit, path, repository, value};
 use aeterna_node_api::origin::FoundResult;
@@ -58,9 +58,8 @@ pub fn sign_in(page: &str) -> String {
 }
 
 pub fn page_of(list: &str, cursor: Option<&str>) -> String {
-    let separator = if list.contains('?') { '&' } else { '?' };
     match cursor {
-        Some(cursor) => format!("{list}{separator}cursor={}", value(cursor)),
+        Some(cursor) => with(list, &format!("cursor={}", value(cursor))),
         None => list.to_owned(),
     }
 }
@@ -79,10 +78,6 @@ pub fn part_of(name: &str, part: &str) -> String {
 pub fn forge(url: &str) -> String {
     let is_web = url.starts_with("https://") || url.starts_with("http://");
     if is_web { url.to_owned() } else { "/".to_owned() }
-}
-
-pub fn bytes(path: &str, base64: Option<&str>) -> Vec<u8> {
-    bytes_of(path, base64)
 }
 
 /// The parsed path of a page below `/r/`.

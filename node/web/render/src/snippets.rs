@@ -6,10 +6,10 @@ use std::ops::Range;
 use aeterna_node_api::bytes_of;
 use aeterna_node_api::search::{Chunk, Symbol};
 use aeterna_node_api::worth::LineWorths;
+use aeterna_syntax::highlight::snippet_colours;
 use askama::Template;
 
 use super::code::{Code, Mark, marked};
-use super::highlight::snippet_colours;
 use super::html::Html;
 
 /// Matching lines of a file among others, and all of its lines, so that four files fit on a screen.
@@ -85,21 +85,12 @@ pub struct Snippets<'a> {
 }
 
 impl Snippets<'_> {
-    /// Like [`Self::chosen_for`], without regard to a query.
-    pub fn chosen(&self, found: &[Chunk], room: &mut Room) -> (Vec<Vec<Line>>, bool) {
-        self.chosen_for("", found, room)
+    /// Like [`Self::chosen_by`], without regard to a query.
+    pub(crate) fn chosen(&self, found: &[Chunk], room: &mut Room) -> (Vec<Vec<Line>>, bool) {
+        self.chosen_by(|| LineWorths::new(found, ""), found, room)
     }
 
     /// Returns the chunks to show, and whether matches were left out. If not all fit, the best lines are preferred.
-    pub fn chosen_for(
-        &self,
-        query: &str,
-        found: &[Chunk],
-        room: &mut Room,
-    ) -> (Vec<Vec<Line>>, bool) {
-        self.chosen_by(|| LineWorths::new(found, query), found, room)
-    }
-
     pub(crate) fn chosen_by(
         &self,
         worths: impl FnOnce() -> LineWorths,

@@ -12,6 +12,7 @@ use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::submodules::Located;
 use aeterna_query::Qualifier;
+use aeterna_syntax::highlight::colours;
 use askama::Template;
 use axum::http::{HeaderValue, Uri, header};
 use axum::response::{IntoResponse, Response};
@@ -31,7 +32,6 @@ use crate::admin::repositories::{events, not_indexed, nothing, overview, removal
 use crate::code::{Code, Mark, file as code_of_file, plain};
 use crate::draft::Draft;
 use crate::frame::{Frame, Html, Pages, html, render_part};
-use crate::highlight::colours;
 use crate::links::{self, Target};
 use crate::outline::{self, Entry};
 use crate::visitor::Visitor;

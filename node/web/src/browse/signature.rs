@@ -1,8 +1,9 @@
 //! Extracts the signature of a definition, or the line of a use, from a search result.
 
+use aeterna_syntax::highlight::{Style, snippet_colours};
+
 use crate::code::{Code, Mark};
 use crate::frame::Html;
-use crate::highlight::{Style, snippet_colours};
 
 /// Number of lines above and below a definition that are searched for its comment and parameters.
 pub const CONTEXT: u64 = 8;

@@ -3,11 +3,12 @@
 
 use std::collections::HashMap;
 
+use aeterna_syntax::highlight::snippet_colours;
+
 use super::destination::{Destination, id};
 use crate::browse::location::Location;
 use crate::code::{Code, escape, plain};
 use crate::frame::Html;
-use crate::highlight::snippet_colours;
 use crate::links;
 
 /// Raw HTML elements that are nested deeper are omitted.
