@@ -19,6 +19,13 @@ pub struct Mark {
     pub is_definition: bool,
 }
 
+impl Mark {
+    /// Marks a match that is not the name of a definition.
+    pub fn new(range: Range<usize>) -> Self {
+        Self { range, is_definition: false }
+    }
+}
+
 /// A text with its colours and marks, both ascending and without overlaps. Colours are left out inside a mark.
 #[derive(Clone, Copy)]
 pub struct Code<'a> {
@@ -188,10 +195,6 @@ pub fn marked(text: &[u8], marks: &[Mark]) -> Html {
 mod tests {
     use super::*;
 
-    fn mark(range: Range<usize>) -> Mark {
-        Mark { range, is_definition: false }
-    }
-
     #[test]
     fn text_is_escaped() {
         let mut html = Html::default();
@@ -215,7 +218,7 @@ mod tests {
     #[test]
     fn marks_and_colours_may_overlap() {
         let styles = vec![(0..4, Style::Comment), (5..7, Style::Keyword)];
-        let marks = [mark(2..6), mark(6..6), mark(8..20)];
+        let marks = [2..6, 6..6, 8..20].map(Mark::new);
         let code = Code { text: b"abcd<fgh\xffj", styles: &styles, marks: &marks };
         let mut html = Html::default();
         code.write(1..10, &mut html);

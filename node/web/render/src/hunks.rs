@@ -55,10 +55,8 @@ impl<'a> Version<'a> {
     fn write(&self, number: u32, other: Option<&str>, into: &mut Html) {
         let (start, line) = self.line(number);
         let changed = other.and_then(|other| changed_part(line, other));
-        let marks = Vec::from_iter(changed.map(|part| Mark {
-            range: start + part.start..start + part.end,
-            is_definition: false,
-        }));
+        let changed = changed.map(|part| start + part.start..start + part.end);
+        let marks = Vec::from_iter(changed.map(Mark::new));
         let shown = line.floor_char_boundary(MAX_LINE_BYTES);
         let code = Code { text: self.text.as_bytes(), styles: &self.styles, marks: &marks };
         code.write(start..start + shown, into);

@@ -192,14 +192,9 @@ fn hit(result: &FoundResult, listing: &Listing, narrowed: Option<&Query>, room: 
     let is_pinned = listing.kind != Kind::Places && result.is_pinned(query);
     let outer_path = result.outer_path();
     let in_outer_path = |offset: u64| outer_path.len() - path.len() + offset as usize;
-    let marks: Vec<Mark> = result
-        .path_ranges
-        .iter()
-        .map(|span| Mark {
-            range: in_outer_path(span.start)..in_outer_path(span.end),
-            is_definition: false,
-        })
-        .collect();
+    let spans = result.path_ranges.iter();
+    let spans = spans.map(|span| in_outer_path(span.start)..in_outer_path(span.end));
+    let marks: Vec<Mark> = spans.map(Mark::new).collect();
     let (page, name) = match &result.page {
         Some(page) => (links::forge(&page.url), marked(page.title.as_bytes(), &[])),
         None => {

@@ -140,8 +140,7 @@ fn letters(word: &str, between: &str) -> String {
 fn ranked(paths: BTreeSet<Vec<u8>>, words: &[String]) -> Vec<(Vec<u8>, Vec<Mark>)> {
     let scored = paths.into_iter().filter_map(|path| {
         let (score, letters) = fuzzy::score(&String::from_utf8_lossy(&path), words)?;
-        let marks = letters.into_iter().map(|range| Mark { range, is_definition: false });
-        Some((score, path, marks.collect()))
+        Some((score, path, letters.into_iter().map(Mark::new).collect()))
     });
     let mut scored: Vec<(i32, Vec<u8>, Vec<Mark>)> = scored.collect();
     if !words.is_empty() {

@@ -80,7 +80,7 @@ pub fn line(line: &str, name: &str, language: &str) -> Html {
     let uses = line.match_indices(name).map(|(at, _)| at..at + name.len());
     let uses = uses
         .filter(|at| !line[..at.start].ends_with(is_word) && !line[at.end..].starts_with(is_word));
-    let marks: Vec<Mark> = uses.map(|range| Mark { range, is_definition: false }).collect();
+    let marks: Vec<Mark> = uses.map(Mark::new).collect();
     let first = marks.first().map_or(0, |mark| mark.range.start);
     let start = line.floor_char_boundary(first.saturating_sub(MAX_BEFORE));
     let end = line.floor_char_boundary(start + MAX_LINE);

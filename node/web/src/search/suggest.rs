@@ -142,8 +142,12 @@ struct Target {
 }
 
 impl Suggestion {
+    fn new(text: String, about: &str) -> Self {
+        Self { text, about: plain(about).into_owned(), target: None }
+    }
+
     fn of_value(qualifier: Qualifier, value: &str, about: &str) -> Self {
-        Self { text: qualifier.with(value), about: plain(about).into_owned(), target: None }
+        Self::new(qualifier.with(value), about)
     }
 
     fn opening(self, kind: &'static str, name: &str, link: String) -> Self {
@@ -191,12 +195,7 @@ pub async fn suggest(
 fn qualifiers(all: &[(Qualifier, &str)], word: &str) -> Vec<Suggestion> {
     let word = word.to_ascii_lowercase();
     let found = all.iter().filter(|(one, _)| !word.is_empty() && one.name().starts_with(&word));
-    let suggestion = |(qualifier, about): &(Qualifier, &str)| Suggestion {
-        text: qualifier.unquoted(""),
-        about: (*about).to_owned(),
-        target: None,
-    };
-    found.map(suggestion).collect()
+    found.map(|(qualifier, about)| Suggestion::new(qualifier.unquoted(""), about)).collect()
 }
 
 /// Reads a term such as `pr:o`, whose name is a qualifier only once its value is whole.
@@ -306,24 +305,14 @@ impl Names<'_> {
         let found = names
             .chain([(GLOBAL_SET, "all repositories")])
             .filter(|(name, _)| name.to_lowercase().contains(&typed));
-        let suggestion = |(name, about): (&str, &str)| Suggestion {
-            text: term(&qualifier, name),
-            about: plain(about).into_owned(),
-            target: None,
-        };
-        Ok(found.map(suggestion).collect())
+        Ok(found.map(|(name, about)| Suggestion::new(term(&qualifier, name), about)).collect())
     }
 
     async fn saved(&self, typed: &str) -> Result<Vec<Suggestion>, Problem> {
         let typed = typed.to_lowercase();
         let all = saved_searches(self.visitor).await?.into_iter();
         let suggestion = |Entry { summary, query, link, .. }: Entry| {
-            let about = plain(&query).into_owned();
-            Suggestion { text: query, about, target: None }.opening(
-                "Saved",
-                &summary.reference,
-                link,
-            )
+            Suggestion::new(query.clone(), &query).opening("Saved", &summary.reference, link)
         };
         Ok(all.filter(|entry| entry.summary.name.contains(&typed)).map(suggestion).collect())
     }
@@ -435,7 +424,7 @@ impl Names<'_> {
                 Suggestion::of_value(Qualifier::Path, &result.path, &result.repository);
             let is_shared = results
                 .iter()
-                .any(|other| other.path == result.path && !is_same_file(other, result));
+                .any(|other| other.path == result.path && other.repository != result.repository);
             if !is_shared {
                 return suggestion.opening("File", &result.path, page_of(result));
             }
@@ -490,10 +479,6 @@ fn places<'a>(found: &[Definition<'a>], name: &str) -> Vec<Definition<'a>> {
     let named = found.iter().copied().filter(|(_, symbol)| symbol.name == name);
     let (parts, wholes): (Vec<Definition>, Vec<Definition>) = named.partition(is_part);
     if wholes.is_empty() { parts } else { wholes }
-}
-
-fn is_same_file(a: &SearchResult, b: &SearchResult) -> bool {
-    a.repository == b.repository && a.path == b.path
 }
 
 fn page_of(result: &SearchResult) -> String {
