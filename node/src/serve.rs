@@ -1,6 +1,7 @@
 //! The server: opens its components, runs them and shuts them down.
 
 mod database;
+mod first_index;
 pub mod folders;
 pub mod local;
 mod memory;
@@ -119,12 +120,8 @@ pub struct ServeOptions {
 /// The cache of a local server, and the directories to index at its start.
 type Local = (Arc<Claim>, Vec<PathBuf>);
 
-/// Runs the server until it is asked to stop. `index` receives the repositories to index as soon as
-/// the server answers requests.
-pub fn run<F: Future<Output = ()> + Send + 'static>(
-    options: ServeOptions,
-    index: impl FnOnce(Arc<RepoManager>, Vec<String>, String) -> F,
-) -> Result<(), ServeError> {
+/// Runs the server until it is asked to stop.
+pub fn run(options: ServeOptions) -> Result<(), ServeError> {
     let loaded = config::load_node(options.config.as_deref(), &options.flags)?;
     output::choose(loaded.config.log_format);
     let address = loaded.config.listen.0;
@@ -141,14 +138,13 @@ pub fn run<F: Future<Output = ()> + Send + 'static>(
     alerts::check_settings(&loaded.config).map_err(ServeError::Failed)?;
     let _traces = telemetry::start(&loaded.config);
     memory::check(&loaded.config);
-    run_with(loaded, tls, options, index)
+    run_with(loaded, tls, options)
 }
 
-fn run_with<F: Future<Output = ()> + Send + 'static>(
+fn run_with(
     loaded: Loaded<NodeConfig>,
     tls: Option<Arc<Tls>>,
     options: ServeOptions,
-    index: impl FnOnce(Arc<RepoManager>, Vec<String>, String) -> F,
 ) -> Result<(), ServeError> {
     // Without optimisation, Cedar needs 60 KiB for each level of a policy, and denies when the stack runs out.
     const STACK_BYTES: usize = 6 << 20;
@@ -162,7 +158,7 @@ fn run_with<F: Future<Output = ()> + Send + 'static>(
         .build()
         .map_err(ServeError::System)?;
     let (stop, limit) = (Stop::default(), limits_of(&loaded.config).shutdown_timeout);
-    let outcome = runtime.block_on(serve(loaded, tls, options, index, &stop));
+    let outcome = runtime.block_on(serve(loaded, tls, options, &stop));
     // A blocking thread in a search or a read cannot be cancelled, and its result is no longer
     // needed.
     runtime.shutdown_timeout(stop.remaining(limit).min(THREADS_TIMEOUT));
@@ -176,20 +172,17 @@ fn io_threads() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from).div_ceil(2)
 }
 
-async fn serve<F: Future<Output = ()> + Send + 'static>(
+async fn serve(
     loaded: Loaded<NodeConfig>,
     tls: Option<Arc<Tls>>,
     options: ServeOptions,
-    index: impl FnOnce(Arc<RepoManager>, Vec<String>, String) -> F,
     stop: &Stop,
 ) -> Result<(), ServeError> {
     for warning in &loaded.warnings {
         tracing::warn!("{warning}");
     }
-    let own_files = loaded.own_files();
-    let config = loaded.config;
-    let data = config.data.clone();
-    let unusable = |source| ServeError::Data { path: data.clone(), source };
+    let config = &loaded.config;
+    let unusable = |source| ServeError::Data { path: config.data.clone(), source };
     std::fs::create_dir_all(&config.data).map_err(unusable)?;
     stop.on_signals().map_err(ServeError::System)?;
     if options.stop_with_stdin {
@@ -200,13 +193,11 @@ async fn serve<F: Future<Output = ()> + Send + 'static>(
     // Ports are opened first: a second server on the same ports must fail before it changes any
     // file.
     let (ports, listening) = match &options.local {
-        Some((claim, _)) => Ports::open_socket(&config, claim, &starting)?,
-        None => Ports::open(&config, tls, &starting).await?,
+        Some((claim, _)) => Ports::open_socket(config, claim, &starting)?,
+        None => Ports::open(config, tls, &starting).await?,
     };
     tokio::spawn(systemd::report_slow_start());
-    let public_url = config.public_url.0.clone();
-    let index = |manager, url| index(manager, options.index, public_url.unwrap_or(url));
-    let outcome = run_node((config, own_files, options.local), &starting, ports, index, stop).await;
+    let outcome = run_node(loaded, options, &starting, ports).await;
     // If the node failed, no shutdown has begun. Begin one and mark it as drained, so that the listeners stop at once.
     stop.begin();
     stop.drained.cancel();
@@ -224,32 +215,33 @@ struct OpenedNode {
 }
 
 /// Locks the folders and the database, then runs the node until it is asked to stop.
-async fn run_node<F: Future<Output = ()> + Send + 'static>(
-    (config, own_files, local): (NodeConfig, OwnFiles, Option<Local>),
+async fn run_node(
+    loaded: Loaded<NodeConfig>,
+    options: ServeOptions,
     starting: &Starting,
     ports: Ports,
-    index: impl FnOnce(Arc<RepoManager>, String) -> F,
-    stop: &Stop,
 ) -> Result<(), ServeError> {
+    let (own_files, config) = (loaded.own_files(), loaded.config);
     let folders = FolderLocks::take(&config, &own_files).await?;
     let database = tokio::select! {
-        taken = DatabaseLock::take(&config, &folders, starting, stop) => taken?,
-        () = stop.asked.cancelled() => return Ok(()),
+        taken = DatabaseLock::take(&config, &folders, starting) => taken?,
+        () = starting.stop.asked.cancelled() => return Ok(()),
     };
-    let outcome = run_opened((config, own_files, local), starting, ports, index, stop).await;
+    let outcome = run_opened(config, own_files, options, starting, ports).await;
     if let Some(database) = database {
         database.leave().await;
     }
     outcome
 }
 
-async fn run_opened<F: Future<Output = ()> + Send + 'static>(
-    (config, own_files, local): (NodeConfig, OwnFiles, Option<Local>),
+async fn run_opened(
+    config: NodeConfig,
+    own_files: OwnFiles,
+    options: ServeOptions,
     starting: &Starting,
     ports: Ports,
-    index: impl FnOnce(Arc<RepoManager>, String) -> F,
-    stop: &Stop,
 ) -> Result<(), ServeError> {
+    let (stop, is_local) = (&starting.stop, options.local.is_some());
     let issues = Arc::new(Issues::default());
     let opened = tokio::select! {
         opened = open(&config, own_files, starting, Arc::clone(&issues)) => opened?,
@@ -257,7 +249,7 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
         () = stop.asked.cancelled() => return Ok(()),
     };
     let OpenedNode { manager, opening, cluster_metrics, metrics } = opened;
-    if local.is_none() {
+    if !is_local {
         manager.index_history(config.history_max_commits);
     }
     let timeout = limits_of(&config).shutdown_timeout;
@@ -289,11 +281,12 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
     if cluster.is_some() {
         tasks.spawn("credential-changes", identities::follow(Arc::clone(&manager)));
     }
-    if local.is_none() {
+    if !is_local {
         manager.find_stale(Duration::from_secs(config.stale_after_seconds)).await;
         tasks.spawn("staleness", Arc::clone(&manager).watch_stale());
     }
     let data = config.data.clone();
+    let url = config.public_url.0.clone().unwrap_or_else(|| ports.url.clone());
     let state = ServerState::new(
         access,
         FirstPages::new(Arc::clone(&manager), cache),
@@ -307,7 +300,7 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
     let components = Components::new(Arc::clone(&state), config.forge_requests_per_hour);
     issues.set(&components.forges);
     let mut router = components.router();
-    match local {
+    match options.local {
         Some((claim, directories)) => {
             let server = LocalServer::new(Arc::clone(&state), claim);
             router = server.guard(router);
@@ -341,7 +334,9 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
     }
     announce(&ports.url);
     systemd::report_started();
-    tasks.spawn("first-index", index(Arc::clone(&manager), ports.url.clone()));
+    if !is_local {
+        tasks.spawn("first-index", first_index::run(Arc::clone(&manager), options.index, url));
+    }
     end(manager, cluster, stop, timeout).await;
     ended.cancel();
     drop((tasks, server_file));

@@ -7,7 +7,6 @@ mod completion;
 mod data_folder;
 mod dev;
 mod docs;
-mod first_index;
 mod hints;
 mod import;
 mod progress;
@@ -65,7 +64,7 @@ fn run(cli: Cli) -> Result<Exit, CommandError> {
             let served = if args.local {
                 serve::local::run(&options)
             } else {
-                orphans::reap_during(|| serve::run(options, first_index::run))
+                orphans::reap_during(|| serve::run(options))
                     .unwrap_or_else(|error| Err(ServeError::System(error)))
             };
             match served {

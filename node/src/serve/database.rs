@@ -45,7 +45,6 @@ impl DatabaseLock {
         config: &Config,
         folders: &FolderLocks,
         starting: &Starting,
-        stop: &Stop,
     ) -> Result<Option<Self>, ServeError> {
         let url = config.manager().database;
         if url.kind() != "postgres" || !config.cluster_join.0.is_empty() {
@@ -80,7 +79,7 @@ impl DatabaseLock {
             sleep(POLL_INTERVAL).await;
         }
         starting.stop_waiting();
-        let counting = tokio::spawn(count(catalog.clone(), new.clone(), stop.clone()));
+        let counting = tokio::spawn(count(catalog.clone(), new.clone(), starting.stop.clone()));
         Ok(Some(Self { catalog, start: new.start, counting }))
     }
 

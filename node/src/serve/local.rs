@@ -37,7 +37,7 @@ pub fn run(options: &ServeOptions) -> Result<(), ServeError> {
             local: Some((Arc::clone(claim), directories.clone())),
             ..ServeOptions::default()
         };
-        run_with(settings(&users, claim)?, None, options, |_, _, _| async {})
+        run_with(settings(&users, claim)?, None, options)
     };
     match (serve(&claim), Arc::into_inner(claim)) {
         // Everything in the cache can be made again.

@@ -20,7 +20,7 @@ use aeterna_repo::{ListFilter, ManagerError, NewUrl, RepoManager, mask_password}
 use tokio::sync::watch::Receiver;
 use tracing::Level;
 
-use crate::serve::output;
+use super::output;
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
