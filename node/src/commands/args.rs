@@ -7,7 +7,7 @@ use aeterna_node_cli::search_args::SearchOptions;
 use aeterna_node_service::config::{ConfigError, FlagValue, Loaded, NodeConfig, load_node};
 use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 
-use super::cluster_args::{BackupArgs, ClusterArgs, StorageArgs};
+use super::cluster_args::{BackupCommand, ClusterCommand, StorageCommand};
 use super::docs::PageName;
 
 const EXAMPLES: &str = "Examples:
@@ -135,13 +135,17 @@ pub enum Command {
     /// Link people to their accounts on forges.
     Account(aeterna_node_cli::account_links::AccountArgs),
     /// Try a cluster on this machine, show its status, or move a server into one.
-    Cluster(ClusterArgs),
+    #[command(subcommand)]
+    Cluster(ClusterCommand),
     /// Verify cold storage.
-    Storage(StorageArgs),
+    #[command(subcommand)]
+    Storage(StorageCommand),
     /// Show when backups were made.
-    Backup(BackupArgs),
+    #[command(subcommand)]
+    Backup(BackupCommand),
     /// Show or describe the configuration.
-    Config(ConfigCommandArgs),
+    #[command(subcommand)]
+    Config(ConfigCommand),
     /// Print a page of the manual, or list its pages.
     #[command(after_help = "Examples:\n  aeterna docs\n  aeterna docs access | less")]
     Docs {
@@ -251,12 +255,6 @@ pub struct StopArgs {
     /// Stop your local server, which `grep`, `open` and `--local` have started.
     #[arg(long, conflicts_with_all = ["listen", "data", "log_format", "set"])]
     pub local: bool,
-}
-
-#[derive(Debug, Args)]
-pub struct ConfigCommandArgs {
-    #[command(subcommand)]
-    pub command: ConfigCommand,
 }
 
 #[derive(Debug, Subcommand)]

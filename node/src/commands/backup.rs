@@ -10,7 +10,7 @@ use aeterna_repo::cold_storage::LastBackups;
 use serde_json::json;
 use time::OffsetDateTime;
 
-use super::cluster_args::{BackupArgs, BackupCommand};
+use super::cluster_args::BackupStatusArgs;
 use super::storage;
 
 /// Maximum age of a daily backup, with a margin for one that starts late or takes long.
@@ -20,8 +20,7 @@ const MAX_DRILL_AGE: Duration = Duration::from_secs(8 * 24 * 3600);
 /// Name of the drill's row in the table of backups.
 const DRILL: &str = "drill";
 
-pub async fn run(args: &BackupArgs) -> Result<Exit, CommandError> {
-    let BackupCommand::Status(args) = &args.command;
+pub async fn run(args: &BackupStatusArgs) -> Result<Exit, CommandError> {
     let cold = storage::open(&args.config)?;
     let backups = cold.last_backups().await.map_err(CommandError::other)?;
     let now = SystemTime::now();

@@ -9,12 +9,6 @@ use clap::{Args, Subcommand};
 use super::args::ConfigArgs;
 use super::import::ClusterImportArgs;
 
-#[derive(Debug, Args)]
-pub struct ClusterArgs {
-    #[command(subcommand)]
-    pub command: ClusterCommand,
-}
-
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
     /// Run a cluster of several nodes on this machine.
@@ -83,12 +77,6 @@ pub struct ClusterDevArgs {
     pub set: Vec<(String, String)>,
 }
 
-#[derive(Debug, Args)]
-pub struct BackupArgs {
-    #[command(subcommand)]
-    pub command: BackupCommand,
-}
-
 #[derive(Debug, Subcommand)]
 pub enum BackupCommand {
     /// Show when the last backups were made, and last restored by a drill. Exit status: 0 for backups within 36 hours
@@ -106,12 +94,6 @@ pub struct BackupStatusArgs {
     pub json: bool,
     #[command(flatten)]
     pub config: ConfigArgs,
-}
-
-#[derive(Debug, Args)]
-pub struct StorageArgs {
-    #[command(subcommand)]
-    pub command: StorageCommand,
 }
 
 #[derive(Debug, Subcommand)]

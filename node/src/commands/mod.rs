@@ -24,8 +24,8 @@ use aeterna_node_control::Home;
 use aeterna_node_service::config;
 use clap::{CommandFactory, Parser};
 
-use self::args::{Cli, Command, ConfigCommand, ConfigCommandArgs};
-use self::cluster_args::ClusterCommand;
+use self::args::{Cli, Command, ConfigArgs, ConfigCommand};
+use self::cluster_args::{BackupCommand, ClusterCommand, StorageCommand};
 use crate::serve::{self, ServeError, ServeOptions, orphans, output};
 
 pub fn main() -> ExitCode {
@@ -89,32 +89,29 @@ fn run(cli: Cli) -> Result<Exit, CommandError> {
         Command::Client(command) => command.run(),
         Command::Folders(args) => block_on(folders::run(&args)),
         Command::Account(args) => block_on(account_links::run(&args)),
-        Command::Cluster(args) => match args.command {
+        Command::Cluster(command) => match command {
             ClusterCommand::Dev(args) => block_on(dev::run(&args)),
             ClusterCommand::Status(args) => block_on(cluster::status(&args)),
             ClusterCommand::Import(args) => import::run(&args),
             ClusterCommand::Recover(args) => block_on(recover::run(&args)),
         },
-        Command::Storage(args) => block_on(storage::run(&args)),
-        Command::Backup(args) => block_on(backup::run(&args)),
-        Command::Config(args) => show_config(&args),
+        Command::Storage(StorageCommand::Verify(args)) => block_on(storage::run(&args)),
+        Command::Backup(BackupCommand::Status(args)) => block_on(backup::run(&args)),
+        Command::Config(ConfigCommand::Show { config, json }) => show_config(&config, json),
+        Command::Config(ConfigCommand::Reference) => {
+            io::stdout().write_all(config::reference().as_bytes())?;
+            Ok(Exit::Success)
+        }
         Command::Completions { shell } => completion::print_script(shell),
         Command::Docs { page } => docs::run(page.as_deref()),
         Command::Man { dir } => man(dir.as_deref()),
     }
 }
 
-fn show_config(args: &ConfigCommandArgs) -> Result<Exit, CommandError> {
-    let (flags, json) = match &args.command {
-        ConfigCommand::Show { config, json } => (config, json),
-        ConfigCommand::Reference => {
-            io::stdout().write_all(config::reference().as_bytes())?;
-            return Ok(Exit::Success);
-        }
-    };
+fn show_config(flags: &ConfigArgs, json: bool) -> Result<Exit, CommandError> {
     let loaded = flags.load().map_err(CommandError::other)?;
     let mut out = io::stdout().lock();
-    if *json {
+    if json {
         writeln!(out, "{:#}", loaded.to_json())?;
     } else {
         out.write_all(loaded.to_toml().as_bytes())?;

@@ -10,7 +10,7 @@ use indicatif::HumanBytes;
 use serde::Serialize;
 
 use super::args::ConfigArgs;
-use super::cluster_args::{StorageArgs, StorageCommand};
+use super::cluster_args::StorageVerifyArgs;
 use super::progress::Progress;
 
 /// The output of `--json`.
@@ -23,8 +23,7 @@ struct Report<'a> {
     audit: &'a Audit,
 }
 
-pub async fn run(args: &StorageArgs) -> Result<Exit, CommandError> {
-    let StorageCommand::Verify(args) = &args.command;
+pub async fn run(args: &StorageVerifyArgs) -> Result<Exit, CommandError> {
     let cold = open(&args.config)?;
     let depth = if args.full { Depth::Contents } else { Depth::Sizes };
     let progress = Progress::new("shards and mirrors");
