@@ -1,6 +1,5 @@
 //! `aeterna cluster recover`: recreates the Raft group after most voters were lost permanently.
 
-use std::fmt::Write as _;
 use std::fs::{File, TryLockError};
 use std::io::{self, BufRead, IsTerminal, Write};
 use std::path::Path;
@@ -31,27 +30,19 @@ pub async fn run(args: &ClusterRecoverArgs) -> Result<Exit, CommandError> {
         |error: PlanError| CommandError::Other(format!("cannot recover the cluster: {error}"));
     let recovering = PreparedRecovery::plan(&loaded.config).await.map_err(failed)?;
     let shown = io::stdout().write_all(describe_recovery(&recovering).as_bytes());
-    let agreed = match shown {
-        Ok(()) if args.dry_run => Ok(false),
-        Ok(()) if !args.yes => confirm(),
-        shown => shown.map(|()| true).map_err(CommandError::from),
-    };
-    match agreed {
-        Ok(true) => {
-            recovering.carry_out().await.map_err(|error| failed(error.into()))?;
-            println!("Done. Start this node, then the others, which will join the new group.");
-            Ok(Exit::Success)
-        }
-        Ok(false) => {
-            recovering.abandon().await;
-            println!("Nothing was changed.");
-            Ok(if args.dry_run { Exit::Success } else { Exit::Nothing })
-        }
-        Err(error) => {
-            recovering.abandon().await;
-            Err(error)
-        }
+    let agreed = shown.map_err(CommandError::from).and_then(|()| confirm(args));
+    if !matches!(agreed, Ok(true)) {
+        recovering.abandon().await;
+        return agreed.map(|_| report_unchanged(args));
     }
+    recovering.carry_out().await.map_err(|error| failed(error.into()))?;
+    println!("Done. Start this node, then the others, which will join the new group.");
+    Ok(Exit::Success)
+}
+
+fn report_unchanged(args: &ClusterRecoverArgs) -> Exit {
+    println!("Nothing was changed.");
+    if args.dry_run { Exit::Success } else { Exit::Nothing }
 }
 
 fn has_server(data: &Path) -> bool {
@@ -74,9 +65,8 @@ async fn recover_running_node(args: &ClusterRecoverArgs) -> Result<Exit, Command
          Continue only if these nodes will never return with their former disks: {}. No repositories or indexed data are lost.",
         printable(args.lost.join(", ").as_bytes())
     );
-    if args.dry_run || !(args.yes || confirm()?) {
-        println!("Nothing was changed.");
-        return Ok(if args.dry_run { Exit::Success } else { Exit::Nothing });
+    if !confirm(args)? {
+        return Ok(report_unchanged(args));
     }
     ask(false).await?;
     println!(
@@ -86,7 +76,10 @@ async fn recover_running_node(args: &ClusterRecoverArgs) -> Result<Exit, Command
     Ok(Exit::Success)
 }
 
-fn confirm() -> Result<bool, CommandError> {
+fn confirm(args: &ClusterRecoverArgs) -> Result<bool, CommandError> {
+    if args.dry_run || args.yes {
+        return Ok(!args.dry_run);
+    }
     if !io::stdin().is_terminal() {
         return Err(CommandError::Other("no terminal to confirm on; add `--yes`".to_owned()));
     }
@@ -104,41 +97,32 @@ fn describe_recovery(recovering: &PreparedRecovery) -> String {
         let names: Vec<String> = names.map(|name| printable(name.as_bytes())).collect();
         if names.is_empty() { "none".to_owned() } else { names.join(", ") }
     };
-    let mut text = String::new();
-    // Writing to a String cannot fail.
-    let _ = writeln!(text, "cluster {}, {} shards", map.cluster(), map.shards().len());
-    let mut voting = voters.values().map(|node| node.name.as_str());
-    let _ = writeln!(text, "voters of the old group: {}", names(&mut voting));
-    let _ = writeln!(
-        text,
-        "other running nodes: {}",
-        names(&mut running.iter().map(|name| name.as_str()))
-    );
-    let _ = match source {
-        MapSource::Disk => writeln!(
-            text,
-            "shard map: version {} from this disk. Changes that only the lost voters had stored are lost: \
+    let voters = names(&mut voters.values().map(|node| node.name.as_str()));
+    let running = names(&mut running.iter().map(|name| name.as_str()));
+    let copy = |place: &str| {
+        format!(
+            "version {} from {place}. Changes that only the lost voters had stored are lost: \
              owners, moves and pins may be out of date.",
             known.version()
-        ),
-        MapSource::Node(name) => writeln!(
-            text,
-            "shard map: version {} from {name}, which is newer than the one on this disk. Changes that \
-             only the lost voters had stored are lost: owners, moves and pins may be out of date.",
-            known.version()
-        ),
-        MapSource::Nothing => writeln!(
-            text,
-            "shard map: no copy was found. All shards are reassigned when nodes join; pins \
-             and capacities of nodes that do not return are lost."
-        ),
+        )
     };
-    let _ = writeln!(
-        text,
-        "A new Raft group (incarnation {}) is created with this node as its only voter, and every shard \
+    let source = match source {
+        MapSource::Disk => copy("this disk"),
+        MapSource::Node(name) => copy(&format!("{name}, which is newer than the one on this disk")),
+        MapSource::Nothing => "no copy was found. All shards are reassigned when nodes join; pins \
+             and capacities of nodes that do not return are lost."
+            .to_owned(),
+    };
+    format!(
+        "cluster {}, {} shards\n\
+         voters of the old group: {voters}\n\
+         other running nodes: {running}\n\
+         shard map: {source}\n\
+         A new Raft group (incarnation {}) is created with this node as its only voter, and every shard \
          gets a higher epoch. No repositories or indexed data are lost. The voters of the old group \
-         lose their votes permanently: continue only if most of them will never return.",
+         lose their votes permanently: continue only if most of them will never return.\n",
+        map.cluster(),
+        map.shards().len(),
         map.incarnation()
-    );
-    text
+    )
 }
