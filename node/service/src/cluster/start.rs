@@ -221,7 +221,7 @@ impl SavedIdentity {
     }
 }
 
-fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Result<Option<T>, StartError> {
+pub fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Result<Option<T>, StartError> {
     match fs::read(path) {
         Ok(text) => {
             let read = serde_json::from_slice(&text);

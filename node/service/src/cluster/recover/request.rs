@@ -1,7 +1,6 @@
 //! An operator's request for a recovery. A running node checks and stores it, and carries it out at its next start.
 
 use std::collections::BTreeMap;
-use std::io::{self, ErrorKind};
 
 use aeterna_cluster::consensus::RaftNode;
 use aeterna_cluster::gossip::Peer;
@@ -12,7 +11,7 @@ use aeterna_node_api::json;
 use futures_util::future::join_all;
 
 use super::{ANSWER_TIMEOUT, PlanError, PreparedRecovery, RecoverError};
-use crate::cluster::start::StartError;
+use crate::cluster::start::{StartError, read_json};
 use crate::cluster::{Cluster, FOLDER};
 use crate::config::Config;
 
@@ -149,19 +148,8 @@ impl Cluster {
 /// tries again.
 pub async fn recover_if_requested(config: &Config) -> Result<(), RecoverError> {
     let path = config.data.join(FOLDER).join(REQUEST_FILE);
-    let text = match std::fs::read(&path) {
-        Ok(text) => text,
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
-        Err(source) => return Err(StartError::File { path, source }.into()),
-    };
     // An unreadable request is an error: the names of the lost voters are needed to detect that a voter has returned.
-    let lost: Vec<String> = match serde_json::from_slice(&text) {
-        Ok(lost) => lost,
-        Err(error) => {
-            let source = io::Error::new(ErrorKind::InvalidData, error);
-            return Err(StartError::File { path, source }.into());
-        }
-    };
+    let Some(lost) = read_json::<Vec<String>>(&path)? else { return Ok(()) };
     match recover_unless_back(config, &lost).await {
         Ok(()) => {}
         Err(PlanError::Other(error @ (RecoverError::Start(_) | RecoverError::Catalog(_)))) => {
