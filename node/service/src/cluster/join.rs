@@ -36,13 +36,10 @@ use super::parts::place_by;
 use super::unreachable::Unreachable;
 use super::uploads::UploadsService;
 use super::{
-    Calls, Cluster, GOSSIP_EVERY, GOSSIP_GRACE, Opening, RAFT_FOLDER, StartError, disk_probe,
-    isolation, saved_map, start,
+    Calls, Cluster, Opening, RAFT_FOLDER, StartError, disk_probe, isolation, saved_map, start,
 };
 use crate::config::Config;
 use crate::stop::Stop;
-
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Opening {
     /// Joins the cluster: starts gossip, the Raft group's member, and the supervisor that opens the
@@ -58,15 +55,14 @@ impl Opening {
         let listening = listening
             .map_err(|source| StartError::Listen { address: config.cluster_listen.0, source })?;
         let grpc = SocketAddr::new(self.address(config, listening.ip())?, listening.port());
-        let gossip = config.cluster_gossip.0;
-        let advertise = SocketAddr::new(self.address(config, gossip.ip())?, gossip.port());
+        let gossip_ip = self.address(config, config.cluster_gossip.0.ip())?;
         let id = self.claimed.claim.cluster;
         let peers_config = PeersConfig {
             cluster: id,
             name: self.name.clone(),
             keys: self.keys.clone(),
             tls: self.tls.clone(),
-            connect_timeout: CONNECT_TIMEOUT,
+            connect_timeout: start::CONNECT_TIMEOUT,
             clock: system_clock(),
         };
         let calls =
@@ -90,18 +86,7 @@ impl Opening {
         };
         let heartbeat_timeout = Duration::from_secs(config.heartbeat_timeout_seconds);
         let generation = self.generation(&manager).await?;
-        let gossip_config = GossipConfig {
-            cluster: id,
-            name: self.name.clone(),
-            generation,
-            listen: gossip,
-            advertise,
-            join: config.cluster_join.0.clone(),
-            keys: self.keys.clone(),
-            interval: GOSSIP_EVERY.min(heartbeat_timeout / 6),
-            heartbeat_timeout,
-            grace: GOSSIP_GRACE.max(heartbeat_timeout * 3),
-        };
+        let gossip_config = start::gossip(config, &peers_config, generation, gossip_ip);
         let mut report = holdings(&manager, &manager.disk_report());
         report
             .searched_while_restoring
@@ -213,10 +198,7 @@ impl Opening {
     async fn generation(&self, manager: &RepoManager) -> Result<u64, StartError> {
         let rows = manager.catalog().nodes().await.unwrap_or_default();
         let own = rows.iter().find(|row| row.shard_id == self.name.as_str());
-        start::generation_after(
-            &self.folder,
-            own.and_then(|row| u64::try_from(row.generation).ok()),
-        )
+        start::generation(&self.folder, own.and_then(|row| u64::try_from(row.generation).ok()))
     }
 
     /// Starts the Raft group's member and the gossip, and adds the Raft id to `facts`. On a disk that may be a copy, gossip

@@ -82,9 +82,6 @@ use crate::starting::Starting;
 const FOLDER: &str = "cluster";
 /// Folder of the Raft group's files, inside [`FOLDER`].
 const RAFT_FOLDER: &str = "raft";
-const GOSSIP_EVERY: Duration = Duration::from_millis(500);
-/// How long gossip remembers dead nodes.
-const GOSSIP_GRACE: Duration = Duration::from_secs(600);
 /// How long adding a repository waits for a shard that is served.
 const FIRST_SHARD_TIMEOUT: Duration = Duration::from_secs(15);
 const SHARD_CHECK_INTERVAL: Duration = Duration::from_millis(100);

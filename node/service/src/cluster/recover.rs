@@ -9,13 +9,12 @@
 mod request;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_cluster::consensus::{DiskContents, RaftDisk, RaftId, RaftNode};
-use aeterna_cluster::gossip::{Facts, GossipConfig, Membership, Peer};
+use aeterna_cluster::gossip::{Facts, Membership, Peer};
 use aeterna_cluster::name::{Epoch, NodeName, ShardId};
 use aeterna_cluster::peers::{Peers, PeersConfig, system_clock};
 use aeterna_cluster::shard_map::{Command, ShardMap};
@@ -30,13 +29,12 @@ use super::start::{self, SavedIdentity, StartError};
 #[doc(hidden)]
 pub use super::witnesses::PlanError;
 use super::witnesses::Witnesses;
-use super::{FOLDER, GOSSIP_EVERY, GOSSIP_GRACE, RAFT_FOLDER, registry, restore_guard};
+use super::{FOLDER, RAFT_FOLDER, registry, restore_guard};
 use crate::config::Config;
 
 /// How long to gossip in search of running nodes.
 const GOSSIP_TIME: Duration = Duration::from_secs(4);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Debug, thiserror::Error)]
 pub enum RecoverError {
@@ -304,33 +302,19 @@ impl RunningNodes {
         name: &NodeName,
         claim: &ClusterClaim,
     ) -> Result<Self, RecoverError> {
-        let keys = start::keys(config)?;
-        let calls =
-            |error: aeterna_cluster::peers::PeersError| StartError::Calls(error.to_string());
-        let peers = Peers::new(&PeersConfig {
+        let own = PeersConfig {
             cluster: claim.cluster,
             name: name.clone(),
-            keys: keys.clone(),
+            keys: start::keys(config)?,
             tls: start::tls(config)?,
-            connect_timeout: CONNECT_TIMEOUT,
+            connect_timeout: start::CONNECT_TIMEOUT,
             clock: system_clock(),
-        });
-        let peers = peers.map_err(calls)?;
-        let heartbeat_timeout = Duration::from_secs(config.heartbeat_timeout_seconds);
-        let listen = config.cluster_gossip.0;
-        let address = config.pod_ip.0.filter(|_| !listen.ip().is_loopback());
-        let gossip = GossipConfig {
-            cluster: claim.cluster,
-            name: name.clone(),
-            generation: start::generation(&config.data.join(FOLDER))?,
-            listen,
-            advertise: SocketAddr::new(address.unwrap_or(listen.ip()), listen.port()),
-            join: config.cluster_join.0.clone(),
-            keys,
-            interval: GOSSIP_EVERY.min(heartbeat_timeout / 6),
-            heartbeat_timeout,
-            grace: GOSSIP_GRACE.max(heartbeat_timeout * 3),
         };
+        let peers = Peers::new(&own).map_err(|error| StartError::Calls(error.to_string()))?;
+        let listen = config.cluster_gossip.0.ip();
+        let ip = config.pod_ip.0.filter(|_| !listen.is_loopback()).unwrap_or(listen);
+        let generation = start::generation(&config.data.join(FOLDER), None)?;
+        let gossip = start::gossip(config, &own, generation, ip);
         // The gossiped state is "not ready", so that this node gets no shards and no searches.
         let facts = Facts {
             http: config.listen.0.to_string(),

@@ -1,15 +1,16 @@
 //! First steps of a cluster node: reads its configuration and files, and determines the cluster's
 //! identity.
 
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 use std::{fs, io};
 
 use aeterna_cluster::consensus::ConsensusError;
-use aeterna_cluster::gossip::GossipError;
 use aeterna_cluster::gossip::seal::{ClusterKey, ClusterKeys};
+use aeterna_cluster::gossip::{GossipConfig, GossipError};
 use aeterna_cluster::name::{BadNodeName, NodeName};
-use aeterna_cluster::peers::PeerTls;
+use aeterna_cluster::peers::{PeerTls, PeersConfig};
 use aeterna_files::write_durably;
 use aeterna_node_api::json;
 use aeterna_repo::catalog::CatalogError;
@@ -30,6 +31,10 @@ const TOKEN_FILE: &str = "token";
 const GENERATION_FILE: &str = "generation";
 /// Pause between attempts to reach cold storage or the database.
 pub(super) const RETRY: Duration = Duration::from_secs(2);
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+const GOSSIP_EVERY: Duration = Duration::from_millis(500);
+/// How long gossip remembers dead nodes.
+const GOSSIP_GRACE: Duration = Duration::from_secs(600);
 
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
@@ -43,13 +48,13 @@ pub enum StartError {
     #[error(
         "{0} is not a loopback address, so it needs a cluster key: set `cluster.key_file`, the same for every node"
     )]
-    NoKey(std::net::SocketAddr),
+    NoKey(SocketAddr),
     #[error(
         "the node listens on all addresses and does not know which of them others reach: set POD_IP or `cluster.address`"
     )]
     NoAddress,
     #[error("cannot listen on {address}: {source}; set `cluster.listen`")]
-    Listen { address: std::net::SocketAddr, source: io::Error },
+    Listen { address: SocketAddr, source: io::Error },
     #[error(
         "set `cluster.tls_ca`, `cluster.tls_certificate` and `cluster.tls_key`, or none of them"
     )]
@@ -165,6 +170,23 @@ pub fn tls(config: &Config) -> Result<Option<PeerTls>, StartError> {
         key: read(key)?,
         server_name: config.cluster_tls_name.0.clone(),
     }))
+}
+
+/// Other nodes reach this one at `ip`.
+pub fn gossip(config: &Config, own: &PeersConfig, generation: u64, ip: IpAddr) -> GossipConfig {
+    let heartbeat_timeout = Duration::from_secs(config.heartbeat_timeout_seconds);
+    GossipConfig {
+        cluster: own.cluster,
+        name: own.name.clone(),
+        generation,
+        listen: config.cluster_gossip.0,
+        advertise: SocketAddr::new(ip, config.cluster_gossip.0.port()),
+        join: config.cluster_join.0.clone(),
+        keys: own.keys.clone(),
+        interval: GOSSIP_EVERY.min(heartbeat_timeout / 6),
+        heartbeat_timeout,
+        grace: GOSSIP_GRACE.max(heartbeat_timeout * 3),
+    }
 }
 
 pub fn name(config: &Config) -> Result<NodeName, StartError> {
@@ -370,12 +392,9 @@ async fn claim_with_retries(
 /// Returns the generation of this start: the time in milliseconds since 1970, but always greater
 /// than the last generation, even if the clock was set back. Otherwise other nodes would ignore
 /// this node as outdated.
-pub fn generation(folder: &Path) -> Result<u64, StartError> {
-    generation_after(folder, None)
-}
-
-/// Like [`generation`], and greater than that of a start which this disk may not know of.
-pub fn generation_after(folder: &Path, known: Option<u64>) -> Result<u64, StartError> {
+///
+/// `known` is the generation of a start which this disk may not know of.
+pub fn generation(folder: &Path, known: Option<u64>) -> Result<u64, StartError> {
     let path = folder.join(GENERATION_FILE);
     let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let now = u64::try_from(since.as_millis()).unwrap_or(u64::MAX);
@@ -415,10 +434,10 @@ mod tests {
     #[test]
     fn generations_grow_though_a_clock_was_ahead() {
         let folder = tempfile::tempdir().unwrap();
-        let first = generation(folder.path()).unwrap();
-        assert!(generation(folder.path()).unwrap() > first);
+        let first = generation(folder.path(), None).unwrap();
+        assert!(generation(folder.path(), None).unwrap() > first);
         let ahead = first + 10 * 24 * 3_600_000;
         fs::write(folder.path().join(GENERATION_FILE), ahead.to_string()).unwrap();
-        assert_eq!(generation(folder.path()).unwrap(), ahead + 1);
+        assert_eq!(generation(folder.path(), None).unwrap(), ahead + 1);
     }
 }
