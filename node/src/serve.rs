@@ -255,8 +255,7 @@ async fn run_opened(
     let timeout = limits_of(&config).shutdown_timeout;
     let (cluster, calls) = match opening {
         Some(opening) => {
-            let opening = opening.with_restart_grace(config.restart_grace_seconds);
-            let opening = opening.with_machine(config.cluster_machine.0.clone());
+            let opening = opening.with_settings(&config);
             let joined =
                 opening.join(&config, ports.address, Arc::clone(&manager), cluster_metrics);
             tokio::select! {

@@ -25,7 +25,7 @@ const STEP: Duration = Duration::from_millis(250);
 const MAX_STEPS: u32 = 60;
 
 /// Returns a file on each disk that the node writes to.
-pub(super) fn files(config: &Config) -> Vec<PathBuf> {
+fn files(config: &Config) -> Vec<PathBuf> {
     let mut files = vec![config.data.join(FOLDER).join(FILE)];
     if !config.base_path.starts_with(&config.data) {
         files.push(config.base_path.join(FILE));
@@ -71,7 +71,7 @@ impl Cluster {
     /// Needs a task of its own, because the node's other tasks may wait for the disk.
     pub(super) async fn probe_disk(self: Arc<Self>) {
         loop {
-            let mut write = pin!(write_all(self.probe_files.clone()));
+            let mut write = pin!(write_all(files(&self.config)));
             let is_in_time = ends_in_time(&mut write).await;
             self.report_disk(!is_in_time).await;
             if is_in_time { sleep(self.check_interval).await } else { write.await }
@@ -91,7 +91,7 @@ impl Cluster {
         // The log may be on the same disk, so the other nodes are told first.
         if is_hung {
             let seconds = (STEP * MAX_STEPS).as_secs();
-            tracing::error!(files = ?self.probe_files, "the disk has not completed a write for {seconds} s");
+            tracing::error!(files = ?files(&self.config), "the disk has not completed a write for {seconds} s");
         } else {
             tracing::info!("the disk completes writes again");
         }

@@ -148,7 +148,7 @@ impl Cluster {
 
     /// Returns the facts without the shards and the load.
     fn node_facts(&self) -> Facts {
-        let (disk, status) = (disk(&self.data), self.consensus.status());
+        let (disk, status) = (disk(&self.config.data), self.consensus.status());
         Facts {
             // A node that cannot fetch the map, for example because of a wrong certificate, could
             // not serve the shards assigned to it.

@@ -9,15 +9,12 @@ use super::Cluster;
 /// Long enough for an election during an outage of the database.
 const MIN_LIMIT: Duration = Duration::from_secs(10);
 
-pub(super) fn limit(heartbeat_timeout: Duration) -> Duration {
-    MIN_LIMIT.max(heartbeat_timeout * 2)
-}
-
 impl Cluster {
     /// Returns whether this node has had neither the database nor a leader for too long to enforce access control.
     #[doc(hidden)]
     pub fn is_isolated(&self) -> bool {
-        !self.has_contact() && self.last_contact.lock().elapsed() >= self.isolation_limit
+        let limit = MIN_LIMIT.max(self.heartbeat_timeout * 2);
+        !self.has_contact() && self.last_contact.lock().elapsed() >= limit
     }
 
     fn has_contact(&self) -> bool {

@@ -35,9 +35,7 @@ use super::metrics::ClusterMetrics;
 use super::parts::place_by;
 use super::unreachable::Unreachable;
 use super::uploads::UploadsService;
-use super::{
-    Calls, Cluster, Opening, RAFT_FOLDER, StartError, disk_probe, isolation, saved_map, start,
-};
+use super::{Calls, Cluster, Opening, RAFT_FOLDER, StartError, saved_map, start};
 use crate::config::Config;
 use crate::stop::Stop;
 
@@ -145,7 +143,7 @@ impl Opening {
         let cluster = Arc::new(Cluster {
             claim: self.claimed.claim,
             name: self.name,
-            data: config.data.clone(),
+            config: config.clone(),
             folder: self.folder,
             saved_version,
             saved_map_error,
@@ -167,8 +165,6 @@ impl Opening {
             has_heard_others: false.into(),
             heartbeat_timeout,
             joined: Instant::now(),
-            disk_high_percent: config.disk_high_percent,
-            disk_critical_percent: config.disk_critical_percent,
             generation,
             cold: self.cold,
             copies,
@@ -182,14 +178,11 @@ impl Opening {
             checks,
             check_interval: check_interval(heartbeat_timeout),
             is_marked: false.into(),
-            probe_files: disk_probe::files(config),
             is_disk_hung: false.into(),
             last_contact: Instant::now().into(),
-            isolation_limit: isolation::limit(heartbeat_timeout),
             oldest_upload: Default::default(),
             summary: Default::default(),
             timeline: Default::default(),
-            peer_timeout: Duration::from_millis(config.peer_timeout_ms),
         });
         Ok((cluster, Calls { listener: self.listener, certificates }))
     }

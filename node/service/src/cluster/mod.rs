@@ -75,7 +75,7 @@ use self::metrics::ClusterMetrics;
 pub use self::releases::Release;
 pub use self::start::{StartError, cold_config};
 use self::unreachable::Unreachable;
-use crate::config::Config;
+use crate::config::{Config, NodeConfig};
 use crate::starting::Starting;
 
 /// Folder of the cluster's files, inside the data folder.
@@ -154,16 +154,12 @@ impl Opening {
         })
     }
 
-    /// Applies `cluster.machine`.
+    /// Applies the settings that [`Config`] lacks.
     #[doc(hidden)]
-    pub fn with_machine(self, machine: Option<String>) -> Self {
-        Self { machine, ..self }
-    }
-
-    /// Applies `cluster.restart_grace_seconds`.
-    #[doc(hidden)]
-    pub fn with_restart_grace(self, seconds: u64) -> Self {
-        Self { restart_grace: (seconds > 0).then(|| Duration::from_secs(seconds)), ..self }
+    pub fn with_settings(self, config: &NodeConfig) -> Self {
+        let seconds = config.restart_grace_seconds;
+        let restart_grace = (seconds > 0).then(|| Duration::from_secs(seconds));
+        Self { restart_grace, machine: config.cluster_machine.0.clone(), ..self }
     }
 
     pub fn id(&self) -> Uuid {
@@ -179,7 +175,7 @@ impl Opening {
 pub struct Cluster {
     claim: ClusterClaim,
     name: NodeName,
-    data: PathBuf,
+    config: Config,
     folder: PathBuf,
     /// Version of the shard map that was on the disk at the start; 0 for none.
     saved_version: u64,
@@ -206,8 +202,6 @@ pub struct Cluster {
     has_heard_others: AtomicBool,
     heartbeat_timeout: Duration,
     joined: Instant,
-    disk_high_percent: u64,
-    disk_critical_percent: u64,
     generation: u64,
     cold: Arc<ColdStorage>,
     /// Number of nodes that should hold each shard, the owner included.
@@ -220,16 +214,13 @@ pub struct Cluster {
     check_interval: Duration,
     /// Whether a leader has lately marked this node as dead or impaired.
     is_marked: AtomicBool,
-    probe_files: Vec<PathBuf>,
     is_disk_hung: AtomicBool,
     /// When this node last had the database or a leader.
     last_contact: Mutex<Instant>,
-    isolation_limit: Duration,
     /// The longest wait of an upload, as of the last gossiped facts.
     oldest_upload: Mutex<Duration>,
     summary: status::SummaryCache,
     timeline: timeline::Timeline,
-    peer_timeout: Duration,
 }
 
 /// The bound listener for calls from other nodes, not yet accepting connections.
@@ -294,7 +285,7 @@ impl Cluster {
 
     /// Returns how long a call to another node may go without any response.
     pub fn peer_timeout(&self) -> Duration {
-        self.peer_timeout
+        Duration::from_millis(self.config.peer_timeout_ms)
     }
 
     pub fn control_service(&self) -> ControlService {

@@ -83,8 +83,8 @@ impl Cluster {
             "dead" | "left" => 0,
             _ => DiskSpace { total: node.disk_total, free: node.disk_free }.used_percent(),
         };
-        let critical = |node: &&Node| used(node) >= self.disk_critical_percent;
-        let full = |node: &&Node| used(node) >= self.disk_high_percent && !critical(node);
+        let critical = |node: &&Node| used(node) >= self.config.disk_critical_percent;
+        let full = |node: &&Node| used(node) >= self.config.disk_high_percent && !critical(node);
         let cannot_write = |node: &&Node| {
             let mut reports = view.reports();
             !critical(node)
