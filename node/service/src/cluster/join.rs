@@ -33,7 +33,6 @@ use super::hedging::Hedging;
 use super::host::Host;
 use super::metrics::ClusterMetrics;
 use super::parts::place_by;
-use super::unreachable::Unreachable;
 use super::uploads::UploadsService;
 use super::{Calls, Cluster, Opening, RAFT_FOLDER, StartError, saved_map, start};
 use crate::config::Config;
@@ -174,7 +173,7 @@ impl Opening {
                 config.hedge_percent,
             ),
             busy: Busy::default(),
-            unreachable: Unreachable::default(),
+            probed: Default::default(),
             checks,
             check_interval: check_interval(heartbeat_timeout),
             is_marked: false.into(),
@@ -182,7 +181,7 @@ impl Opening {
             last_contact: Instant::now().into(),
             oldest_upload: Default::default(),
             summary: Default::default(),
-            timeline: Default::default(),
+            events: Default::default(),
         });
         Ok((cluster, Calls { listener: self.listener, certificates }))
     }

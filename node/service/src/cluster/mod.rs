@@ -36,7 +36,7 @@ mod unreachable;
 mod uploads;
 mod witnesses;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -54,6 +54,7 @@ use aeterna_cluster::shard_map::ShardMap;
 use aeterna_cluster::supervisor::{MembershipApi, Supervisor};
 use aeterna_index::RepositoryId;
 use aeterna_node_api::cluster::Failure;
+use aeterna_node_api::cluster_events::ClusterEvent;
 use aeterna_node_api::time_of;
 use aeterna_proto as proto;
 use aeterna_repo::RepoManager;
@@ -74,7 +75,6 @@ use self::metrics::ClusterMetrics;
 #[doc(hidden)]
 pub use self::releases::Release;
 pub use self::start::{StartError, cold_config};
-use self::unreachable::Unreachable;
 use crate::config::{Config, NodeConfig};
 use crate::starting::Starting;
 
@@ -209,7 +209,8 @@ pub struct Cluster {
     metrics: Arc<ClusterMetrics>,
     hedging: Hedging,
     busy: Busy,
-    unreachable: Unreachable,
+    /// Nodes for which a task of [`Self::probe`] runs.
+    probed: Mutex<BTreeSet<NodeName>>,
     checks: Checks,
     check_interval: Duration,
     /// Whether a leader has lately marked this node as dead or impaired.
@@ -220,7 +221,8 @@ pub struct Cluster {
     /// The longest wait of an upload, as of the last gossiped facts.
     oldest_upload: Mutex<Duration>,
     summary: status::SummaryCache,
-    timeline: timeline::Timeline,
+    /// The newest event is first.
+    events: Mutex<VecDeque<ClusterEvent>>,
 }
 
 /// The bound listener for calls from other nodes, not yet accepting connections.

@@ -131,11 +131,7 @@ impl Cluster {
             .ok_or(OperationError::NoSuchShard { shard: number, shards })
     }
 
-    pub(super) fn leader_name(&self) -> Option<String> {
-        self.raft().leader
-    }
-
-    fn raft(&self) -> Raft {
+    pub(super) fn raft(&self) -> Raft {
         let status = self.consensus.status();
         if !status.is_member() || self.is_removed_from_group(&status) {
             return raft_from_gossip("outside", &self.peers());
@@ -207,7 +203,7 @@ impl Cluster {
                 nodes.iter().filter(|node| node.state == state).count()
             }),
             highest_phi: alive.clone().filter_map(|peer| peer.phi).fold(0.0, f64::max),
-            has_leader: self.leader_name().is_some(),
+            has_leader: self.raft().leader.is_some(),
             unreachable: self.unreachable().len() as u64,
             moves: shards.iter().filter(|shard| shard.moving_to.is_some()).count() as u64,
             mirrors: self.manager.restored_mirrors(),
@@ -360,9 +356,7 @@ impl StatusInputs {
             bytes: bytes.unwrap_or(0),
         }
     }
-}
 
-impl StatusInputs {
     /// Returns the progress of a move, as its receiving node gossips it.
     fn moving(&self, shard: &Shard) -> Option<Move> {
         let (to, from) = (shard.moving_to.clone()?, shard.owner.clone()?);

@@ -1,6 +1,5 @@
 //! Records the changes of the cluster that this node sees.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,7 +7,6 @@ use aeterna_cluster::supervisor::view::PeersView;
 use aeterna_node_api::cluster_events::{ClusterEvent, ClusterFacts};
 use aeterna_node_api::time_of;
 use aeterna_repo::shards::Rounds;
-use parking_lot::Mutex;
 use time::OffsetDateTime;
 
 use super::Cluster;
@@ -16,10 +14,6 @@ use super::Cluster;
 const MAX_EVENTS: usize = 100;
 const INTERVAL: Duration = Duration::from_millis(500);
 const IDLE_INTERVAL: Duration = Duration::from_secs(5);
-
-/// The newest event is first.
-#[derive(Debug, Default)]
-pub struct Timeline(Mutex<VecDeque<ClusterEvent>>);
 
 /// Gossip's view is replaced only when a node's state or report changes, so its address identifies it.
 struct SameView(Arc<PeersView>);
@@ -32,7 +26,7 @@ impl PartialEq for SameView {
 
 impl Cluster {
     pub fn events(&self) -> Vec<ClusterEvent> {
-        self.timeline.0.lock().iter().cloned().collect()
+        self.events.lock().iter().cloned().collect()
     }
 
     pub(super) async fn record_events(&self) {
@@ -54,7 +48,7 @@ impl Cluster {
             }
             let now = self.timeline_facts();
             let at = time_of(OffsetDateTime::now_utc());
-            let mut events = self.timeline.0.lock();
+            let mut events = self.events.lock();
             for message in now.changes_since(&before) {
                 events.push_front(ClusterEvent { at: at.clone(), message });
             }

@@ -3,7 +3,6 @@
 //! A paused node accepts connections and says nothing, and gossip takes seconds to suspect it. So a request that waits
 //! for a node probes it: a node that is only working on the request answers the probe at once.
 
-use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +10,6 @@ use std::time::Duration;
 use aeterna_cluster::consensus::RaftNode;
 use aeterna_cluster::health::ping;
 use aeterna_cluster::name::NodeName;
-use parking_lot::Mutex;
 
 use super::Cluster;
 
@@ -20,17 +18,11 @@ const UNRESPONSIVE_AFTER: Duration = Duration::from_millis(250);
 /// Minimum time between two probes of a node.
 const PROBE_PAUSE: Duration = Duration::from_millis(200);
 
-#[derive(Debug, Default)]
-pub struct Unreachable {
-    /// Nodes for which a task of [`Cluster::probe`] runs.
-    probed: Mutex<BTreeSet<NodeName>>,
-}
-
 impl Cluster {
     /// Checks in the background whether another node answers calls. If it does not, the router suspects it until it
     /// answers again or is down. Must be called inside the runtime.
     pub fn probe(self: &Arc<Self>, node: &NodeName) {
-        if *node == self.name || !self.unreachable.probed.lock().insert(node.clone()) {
+        if *node == self.name || !self.probed.lock().insert(node.clone()) {
             return;
         }
         let (cluster, node) = (Arc::clone(self), node.clone());
@@ -38,7 +30,7 @@ impl Cluster {
             cluster.probe_until_answered(&node).await;
             cluster.router.set_unresponsive(&node, false);
             tokio::time::sleep(PROBE_PAUSE).await;
-            cluster.unreachable.probed.lock().remove(&node);
+            cluster.probed.lock().remove(&node);
         });
     }
 

@@ -64,7 +64,7 @@ impl Cluster {
     /// nodes that gossip has missed.
     pub async fn check_lost(&self, lost: &[String]) -> Result<Vec<String>, RecoverRefusal> {
         let status = self.consensus.status();
-        if let Some(leader) = self.leader_name() {
+        if let Some(leader) = self.raft().leader {
             return Err(RecoverRefusal::Leads(leader));
         }
         let voters: BTreeMap<&NodeName, &RaftNode> =
