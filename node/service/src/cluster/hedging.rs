@@ -6,6 +6,7 @@
 //! are slow on every node. Hedged calls are limited to a share of all calls, except those
 //! that replace a suspected node: they add no load, as that node does no work.
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -29,9 +30,8 @@ pub struct Hedging {
 
 #[derive(Debug, Default)]
 struct HedgingState {
-    /// Ring buffer of response times.
-    recent: Vec<Duration>,
-    oldest: usize,
+    /// Response times, the oldest first.
+    recent: VecDeque<Duration>,
     /// The remaining budget, in hedged calls.
     allowed: f64,
 }
@@ -51,13 +51,10 @@ impl Hedging {
     #[inline]
     pub fn record_latency(&self, elapsed: Duration) {
         let mut known = self.known.lock();
-        if known.recent.len() < RECENT {
-            known.recent.push(elapsed);
-        } else {
-            let oldest = known.oldest;
-            known.recent[oldest] = elapsed;
-            known.oldest = (oldest + 1) % RECENT;
+        if known.recent.len() == RECENT {
+            known.recent.pop_front();
         }
+        known.recent.push_back(elapsed);
     }
 
     /// Returns how long a node may send nothing before it is probed; `None` if hedging is disabled.
@@ -71,7 +68,7 @@ impl Hedging {
         if self.share == 0.0 {
             return None;
         }
-        let mut recent = self.known.lock().recent.clone();
+        let mut recent = Vec::from(self.known.lock().recent.clone());
         if recent.is_empty() {
             return Some(self.least);
         }
