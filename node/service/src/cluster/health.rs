@@ -107,8 +107,8 @@ impl Cluster {
     pub(super) fn measure_health(&self) {
         let impaired = self.impaired();
         for (cause, _) in CAUSES {
-            self.metrics
-                .set_impaired(cause, impaired.iter().filter(|one| one.cause == cause).count());
+            let count = impaired.iter().filter(|one| one.cause == cause).count();
+            self.metrics.impaired.get_or_create(&[("reason", cause)]).set(count as i64);
         }
     }
 }

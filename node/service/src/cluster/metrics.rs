@@ -5,7 +5,6 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use aeterna_repo::RestoredMirrors;
 use aeterna_repo::cold_storage::{ColdCounts, ColdOutcome, LastBackups};
-use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -18,12 +17,6 @@ use crate::telemetry::table::{Labels, metrics};
 const RESTORE_BUCKETS: [f64; 11] = [0.005, 0.025, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 15.0, 60.0, 300.0];
 /// In nodes per search.
 const WIDTH_BUCKETS: [f64; 8] = [1.0, 2.0, 3.0, 5.0, 10.0, 25.0, 100.0, 500.0];
-
-#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
-struct MachineLabels {
-    machine: String,
-    loss: &'static str,
-}
 
 metrics! {
     pub struct ClusterMetrics, pub fn register {
@@ -94,17 +87,17 @@ metrics! {
         /// Retries of failed cold storage operations.
         cold_retries: Counter = "code_search_cold_storage_retries";
         /// Bytes that were fetched from cold storage for searches of shards that were being restored.
-        search_fetches: Counter = "code_search_cold_storage_search" in Unit::Bytes;
+        pub(super) search_fetches: Counter = "code_search_cold_storage_search" in Unit::Bytes;
         /// Time of the last backup, since 1970; 0 if there is none.
         backups: Family<Labels, Gauge<f64, AtomicU64>> = "code_search_last_backup_timestamp" in Unit::Seconds;
         /// Time of the last successful restore drill, since 1970; 0 if there is none.
         drill: Gauge<f64, AtomicU64> = "code_search_last_restore_drill_timestamp" in Unit::Seconds;
         /// Copies of shards that `cluster.replicas` asks for and that no running node has.
-        missing_copies: Gauge = "code_search_cluster_missing_copies";
+        pub(super) missing_copies: Gauge = "code_search_cluster_missing_copies";
         /// 1 for each machine with several nodes whose loss would take the majority of voters, or all copies of a shard.
-        critical_machines: Family<MachineLabels, Gauge> = "code_search_cluster_critical_machine";
+        pub(super) critical_machines: Family<Labels<String, 2>, Gauge> = "code_search_cluster_critical_machine";
         /// Running nodes that have stepped aside because they fail where others succeed.
-        impaired: Family<Labels<String>, Gauge> = "code_search_nodes_impaired";
+        pub(super) impaired: Family<Labels, Gauge> = "code_search_nodes_impaired";
         /// Copies that this node has of other nodes' shards.
         replicas: Gauge = "code_search_replicas";
         /// Longest time since a shard copy on this node was last known to be up to date with cold storage.
@@ -246,29 +239,6 @@ impl ClusterMetrics {
 
     pub fn elected(&self) {
         self.elections.inc();
-    }
-
-    pub(super) fn set_search_fetches(&self, bytes: u64) {
-        self.search_fetches.inner().store(bytes, Ordering::Relaxed);
-    }
-
-    pub(super) fn set_impaired(&self, cause: &str, count: usize) {
-        let labels = [("reason", cause.to_owned())];
-        self.impaired.get_or_create(&labels).set(i64::try_from(count).unwrap_or(i64::MAX));
-    }
-
-    pub(super) fn set_missing_copies(&self, count: usize) {
-        self.missing_copies.set(i64::try_from(count).unwrap_or(i64::MAX));
-    }
-
-    pub(super) fn set_critical_machines(
-        &self,
-        machines: impl Iterator<Item = (String, &'static str)>,
-    ) {
-        self.critical_machines.clear();
-        for (machine, loss) in machines {
-            self.critical_machines.get_or_create(&MachineLabels { machine, loss }).set(1);
-        }
     }
 
     pub fn set(&self, now: &ClusterGauges) {

@@ -9,6 +9,7 @@ mod summary;
 mod votes;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use aeterna_cluster::consensus::{RaftId, Role, Status};
@@ -86,8 +87,9 @@ impl Cluster {
         self.metrics.set(&self.gauges());
         self.measure_health();
         self.measure_machines();
-        self.metrics.set_search_fetches(self.cold.fetched_for_searches());
-        self.metrics.set_missing_copies(self.view().missing_copies().len());
+        let fetched = self.cold.fetched_for_searches();
+        self.metrics.search_fetches.inner().store(fetched, Ordering::Relaxed);
+        self.metrics.missing_copies.set(self.view().missing_copies().len() as i64);
     }
 
     fn status_of(&self, view: &StatusInputs, summary: &ShardSummary) -> ClusterStatus {

@@ -3,27 +3,20 @@
 use std::time::Duration;
 
 use aeterna_repo::catalog::alerts::DeliveryOutcome;
-use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Unit;
 
-use super::table::metrics;
+use super::table::{Labels, metrics};
 
 /// In seconds. A first attempt takes less than a second, and the last retry is a day later.
 const DELAY_BUCKETS: [f64; 10] = [0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 30.0, 300.0, 3600.0, 86_400.0];
 
-#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
-struct AttemptLabels {
-    channel: String,
-    outcome: &'static str,
-}
-
 metrics! {
     pub struct DeliveryMetrics, pub(super) fn register {
         /// Attempts to send an alert's message, by channel and outcome: delivered, retried, failed or cancelled.
-        attempts: Family<AttemptLabels, Counter> = "code_search_alert_delivery_attempts";
+        attempts: Family<Labels<String, 2>, Counter> = "code_search_alert_delivery_attempts";
         /// Time from an alert's event until a receiver accepted its message.
         delay: Histogram = "code_search_alert_delivery_delay" in Unit::Seconds => Histogram::new(DELAY_BUCKETS);
     }
@@ -41,6 +34,7 @@ impl DeliveryMetrics {
             DeliveryOutcome::Failed(_) => "failed",
             DeliveryOutcome::Cancelled(_) => "cancelled",
         };
-        self.attempts.get_or_create(&AttemptLabels { channel: channel.to_owned(), outcome }).inc();
+        let labels = [("channel", channel.to_owned()), ("outcome", outcome.to_owned())];
+        self.attempts.get_or_create(&labels).inc();
     }
 }

@@ -28,8 +28,12 @@ impl Cluster {
     }
 
     pub(super) fn measure_machines(&self) {
-        let machines = self.critical_machines(&self.view()).into_iter();
-        self.metrics.set_critical_machines(machines.map(|machine| (machine.name, machine.loss)));
+        let machines = self.critical_machines(&self.view());
+        self.metrics.critical_machines.clear();
+        for CriticalMachine { name, loss, .. } in machines {
+            let labels = [("machine", name), ("loss", loss.to_owned())];
+            self.metrics.critical_machines.get_or_create(&labels).set(1);
+        }
     }
 
     fn critical_machines(&self, view: &StatusInputs) -> Vec<CriticalMachine> {
