@@ -26,7 +26,6 @@ impl Cluster {
         let shards = view.map.shards().len();
         let unhealthy = &summary.unhealthy;
         let mut reasons = Vec::new();
-        let mut health = Health::Green;
         let of = |state: &str| unhealthy.iter().filter(|shard| shard.state == state).count();
         let (with_replica, not_served): (Vec<&Shard>, Vec<&Shard>) = unhealthy
             .iter()
@@ -44,26 +43,21 @@ impl Cluster {
             not_served.iter().filter(|shard| !is_searched(shard)).filter(has_stand_in).count();
         let not_served = not_served.len() - from_cold_storage - in_stand_ins;
         if not_served > 0 {
-            health = Health::Red;
             reasons.push(format!("{not_served} of {shards} shards are not served"));
             reasons.extend(self.missing_map_reason());
         }
-        let mut yellow = |reason: String| {
-            health = health.max(Health::Yellow);
-            reasons.push(reason);
-        };
         let impaired = self.impaired();
         for one in &impaired {
-            yellow(format!("{} has stepped aside: {}", one.node, one.reason));
+            reasons.push(format!("{} has stepped aside: {}", one.node, one.reason));
         }
         let database = self.database_warning(view, &impaired);
         let read_only = match database {
             Some(_) => "are read-only until their owners can reach the database",
             None => "are read-only until their owners have taken them over",
         };
-        database.into_iter().for_each(&mut yellow);
-        self.connections_warning(view).into_iter().for_each(&mut yellow);
-        self.rewind_warning().into_iter().for_each(&mut yellow);
+        reasons.extend(database);
+        reasons.extend(self.connections_warning(view));
+        reasons.extend(self.rewind_warning());
         for (count, what) in [
             (from_cold_storage, "are searched from cold storage while they are restored"),
             (with_replica.len(), "are searched in replicas until an owner has opened them"),
@@ -72,13 +66,13 @@ impl Cluster {
             (of("read-only"), read_only),
         ] {
             if count > 0 {
-                yellow(format!("{count} of {shards} shards {what}"));
+                reasons.push(format!("{count} of {shards} shards {what}"));
             }
         }
-        summary.copy_warnings.iter().cloned().for_each(&mut yellow);
-        self.raft_warnings(view, nodes, raft).into_iter().for_each(&mut yellow);
-        self.machine_warnings(view).into_iter().for_each(&mut yellow);
-        hung_disk_warning(view, &impaired).into_iter().for_each(&mut yellow);
+        reasons.extend_from_slice(&summary.copy_warnings);
+        reasons.extend(self.raft_warnings(view, nodes, raft));
+        reasons.extend(self.machine_warnings(view));
+        reasons.extend(hung_disk_warning(view, &impaired));
         let used = |node: &Node| match node.state.as_str() {
             "dead" | "left" => 0,
             _ => DiskSpace { total: node.disk_total, free: node.disk_free }.used_percent(),
@@ -111,17 +105,18 @@ impl Cluster {
         for (what, of) in kinds {
             if !of.is_empty() {
                 let names: Vec<&str> = of.iter().map(|node| node.name.as_str()).collect();
-                yellow(format!("{}: {what}", names.join(", ")));
+                reasons.push(format!("{}: {what}", names.join(", ")));
             }
         }
         for (name, why) in self.unreachable() {
-            yellow(format!("{name} does not answer calls of {}: {why}", self.name));
+            reasons.push(format!("{name} does not answer calls of {}: {why}", self.name));
         }
-        certificates::warnings().into_iter().for_each(&mut yellow);
-        let troubles =
-            [self.uploads_waiting(), self.cold_storage_warning(), self.clock_skew_warning()];
-        troubles.into_iter().flatten().for_each(yellow);
-        (health, reasons)
+        reasons.extend(certificates::warnings());
+        reasons.extend(self.uploads_waiting());
+        reasons.extend(self.cold_storage_warning());
+        reasons.extend(self.clock_skew_warning());
+        let health = if reasons.is_empty() { Health::Green } else { Health::Yellow };
+        (if not_served > 0 { Health::Red } else { health }, reasons)
     }
 
     fn raft_warnings(&self, view: &StatusInputs, nodes: &[Node], raft: &Raft) -> Vec<String> {
