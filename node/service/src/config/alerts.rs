@@ -1,5 +1,6 @@
 //! Setting types that only alerts use, such as lists of allowed hosts.
 
+use super::lists::entries;
 use super::values::{Bounds, Setting};
 
 /// Host names and addresses. `*.example.com` stands for all names below that domain, and `*` for
@@ -38,8 +39,7 @@ impl Setting for HostList {
                     .to_owned()),
             }
         };
-        let entries = text.split(',').map(str::trim).filter(|entry| !entry.is_empty());
-        entries.map(entry).collect::<Result<_, _>>().map(Self)
+        entries(text).map(entry).collect::<Result<_, _>>().map(Self)
     }
 
     fn show(&self) -> String {

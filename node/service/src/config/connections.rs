@@ -4,6 +4,7 @@ use aeterna_node_api::connections::{ConnectionChange, FilterChange, Permissions}
 use aeterna_repo::manager::check_connection_branches;
 use serde::{Deserialize, Serialize};
 
+use super::lists::parse_array;
 use super::values::{Bounds, Setting};
 
 /// A forge to connect. The fields are those of the API, in snake case.
@@ -87,17 +88,11 @@ impl ConfiguredConnection {
 #[derive(Clone, Debug, Default)]
 pub struct Connections(pub Vec<ConfiguredConnection>);
 
-#[derive(Deserialize)]
-struct Value {
-    value: Vec<ConfiguredConnection>,
-}
-
 impl Setting for Connections {
     const BARE: bool = true;
 
     fn parse(text: &str, _: Bounds) -> Result<Self, String> {
-        let read: Result<Value, _> = toml::from_str(&format!("value = {text}"));
-        let Value { value: all } = read.map_err(|error| {
+        let all = parse_array::<ConfiguredConnection>(text).map_err(|error| {
             format!("expected `[[connections]]` tables, each with a `url`: {}", error.message())
         })?;
         for one in &all {

@@ -6,6 +6,7 @@ use aeterna_repo::catalog::forge_name;
 use serde::{Deserialize, Serialize};
 use url::Url;
 
+use super::lists::parse_array;
 use super::values::{Bounds, Setting};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,26 +56,21 @@ impl LinkSettings {
 #[derive(Clone, Debug, Default)]
 pub struct Links(pub Vec<LinkSettings>);
 
-#[derive(Deserialize)]
-struct Value {
-    value: Vec<LinkSettings>,
-}
-
 impl Setting for Links {
     const BARE: bool = true;
 
     fn parse(text: &str, _: Bounds) -> Result<Self, String> {
-        let Value { value } = toml::from_str(&format!("value = {text}")).map_err(|error| {
+        let all = parse_array::<LinkSettings>(text).map_err(|error| {
             format!("expected `[[forges.links]]` tables, each with a `url`: {}", error.message())
         })?;
         let mut forges = HashSet::new();
-        for one in &value {
+        for one in &all {
             one.check()?;
             if !forges.insert(one.forge()) {
                 return Err(format!("{} has two tables; merge them", one.forge()));
             }
         }
-        Ok(Self(value))
+        Ok(Self(all))
     }
 
     fn show(&self) -> String {

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 
 const LISTS: &[&str] = &[
     "alerts.hosts",
@@ -24,8 +25,18 @@ const OF_WORDS: &[&str] =
 const WITH_COMMAS: &[&str] = &["log.filter", "openid.group_roles"];
 
 #[derive(Deserialize)]
-struct Array {
-    entries: Vec<toml::Value>,
+struct Array<T> {
+    value: Vec<T>,
+}
+
+/// Parses a TOML array, which is not a document by itself.
+pub fn parse_array<T: DeserializeOwned>(text: &str) -> Result<Vec<T>, toml::de::Error> {
+    toml::from_str::<Array<T>>(&format!("value = {text}")).map(|array| array.value)
+}
+
+/// Returns the entries of a text with commas.
+pub fn entries(text: &str) -> impl Iterator<Item = &str> {
+    text.split(',').map(str::trim).filter(|entry| !entry.is_empty())
 }
 
 pub fn is_list(key: &str) -> bool {
@@ -34,9 +45,9 @@ pub fn is_list(key: &str) -> bool {
 
 /// Converts the TOML array of a list into a text with commas. Other values, such as `[::1]:8082`, stay as they are.
 pub fn joined<'a>(key: &str, value: &'a str) -> Result<Cow<'a, str>, String> {
-    let array = is_list(key).then(|| toml::from_str::<Array>(&format!("entries = {value}")).ok());
-    let Some(Array { entries }) = array.flatten() else { return Ok(value.into()) };
-    let texts: Option<Vec<&str>> = entries.iter().map(toml::Value::as_str).collect();
+    let array = is_list(key).then(|| parse_array::<toml::Value>(value).ok());
+    let Some(array) = array.flatten() else { return Ok(value.into()) };
+    let texts: Option<Vec<&str>> = array.iter().map(toml::Value::as_str).collect();
     let texts = texts.ok_or("expected an array of texts in quotes")?;
     let has_words = OF_WORDS.contains(&key);
     let would_split = |text: &&str| {

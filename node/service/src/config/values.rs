@@ -9,6 +9,8 @@ use aeterna_access::networks::Networks;
 use aeterna_repo::{DatabaseUrl, mask_password};
 use url::Url;
 
+use super::lists::entries;
+
 /// Inclusive bounds of a number.
 pub type Bounds = Option<(u64, u64)>;
 
@@ -152,8 +154,7 @@ impl DatabaseUrls {
 
 impl Setting for DatabaseUrls {
     fn parse(text: &str, _: Bounds) -> Result<Self, String> {
-        let urls = text.split(',').map(str::trim).filter(|url| !url.is_empty());
-        let urls: Vec<_> = urls.map(DatabaseUrl::new).collect();
+        let urls: Vec<_> = entries(text).map(DatabaseUrl::new).collect();
         let is_postgres = |url: &DatabaseUrl| {
             ["postgres://", "postgresql://"].iter().any(|scheme| url.expose().starts_with(scheme))
         };
@@ -194,13 +195,12 @@ impl fmt::Debug for RedisUrl {
 impl Setting for RedisUrl {
     fn parse(text: &str, _: Bounds) -> Result<Self, String> {
         let server = |text: &str| {
-            let url = Url::parse(text.trim()).ok()?;
+            let url = Url::parse(text).ok()?;
             let is_server = matches!(url.scheme(), "redis" | "rediss") && url.has_host();
             let database = url.path().trim_start_matches('/');
             (is_server && (database.is_empty() || database.parse::<u16>().is_ok())).then_some(url)
         };
-        let servers = text.split(',').filter(|server| !server.trim().is_empty()).map(server);
-        let servers: Option<Vec<Url>> = servers.collect();
+        let servers: Option<Vec<Url>> = entries(text).map(server).collect();
         servers.filter(|servers| servers.len() <= MAX_REDIS_SERVERS).map(Self).ok_or_else(|| {
             format!(
                 "expected redis://USER:PASSWORD@HOST:PORT/DATABASE or rediss://…, or at most {MAX_REDIS_SERVERS} of \
@@ -325,8 +325,7 @@ pub struct TenantDays(pub BTreeMap<String, u32>);
 
 impl Setting for TenantDays {
     fn parse(text: &str, _: Bounds) -> Result<Self, String> {
-        let pairs = text.split(',').map(str::trim).filter(|pair| !pair.is_empty());
-        let days = pairs.map(|pair| {
+        let days = entries(text).map(|pair| {
             let (tenant, days) = pair.rsplit_once('=')?;
             let days = days.trim().parse().ok().filter(|days| *days <= 365)?;
             Some((tenant.trim().to_owned(), days)).filter(|(tenant, _)| !tenant.is_empty())
@@ -370,12 +369,7 @@ const MAX_JOIN: usize = 1_000;
 
 impl Setting for JoinList {
     fn parse(text: &str, _: Bounds) -> Result<Self, String> {
-        let entries: Vec<String> = text
-            .split(',')
-            .map(str::trim)
-            .filter(|entry| !entry.is_empty())
-            .map(str::to_owned)
-            .collect();
+        let entries: Vec<String> = entries(text).map(str::to_owned).collect();
         let good = |entry: &String| {
             let has_port = entry
                 .rsplit_once(':')
