@@ -1,7 +1,7 @@
 //! Setting types that only alerts use, such as lists of allowed hosts.
 
 use super::lists::entries;
-use super::values::{Bounds, Setting};
+use super::values::{Bounds, Setting, choose};
 
 /// Host names and addresses. `*.example.com` stands for all names below that domain, and `*` for
 /// every host.
@@ -56,9 +56,7 @@ pub enum SmtpSecurity {
 
 impl Setting for SmtpSecurity {
     fn parse(text: &str, _: Bounds) -> Result<Self, String> {
-        let all = [Self::StartTls, Self::Tls, Self::None];
-        let found = all.into_iter().find(|security| security.show() == text);
-        found.ok_or_else(|| "expected starttls, tls or none".to_owned())
+        choose(&[Self::StartTls, Self::Tls, Self::None], text, "starttls, tls or none")
     }
 
     fn show(&self) -> String {

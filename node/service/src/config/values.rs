@@ -25,6 +25,11 @@ pub trait Setting: Sized {
     fn show(&self) -> String;
 }
 
+/// Returns the choice that is shown as `text`.
+pub fn choose<T: Setting + Copy>(all: &[T], text: &str, names: &str) -> Result<T, String> {
+    all.iter().copied().find(|one| one.show() == text).ok_or_else(|| format!("expected {names}"))
+}
+
 impl Setting for u64 {
     const BARE: bool = true;
 
@@ -405,13 +410,8 @@ pub enum ColdProvider {
 
 impl Setting for ColdProvider {
     fn parse(text: &str, _: Bounds) -> Result<Self, String> {
-        match text.to_ascii_lowercase().as_str() {
-            "local" => Ok(Self::Local),
-            "s3" => Ok(Self::S3),
-            "gcs" => Ok(Self::Gcs),
-            "azure" => Ok(Self::Azure),
-            _ => Err("expected local, s3, gcs or azure".to_owned()),
-        }
+        let all = [Self::Local, Self::S3, Self::Gcs, Self::Azure];
+        choose(&all, &text.to_ascii_lowercase(), "local, s3, gcs or azure")
     }
 
     fn show(&self) -> String {
@@ -435,12 +435,7 @@ pub enum LogFormat {
 
 impl Setting for LogFormat {
     fn parse(text: &str, _: Bounds) -> Result<Self, String> {
-        match text {
-            "auto" => Ok(Self::Auto),
-            "human" => Ok(Self::Human),
-            "json" => Ok(Self::Json),
-            _ => Err("expected auto, human or json".to_owned()),
-        }
+        choose(&[Self::Auto, Self::Human, Self::Json], text, "auto, human or json")
     }
 
     fn show(&self) -> String {
