@@ -36,11 +36,11 @@ const CONCURRENT_WRITES: usize = 16;
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 pub struct Redis {
-    runtime: Handle,
     shared: Arc<Shared>,
 }
 
 struct Shared {
+    runtime: Handle,
     /// URLs with credentials.
     servers: Vec<Url>,
     /// File with a password that replaces the passwords in the URLs.
@@ -51,6 +51,7 @@ struct Shared {
     refused: Mutex<Option<Instant>>,
 }
 
+#[derive(Default)]
 struct ConnectionState {
     connection: Option<Connection>,
     is_up: bool,
@@ -80,13 +81,9 @@ impl Redis {
     ///
     /// Outside of a Tokio runtime.
     pub fn connect(servers: Vec<Url>, password: Option<PathBuf>) -> Self {
-        let state = ConnectionState {
-            connection: None,
-            is_up: false,
-            logged_at: None,
-            log_next_connection: true,
-        };
+        let state = ConnectionState { log_next_connection: true, ..ConnectionState::default() };
         let shared = Arc::new(Shared {
+            runtime: Handle::current(),
             servers,
             password,
             state: Mutex::new(state),
@@ -94,7 +91,7 @@ impl Redis {
             refused: Mutex::default(),
         });
         tokio::spawn(Arc::clone(&shared).recover());
-        Self { runtime: Handle::current(), shared }
+        Self { shared }
     }
 }
 
@@ -106,14 +103,14 @@ impl Store for Redis {
         // that other programs have stored.
         command.arg(key.name()).arg(0).arg(MAX_VALUE_BYTES);
         let asked = connection.ask::<Vec<u8>>(command, READ_DEADLINE);
-        match self.runtime.block_on(asked) {
+        match self.shared.runtime.block_on(asked) {
             Ok(value) => Ok(Some(value).filter(|value| !value.is_empty()).map(Bytes::from)),
             Err(Failure::Refused(error)) => {
                 self.shared.log_refusal("read", &error);
                 Ok(None)
             }
             Err(Failure::Lost(reason)) => {
-                self.shared.mark_down(&self.runtime, &reason);
+                self.shared.mark_down(&reason);
                 Err(Unavailable)
             }
         }
@@ -124,13 +121,13 @@ impl Store for Redis {
         let Ok(permit) = Arc::clone(&self.shared.writes).try_acquire_owned() else { return };
         let mut command = cmd("SET");
         command.arg(key.name()).arg(&*value).arg("EX").arg(EXPIRES_AFTER.as_secs());
-        let (shared, runtime) = (Arc::clone(&self.shared), self.runtime.clone());
-        self.runtime.spawn(async move {
+        let shared = Arc::clone(&self.shared);
+        self.shared.runtime.spawn(async move {
             let _permit = permit;
             match connection.ask::<()>(command, WRITE_DEADLINE).await {
                 Ok(()) => {}
                 Err(Failure::Refused(error)) => shared.log_refusal("store", &error),
-                Err(Failure::Lost(reason)) => shared.mark_down(&runtime, &reason),
+                Err(Failure::Lost(reason)) => shared.mark_down(&reason),
             }
         });
     }
@@ -143,12 +140,12 @@ impl Shared {
     }
 
     /// Marks Redis as down, and starts to reconnect.
-    fn mark_down(self: &Arc<Self>, runtime: &Handle, reason: &str) {
+    fn mark_down(self: &Arc<Self>, reason: &str) {
         // Many requests may notice an outage; only the first one starts the task.
         if std::mem::replace(&mut self.state.lock().is_up, false) {
             self.log_outage(reason);
             let shared = Arc::clone(self);
-            runtime.spawn(async {
+            self.runtime.spawn(async {
                 sleep(PAUSE).await;
                 shared.recover().await;
             });
@@ -209,9 +206,7 @@ impl Shared {
         }
         Err(reason)
     }
-}
 
-impl Shared {
     /// Returns the URLs with the current password from its file.
     fn servers_now(&self) -> Result<Vec<Url>, String> {
         let mut servers = self.servers.clone();
