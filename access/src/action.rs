@@ -1,5 +1,6 @@
 //! Actions and token scopes, under the names that policies use.
 
+use aeterna_named_enum::named_enum;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -12,17 +13,22 @@ pub enum ResourceKind {
     Cluster,
 }
 
-/// A group of actions. An API token can be restricted to some of them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Scope {
-    /// Search and read repositories.
-    Search,
-    /// Request repositories, decide on requests, and manage repositories.
-    Repositories,
-    /// Manage tokens and policies, and read the audit log.
-    Administration,
-    Cluster,
+named_enum! {
+    /// A group of actions. An API token can be restricted to some of them.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+    #[serde(rename_all = "lowercase")]
+    pub enum Scope {
+        /// Search and read repositories.
+        Search = "search",
+        /// Request repositories, decide on requests, and manage repositories.
+        Repositories = "repositories",
+        /// Manage tokens and policies, and read the audit log.
+        Administration = "administration",
+        Cluster = "cluster",
+    }
+
+    pub const ALL: [Self; 4];
+    pub fn as_str(self) -> &'static str;
 }
 
 macro_rules! actions {
@@ -98,17 +104,3 @@ impl std::str::FromStr for Action {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("there is no action {0:?}; `policies/schema.cedarschema` lists them")]
 pub struct UnknownAction(pub String);
-
-impl Scope {
-    pub const ALL: [Self; 4] =
-        [Self::Search, Self::Repositories, Self::Administration, Self::Cluster];
-
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Search => "search",
-            Self::Repositories => "repositories",
-            Self::Administration => "administration",
-            Self::Cluster => "cluster",
-        }
-    }
-}

@@ -32,48 +32,40 @@ mod version;
 use std::fmt;
 use std::ops::Range;
 
+use aeterna_named_enum::named_enum;
+
 pub use formats::declared;
 pub use mentions::{Mention, path_pattern};
 pub use paths::{context_pattern, kind};
 pub use question::{InvalidQuestion, Question};
 pub use reader::{Files, Reader, entries};
 
-/// A family of packages with common rules for names and versions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum Ecosystem {
-    /// npm, Yarn and pnpm.
-    Npm,
-    /// Go modules.
-    Go,
-    /// pip, uv, Poetry and PDM.
-    Python,
-    /// Rust crates.
-    Cargo,
-    /// Maven and Gradle.
-    Maven,
-    /// The actions and reusable workflows of GitHub, Gitea and Forgejo.
-    Actions,
-    /// The images in Dockerfiles, Compose files and workflows.
-    Docker,
+named_enum! {
+    /// A family of packages with common rules for names and versions.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+    pub enum Ecosystem {
+        /// npm, Yarn and pnpm.
+        Npm = "npm",
+        /// Go modules.
+        Go = "go",
+        /// pip, uv, Poetry and PDM.
+        Python = "pypi",
+        /// Rust crates.
+        Cargo = "cargo",
+        /// Maven and Gradle.
+        Maven = "maven",
+        /// The actions and reusable workflows of GitHub, Gitea and Forgejo.
+        Actions = "actions",
+        /// The images in Dockerfiles, Compose files and workflows.
+        Docker = "docker",
+    }
+
+    const ALL: [Self; 7];
+    /// The name in results.
+    pub fn name(self) -> &'static str;
 }
 
 impl Ecosystem {
-    const ALL: [Self; 7] =
-        [Self::Npm, Self::Go, Self::Python, Self::Cargo, Self::Maven, Self::Actions, Self::Docker];
-
-    /// The name in results.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Npm => "npm",
-            Self::Go => "go",
-            Self::Python => "pypi",
-            Self::Cargo => "cargo",
-            Self::Maven => "maven",
-            Self::Actions => "actions",
-            Self::Docker => "docker",
-        }
-    }
-
     /// Returns the same text for all spellings of a package's name.
     pub fn normalize(self, package: &str) -> String {
         match self {

@@ -2,28 +2,23 @@
 
 use std::collections::BTreeMap;
 
+use aeterna_named_enum::named_enum;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "lowercase")]
-pub enum Health {
-    /// All shards are served and writable, and have all their copies.
-    Green,
-    /// All shards can be searched, but something needs attention.
-    Yellow,
-    /// Some shards cannot be searched, so searches are incomplete.
-    Red,
-}
-
-impl Health {
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Green => "green",
-            Self::Yellow => "yellow",
-            Self::Red => "red",
-        }
+named_enum! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+    #[serde(rename_all = "lowercase")]
+    pub enum Health {
+        /// All shards are served and writable, and have all their copies.
+        Green = "green",
+        /// All shards can be searched, but something needs attention.
+        Yellow = "yellow",
+        /// Some shards cannot be searched, so searches are incomplete.
+        Red = "red",
     }
+
+    pub fn as_str(self) -> &'static str;
 }
 
 /// The cluster as the answering node sees it.

@@ -1,5 +1,6 @@
 //! Definitions, references and implementations of the name at a position, and SCIP uploads.
 
+use aeterna_named_enum::named_enum;
 use aeterna_repo::catalog::scip::Upload;
 use aeterna_syntax::navigation as syntax;
 use serde::{Deserialize, Serialize};
@@ -53,22 +54,16 @@ impl PositionParameters {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Lookup {
-    Definitions,
-    References,
-    Implementations,
-}
-
-impl Lookup {
-    /// Returns the last segment of the route.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Definitions => "definitions",
-            Self::References => "references",
-            Self::Implementations => "implementations",
-        }
+named_enum! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum Lookup {
+        Definitions = "definitions",
+        References = "references",
+        Implementations = "implementations",
     }
+
+    /// Returns the last segment of the route.
+    pub fn as_str(self) -> &'static str;
 }
 
 /// The definitions, references or implementations of a name.

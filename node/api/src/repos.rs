@@ -5,6 +5,7 @@ mod files;
 mod not_indexed;
 mod submodules;
 
+use aeterna_named_enum::named_enum;
 use aeterna_repo as repo;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -251,17 +252,21 @@ pub struct Progress {
     pub percent: Option<f32>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "lowercase")]
-pub enum Phase {
-    /// Receiving objects.
-    Fetching,
-    /// Checking and indexing received objects.
-    Resolving,
-    /// Listing trees.
-    Listing,
-    /// Reading contents into the index.
-    Indexing,
+named_enum! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+    #[serde(rename_all = "lowercase")]
+    pub enum Phase {
+        /// Receiving objects.
+        Fetching = "fetching",
+        /// Checking and indexing received objects.
+        Resolving = "resolving",
+        /// Listing trees.
+        Listing = "listing",
+        /// Reading contents into the index.
+        Indexing = "indexing",
+    }
+
+    pub fn as_str(self) -> &'static str;
 }
 
 /// An indexed branch or tag.
@@ -351,17 +356,6 @@ impl From<repo::Progress> for Progress {
             total: progress.total,
             bytes: progress.bytes,
             percent: progress.percent,
-        }
-    }
-}
-
-impl Phase {
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Fetching => "fetching",
-            Self::Resolving => "resolving",
-            Self::Listing => "listing",
-            Self::Indexing => "indexing",
         }
     }
 }

@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use aeterna_access::without_secrets;
+use aeterna_named_enum::named_enum;
 use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 use url::Url;
@@ -11,53 +12,36 @@ use url::Url;
 /// Maximum number of segments in the base path below which a forge is installed.
 const MAX_FOLDERS: usize = 3;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Kind {
-    /// GitHub, in the cloud or as GitHub Enterprise Server.
-    Github,
-    Gitlab,
-    /// Gitea or Forgejo.
-    Gitea,
-    Bitbucket,
-    /// A text file with the URL of a repository in each line.
-    List,
-    /// Azure DevOps Services or Server.
-    Azure,
-    /// Bitbucket Data Center, formerly Bitbucket Server.
-    #[serde(rename = "bitbucket-dc")]
-    BitbucketDc,
-    Gerrit,
+named_enum! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+    #[serde(rename_all = "lowercase")]
+    pub enum Kind {
+        /// GitHub, in the cloud or as GitHub Enterprise Server.
+        Github = "github",
+        Gitlab = "gitlab",
+        /// Gitea or Forgejo.
+        Gitea = "gitea",
+        Bitbucket = "bitbucket",
+        /// A text file with the URL of a repository in each line.
+        List = "list",
+        /// Azure DevOps Services or Server.
+        Azure = "azure",
+        /// Bitbucket Data Center, formerly Bitbucket Server.
+        #[serde(rename = "bitbucket-dc")]
+        BitbucketDc = "bitbucket-dc",
+        Gerrit = "gerrit",
+    }
+
+    pub const ALL: [Self; 8];
+    /// Returns the kind's name in commands, in the catalog and in the API.
+    pub fn as_str(self) -> &'static str;
+    impl Display;
 }
 
 impl Kind {
-    pub const ALL: [Self; 8] = [
-        Self::Github,
-        Self::Gitlab,
-        Self::Gitea,
-        Self::Bitbucket,
-        Self::List,
-        Self::Azure,
-        Self::BitbucketDc,
-        Self::Gerrit,
-    ];
     /// The kinds that a server at an unknown host may have, in the order in which detection tries them.
     pub const DETECTED: [Self; 6] =
         [Self::Gitea, Self::Gitlab, Self::Github, Self::BitbucketDc, Self::Azure, Self::Gerrit];
-
-    /// Returns the kind's name in commands, in the catalog and in the API.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Github => "github",
-            Self::Gitlab => "gitlab",
-            Self::Gitea => "gitea",
-            Self::Bitbucket => "bitbucket",
-            Self::List => "list",
-            Self::Azure => "azure",
-            Self::BitbucketDc => "bitbucket-dc",
-            Self::Gerrit => "gerrit",
-        }
-    }
 
     /// Returns whether the forge's API lists a repository's readers by login names that can be matched with users here.
     pub fn reveals_readers(self) -> bool {
@@ -84,12 +68,6 @@ impl Kind {
             host if host.ends_with(".visualstudio.com") => Self::Azure,
             _ => return None,
         })
-    }
-}
-
-impl fmt::Display for Kind {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(self.as_str())
     }
 }
 

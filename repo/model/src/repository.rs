@@ -1,6 +1,7 @@
 //! Repositories as the API shows them, with their state, progress and events.
 
 use aeterna_index::{Part, RepositoryId};
+use aeterna_named_enum::named_enum;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
@@ -143,57 +144,28 @@ pub struct Event {
     pub message: String,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum EventKind {
-    Added,
-    /// A sync or a reindex was requested.
-    Queued,
-    Fetched,
-    Indexed,
-    SymbolsReady,
-    HistoryReady,
-    Failed,
-    Paused,
-    /// A restart found interrupted work, or an index that differs from the catalog.
-    Recovered,
-    /// A damaged segment was set aside; its repositories are indexed again.
-    Damaged,
-    Restored,
-    /// A warning that does not stop the job, for example about uncommitted changes, which are not indexed.
-    Notice,
-}
-
-impl EventKind {
-    pub const ALL: [Self; 12] = [
-        Self::Added,
-        Self::Queued,
-        Self::Fetched,
-        Self::Indexed,
-        Self::SymbolsReady,
-        Self::HistoryReady,
-        Self::Failed,
-        Self::Paused,
-        Self::Recovered,
-        Self::Damaged,
-        Self::Restored,
-        Self::Notice,
-    ];
-
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Added => "added",
-            Self::Queued => "queued",
-            Self::Fetched => "fetched",
-            Self::Indexed => "indexed",
-            Self::SymbolsReady => "symbols-ready",
-            Self::HistoryReady => "history-ready",
-            Self::Failed => "failed",
-            Self::Paused => "paused",
-            Self::Recovered => "recovered",
-            Self::Damaged => "damaged",
-            Self::Restored => "restored",
-            Self::Notice => "notice",
-        }
+named_enum! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+    #[serde(rename_all = "kebab-case")]
+    pub enum EventKind {
+        Added = "added",
+        /// A sync or a reindex was requested.
+        Queued = "queued",
+        Fetched = "fetched",
+        Indexed = "indexed",
+        SymbolsReady = "symbols-ready",
+        HistoryReady = "history-ready",
+        Failed = "failed",
+        Paused = "paused",
+        /// A restart found interrupted work, or an index that differs from the catalog.
+        Recovered = "recovered",
+        /// A damaged segment was set aside; its repositories are indexed again.
+        Damaged = "damaged",
+        Restored = "restored",
+        /// A warning that does not stop the job, for example about uncommitted changes, which are not indexed.
+        Notice = "notice",
     }
+
+    pub const ALL: [Self; 12];
+    pub fn as_str(self) -> &'static str;
 }

@@ -7,72 +7,47 @@ use std::fmt;
 use std::str::FromStr;
 use std::sync::LazyLock;
 
+use aeterna_named_enum::named_enum;
 use serde::{Deserialize, Serialize};
 
-/// Stage of a repository: a [`State`], or one of the stages of archiving, restoring and removal.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-#[non_exhaustive]
-pub enum Stage {
-    /// Added, and not yet approved or scheduled.
-    Requested,
-    Pending,
-    /// Approved; waits for a worker.
-    Approved,
-    Rejected,
-    Cloning,
-    Indexing,
-    /// Indexed as of the last sync.
-    Ready,
-    /// The last attempt failed; contents indexed before it stay searchable.
-    Error,
-    /// Being uploaded to cold storage; searchable until that is done.
-    Archiving,
-    Archived,
-    Restoring,
-    /// Hidden from users while its files are deleted.
-    Removing,
+named_enum! {
+    /// Stage of a repository: a [`State`], or one of the stages of archiving, restoring and removal.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+    #[serde(rename_all = "lowercase")]
+    #[non_exhaustive]
+    pub enum Stage {
+        /// Added, and not yet approved or scheduled.
+        Requested = "requested",
+        Pending = "pending",
+        /// Approved; waits for a worker.
+        Approved = "approved",
+        Rejected = "rejected",
+        Cloning = "cloning",
+        Indexing = "indexing",
+        /// Indexed as of the last sync.
+        Ready = "ready",
+        /// The last attempt failed; contents indexed before it stay searchable.
+        Error = "error",
+        /// Being uploaded to cold storage; searchable until that is done.
+        Archiving = "archiving",
+        Archived = "archived",
+        Restoring = "restoring",
+        /// Hidden from users while its files are deleted.
+        Removing = "removing",
+    }
+
+    pub const ALL: [Self; 12];
+    pub fn as_str(self) -> &'static str;
+    impl Display;
 }
 
 impl Stage {
-    pub const ALL: [Self; 12] = [
-        Self::Requested,
-        Self::Pending,
-        Self::Approved,
-        Self::Rejected,
-        Self::Cloning,
-        Self::Indexing,
-        Self::Ready,
-        Self::Error,
-        Self::Archiving,
-        Self::Archived,
-        Self::Restoring,
-        Self::Removing,
-    ];
-
     pub fn of(state: State, phase: Option<ArchivePhase>) -> Self {
         let is_on_its_way = matches!(state, State::Approved | State::Cloning | State::Indexing);
         match phase {
             Some(ArchivePhase::Archiving) => Self::Archiving,
             Some(ArchivePhase::Restoring) if is_on_its_way => Self::Restoring,
             _ => state.into(),
-        }
-    }
-
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Requested => "requested",
-            Self::Pending => "pending",
-            Self::Approved => "approved",
-            Self::Rejected => "rejected",
-            Self::Cloning => "cloning",
-            Self::Indexing => "indexing",
-            Self::Ready => "ready",
-            Self::Error => "error",
-            Self::Archiving => "archiving",
-            Self::Archived => "archived",
-            Self::Restoring => "restoring",
-            Self::Removing => "removing",
         }
     }
 
@@ -117,25 +92,18 @@ impl Stage {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ArchivePhase {
-    Archiving,
-    Archived,
-    Restoring,
-    /// The repository is searchable again; its objects in cold storage are still to be deleted.
-    Restored,
-}
-
-impl ArchivePhase {
-    #[doc(hidden)]
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Archiving => "archiving",
-            Self::Archived => "archived",
-            Self::Restoring => "restoring",
-            Self::Restored => "restored",
-        }
+named_enum! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum ArchivePhase {
+        Archiving = "archiving",
+        Archived = "archived",
+        Restoring = "restoring",
+        /// The repository is searchable again; its objects in cold storage are still to be deleted.
+        Restored = "restored",
     }
+
+    #[doc(hidden)]
+    pub fn as_str(self) -> &'static str;
 }
 
 /// State of a repository in the catalog. See [`Stage`] for the meaning of the variants.
@@ -227,12 +195,6 @@ static NEXT_STATES: LazyLock<[Vec<State>; 9]> = LazyLock::new(|| {
         next.filter(|next| *next != state).collect()
     })
 });
-
-impl fmt::Display for Stage {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
-    }
-}
 
 #[derive(Debug, thiserror::Error)]
 #[error("{0:?} is not a state; the states are {all}", all = Stage::ALL.map(Stage::as_str).join(", "))]

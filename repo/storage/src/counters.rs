@@ -3,41 +3,25 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use aeterna_named_enum::named_enum;
 use parking_lot::{Mutex, MutexGuard};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum ColdAction {
-    Read,
-    /// Checks whether an object exists, and its size.
-    Head,
-    Write,
-    List,
-    Remove,
-}
+named_enum! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+    pub enum ColdAction {
+        Read = "read",
+        /// Checks whether an object exists, and its size.
+        Head = "head",
+        Write = "write",
+        List = "list",
+        Remove = "remove",
+    }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum ColdOutcome {
-    /// The store responded; includes "not found" and "already exists".
-    Answered,
-    /// An attempt failed, and another one followed.
-    Retried,
-    Failed,
-    Denied,
+    pub const ALL: [Self; 5];
+    pub fn as_str(self) -> &'static str;
 }
 
 impl ColdAction {
-    pub const ALL: [Self; 5] = [Self::Read, Self::Head, Self::Write, Self::List, Self::Remove];
-
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Read => "read",
-            Self::Head => "head",
-            Self::Write => "write",
-            Self::List => "list",
-            Self::Remove => "remove",
-        }
-    }
-
     /// Returns the verb for this action in error messages.
     pub fn verb(self) -> &'static str {
         match self {
@@ -50,17 +34,19 @@ impl ColdAction {
     }
 }
 
-impl ColdOutcome {
-    pub const ALL: [Self; 4] = [Self::Answered, Self::Retried, Self::Failed, Self::Denied];
-
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Answered => "answered",
-            Self::Retried => "retried",
-            Self::Failed => "failed",
-            Self::Denied => "denied",
-        }
+named_enum! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+    pub enum ColdOutcome {
+        /// The store responded; includes "not found" and "already exists".
+        Answered = "answered",
+        /// An attempt failed, and another one followed.
+        Retried = "retried",
+        Failed = "failed",
+        Denied = "denied",
     }
+
+    pub const ALL: [Self; 4];
+    pub fn as_str(self) -> &'static str;
 }
 
 /// Totals since cold storage was opened.

@@ -1,5 +1,7 @@
 //! History queries (`type:diff` and `type:commit`) and their qualifiers.
 
+use aeterna_named_enum::named_enum;
+
 use super::about::About;
 use super::interpret::Interpreter;
 use super::other_code::{may_have_pull_request, pull_request_term};
@@ -12,24 +14,21 @@ use crate::syntax::lex::{Form, Name, Term, Token};
 use crate::syntax::qualifiers::Qualifier;
 use crate::tree::{Case, Node, Scope};
 
-/// Kind of results of a history query.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum HistoryKind {
-    /// The lines that one commit changed in one file.
-    Diff,
-    /// Whole commits, matched by their message and attributes.
-    Commit,
+named_enum! {
+    /// Kind of results of a history query.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+    pub enum HistoryKind {
+        /// The lines that one commit changed in one file.
+        Diff = "diff",
+        /// Whole commits, matched by their message and attributes.
+        Commit = "commit",
+    }
+
+    /// Returns the value of `type:` for this kind.
+    pub fn as_str(self) -> &'static str;
 }
 
 impl HistoryKind {
-    /// Returns the value of `type:` for this kind.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Diff => "diff",
-            Self::Commit => "commit",
-        }
-    }
-
     pub(crate) fn of_term(term: &Term) -> Option<Self> {
         let value = term.value.text.to_ascii_lowercase();
         let value = value.strip_suffix('s').unwrap_or(&value);
@@ -70,32 +69,24 @@ pub(crate) fn may_be_of_history(input: &str) -> bool {
         || lower.contains("pr:") && may_have_pull_request(input)
 }
 
-/// The part of a commit that a pattern searches.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
-pub enum Field {
-    Added,
-    Removed,
-    Message,
-    Author,
-    Committer,
+named_enum! {
+    /// The part of a commit that a pattern searches.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+    #[non_exhaustive]
+    pub enum Field {
+        Added = "added",
+        Removed = "removed",
+        Message = "message",
+        Author = "author",
+        Committer = "committer",
+    }
+
+    pub(crate) const ALL: [Self; 5];
+    /// Returns the name of the field's qualifier.
+    pub fn as_str(self) -> &'static str;
 }
 
 impl Field {
-    pub(crate) const ALL: [Self; 5] =
-        [Self::Added, Self::Removed, Self::Message, Self::Author, Self::Committer];
-
-    /// Returns the name of the field's qualifier.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Added => "added",
-            Self::Removed => "removed",
-            Self::Message => "message",
-            Self::Author => "author",
-            Self::Committer => "committer",
-        }
-    }
-
     /// Finds a field by its name, ignoring case.
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|field| field.as_str().eq_ignore_ascii_case(name))

@@ -1,39 +1,33 @@
 //! The kinds of documents that come from a forge, and the filters on their attributes.
 
+use aeterna_named_enum::named_enum;
+
 /// The largest time that a ticket can have. It has ten digits, and is in the year 2286.
 pub const LATEST_TICKET_TIME: i64 = 9_999_999_999;
 
-/// The kinds of forge content that are searched separately from code.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub enum TicketKind {
-    /// An entry of the forge's issue tracker, selected by `type:issue`.
-    #[default]
-    Issue,
-    /// A pull request, which some forges call a merge request.
-    PullRequest,
-    /// A page of a repository's wiki, selected by `type:wiki`.
-    WikiPage,
-    /// A person's account on the forge, selected by `type:user`.
-    User,
-    /// An organisation or group.
-    Organisation,
+named_enum! {
+    /// The kinds of forge content that are searched separately from code.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+    pub enum TicketKind {
+        /// An entry of the forge's issue tracker, selected by `type:issue`.
+        #[default]
+        Issue = "issue",
+        /// A pull request, which some forges call a merge request.
+        PullRequest = "pr",
+        /// A page of a repository's wiki, selected by `type:wiki`.
+        WikiPage = "wiki",
+        /// A person's account on the forge, selected by `type:user`.
+        User = "user",
+        /// An organisation or group.
+        Organisation = "org",
+    }
+
+    pub const ALL: [Self; 5];
+    /// The kind's value for `type:`.
+    pub fn as_str(self) -> &'static str;
 }
 
 impl TicketKind {
-    pub const ALL: [Self; 5] =
-        [Self::Issue, Self::PullRequest, Self::WikiPage, Self::User, Self::Organisation];
-
-    /// The kind's value for `type:`.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Issue => "issue",
-            Self::PullRequest => "pr",
-            Self::WikiPage => "wiki",
-            Self::User => "user",
-            Self::Organisation => "org",
-        }
-    }
-
     /// The singular and plural names.
     pub fn names(self) -> (&'static str, &'static str) {
         match self {
@@ -62,30 +56,21 @@ impl TicketKind {
     }
 }
 
-/// An attribute of issues, pull requests and wiki pages that searches can filter by.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
-pub enum TicketAttribute {
-    State,
-    Author,
-    Label,
-    Milestone,
-    Created,
-    Updated,
-}
-
-impl TicketAttribute {
-    /// Returns the name of the attribute's qualifier. Indexes store it too.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::State => "state",
-            Self::Author => "author",
-            Self::Label => "label",
-            Self::Milestone => "milestone",
-            Self::Created => "created",
-            Self::Updated => "updated",
-        }
+named_enum! {
+    /// An attribute of issues, pull requests and wiki pages that searches can filter by.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+    #[non_exhaustive]
+    pub enum TicketAttribute {
+        State = "state",
+        Author = "author",
+        Label = "label",
+        Milestone = "milestone",
+        Created = "created",
+        Updated = "updated",
     }
+
+    /// Returns the name of the attribute's qualifier. Indexes store it too.
+    pub fn as_str(self) -> &'static str;
 }
 
 /// A condition on an attribute of a ticket.

@@ -2,6 +2,8 @@
 
 use std::ops::Range;
 
+use aeterna_named_enum::named_enum;
+
 use super::qualifiers::{self, Qualifier};
 use crate::advice::command_line::is_option;
 use crate::advice::foreign_qualifiers;
@@ -10,32 +12,23 @@ use crate::error::{ErrorCode, QueryError};
 use crate::interpreter::history::{Field, may_be_of_history};
 use crate::interpreter::structure::RegionSet;
 
-/// How unquoted words are interpreted, as set by `patterntype:`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum PatternType {
-    #[default]
-    Literal,
-    Regexp,
-    Phrase,
-    Question,
-    Ast,
-    /// Like `Literal`, but only whole words match.
-    Word,
-}
-
-impl PatternType {
-    /// Returns the value of `patterntype:`.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Literal => "exact",
-            Self::Regexp => "regexp",
-            Self::Phrase => "phrase",
-            Self::Question => "question",
-            Self::Ast => "ast",
-            Self::Word => "word",
-        }
+named_enum! {
+    /// How unquoted words are interpreted, as set by `patterntype:`.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+    #[non_exhaustive]
+    pub enum PatternType {
+        #[default]
+        Literal = "exact",
+        Regexp = "regexp",
+        Phrase = "phrase",
+        Question = "question",
+        Ast = "ast",
+        /// Like `Literal`, but only whole words match.
+        Word = "word",
     }
+
+    /// Returns the value of `patterntype:`.
+    pub fn as_str(self) -> &'static str;
 }
 
 /// A syntax error in a query.

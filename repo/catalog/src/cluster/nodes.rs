@@ -1,5 +1,6 @@
 //! The table of a cluster's nodes, for people and tools that read the database directly.
 
+use aeterna_named_enum::named_enum;
 use aeterna_repo_boxed::boxed;
 
 use crate::database::sql::{Sql, Values, signed, sqlx_row};
@@ -22,24 +23,17 @@ pub struct NodeReport {
     pub started_at: i64,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum NodeStatus {
-    #[default]
-    Active,
-    Draining,
-    Stopped,
-    Dead,
-}
-
-impl NodeStatus {
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Active => "active",
-            Self::Draining => "draining",
-            Self::Stopped => "stopped",
-            Self::Dead => "dead",
-        }
+named_enum! {
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+    pub enum NodeStatus {
+        #[default]
+        Active = "active",
+        Draining = "draining",
+        Stopped = "stopped",
+        Dead = "dead",
     }
+
+    pub fn as_str(self) -> &'static str;
 }
 
 sqlx_row! {

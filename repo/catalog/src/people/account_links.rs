@@ -8,6 +8,7 @@ use std::collections::HashMap;
 use aeterna_access::audit::{AuditEvent, Object};
 use aeterna_access::names::folded;
 use aeterna_access::{Action, Actor};
+use aeterna_named_enum::named_enum;
 use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
 use uuid::Uuid;
@@ -18,27 +19,23 @@ use crate::forges::connections::Connection;
 use crate::permissions::restrictions::forge_at;
 use crate::{Catalog, CatalogError, Names, millis};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum LinkSource {
-    /// The person has signed in at the forge to link the account.
-    Person,
-    Claim,
-    /// The person signs in here with this account.
-    SignIn,
-    Administrator,
+named_enum! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    #[non_exhaustive]
+    pub enum LinkSource {
+        /// The person has signed in at the forge to link the account.
+        Person = "person",
+        Claim = "claim",
+        /// The person signs in here with this account.
+        SignIn = "signIn",
+        Administrator = "administrator",
+    }
+
+    pub fn as_str(self) -> &'static str;
+    fn from_name(name: &str) -> Option<Self>;
 }
 
 impl LinkSource {
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Person => "person",
-            Self::Claim => "claim",
-            Self::SignIn => "signIn",
-            Self::Administrator => "administrator",
-        }
-    }
-
     /// People cannot undo what others have set, since a person without a link is matched by name.
     pub fn replaces(self, stored: Self) -> bool {
         match self {
@@ -54,8 +51,7 @@ impl Column for LinkSource {
 
     /// A source of a later release counts as the strongest.
     fn from_stored(text: String) -> Result<Self, CatalogError> {
-        let mut known = [Self::Person, Self::Claim, Self::SignIn].into_iter();
-        Ok(known.find(|source| source.as_str() == text).unwrap_or(Self::Administrator))
+        Ok(Self::from_name(&text).unwrap_or(Self::Administrator))
     }
 }
 

@@ -7,6 +7,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use aeterna_index::RepositoryId;
+use aeterna_named_enum::named_enum;
 use aeterna_repo_boxed::boxed;
 use sqlx::AssertSqlSafe;
 use uuid::Uuid;
@@ -16,27 +17,21 @@ use super::rows::unreadable;
 use crate::database::sql::{Decoded, Row, Sql, Transaction, Values};
 use crate::{Catalog, CatalogError, now};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum JobKind {
-    Sync,
-    Reindex,
-    Remove,
+named_enum! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+    pub enum JobKind {
+        Sync = "sync",
+        Reindex = "reindex",
+        Remove = "remove",
+    }
+
+    pub fn as_str(self) -> &'static str;
+    fn from_name(name: &str) -> Option<Self>;
 }
 
 impl JobKind {
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Sync => "sync",
-            Self::Reindex => "reindex",
-            Self::Remove => "remove",
-        }
-    }
-
     fn parse(word: &str) -> Result<Self, CatalogError> {
-        [Self::Sync, Self::Reindex, Self::Remove]
-            .into_iter()
-            .find(|kind| kind.as_str() == word)
-            .ok_or_else(|| unreadable("the job", word))
+        Self::from_name(word).ok_or_else(|| unreadable("the job", word))
     }
 }
 

@@ -1,9 +1,9 @@
 //! Users' requests to add a repository, which are approved, rejected or cancelled.
 
-use std::fmt;
 use std::str::FromStr;
 
 use aeterna_index::RepositoryId;
+use aeterna_named_enum::named_enum;
 use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::git::RemoteUrl;
 use serde::{Deserialize, Serialize};
@@ -17,32 +17,19 @@ use crate::{Catalog, CatalogError, now};
 
 pub const MAX_PENDING_REQUESTS: u32 = 100;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum RequestState {
-    Pending,
-    Approved,
-    Rejected,
-    Cancelled,
-}
-
-impl RequestState {
-    pub const ALL: [Self; 4] = [Self::Pending, Self::Approved, Self::Rejected, Self::Cancelled];
-
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Pending => "pending",
-            Self::Approved => "approved",
-            Self::Rejected => "rejected",
-            Self::Cancelled => "cancelled",
-        }
+named_enum! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+    #[serde(rename_all = "lowercase")]
+    pub enum RequestState {
+        Pending = "pending",
+        Approved = "approved",
+        Rejected = "rejected",
+        Cancelled = "cancelled",
     }
-}
 
-impl fmt::Display for RequestState {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
-    }
+    pub const ALL: [Self; 4];
+    pub fn as_str(self) -> &'static str;
+    impl Display;
 }
 
 impl FromStr for RequestState {

@@ -1,5 +1,6 @@
 //! Repository sets and saved searches. Their definitions are opaque to the catalog.
 
+use aeterna_named_enum::named_enum;
 use aeterna_repo_boxed::boxed;
 use sqlx::AssertSqlSafe;
 use time::OffsetDateTime;
@@ -13,19 +14,14 @@ pub const MAX_PER_OWNER: i64 = 100;
 /// Maximum number of items of one kind in a tenant.
 pub const MAX_PER_TENANT: i64 = 5_000;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SavedKind {
-    Set,
-    Search,
-}
-
-impl SavedKind {
-    fn as_str(self) -> &'static str {
-        match self {
-            Self::Set => "set",
-            Self::Search => "search",
-        }
+named_enum! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum SavedKind {
+        Set = "set",
+        Search = "search",
     }
+
+    fn as_str(self) -> &'static str;
 }
 
 row! {

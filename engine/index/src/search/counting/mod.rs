@@ -5,6 +5,8 @@ mod sample;
 
 use std::collections::HashSet;
 
+use aeterna_named_enum::named_enum;
+
 use super::candidates::order::Candidate;
 use super::compile::query::Compiled;
 use super::rank::collect::Collector;
@@ -23,48 +25,33 @@ const RECOUNTED_AT_ONCE: usize = 32;
 const FIRST_ROUND: usize = 8;
 const ROUND_GROWTH: usize = 4;
 
-/// How a search [counts](crate::search::SearchRun::counting) its documents.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum CountMethod {
-    /// Counts every document and every match.
-    Exact,
-    /// Counts exactly up to some hundred documents, and estimates larger numbers from a sample. The sample is smaller
-    /// if its documents are expensive to find.
-    Estimate,
-    /// Like [`Self::Estimate`], but the sample depends only on the visible documents that match. The work of a search
-    /// must not affect it, because that work can depend on hidden repositories.
-    RestrictedEstimate,
-    /// Counts exactly, but not by month or folder. This is much faster for a query that consists of filters.
-    Attributes,
-    /// Applies only to `type:repo` without facets. It finds the same repositories, but not all of their documents.
-    #[doc(hidden)]
-    Repositories,
-    /// Like [`Self::Repositories`], but may leave out those whose name and description do not match.
-    #[doc(hidden)]
-    RepositoryNames,
-}
+named_enum! {
+    /// How a search [counts](crate::search::SearchRun::counting) its documents.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    #[non_exhaustive]
+    pub enum CountMethod {
+        /// Counts every document and every match.
+        Exact = "exact",
+        /// Counts exactly up to some hundred documents, and estimates larger numbers from a sample. The sample is
+        /// smaller if its documents are expensive to find.
+        Estimate = "estimate",
+        /// Like [`Self::Estimate`], but the sample depends only on the visible documents that match. The work of a
+        /// search must not affect it, because that work can depend on hidden repositories.
+        RestrictedEstimate = "restricted-estimate",
+        /// Counts exactly, but not by month or folder. This is much faster for a query that consists of filters.
+        Attributes = "attributes",
+        /// Applies only to `type:repo` without facets. It finds the same repositories, but not all of their documents.
+        #[doc(hidden)]
+        Repositories = "repositories",
+        /// Like [`Self::Repositories`], but may leave out those whose name and description do not match.
+        #[doc(hidden)]
+        RepositoryNames = "repository-names",
+    }
 
-impl CountMethod {
     /// Returns the name by which nodes exchange the method.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Exact => "exact",
-            Self::Estimate => "estimate",
-            Self::RestrictedEstimate => "restricted-estimate",
-            Self::Attributes => "attributes",
-            Self::Repositories => "repositories",
-            Self::RepositoryNames => "repository-names",
-        }
-    }
-
+    pub fn as_str(self) -> &'static str;
     /// Reverses [`Self::as_str`].
-    pub fn from_name(name: &str) -> Option<Self> {
-        let all = [Self::Exact, Self::Estimate, Self::RestrictedEstimate, Self::Attributes];
-        all.into_iter()
-            .chain([Self::Repositories, Self::RepositoryNames])
-            .find(|method| method.as_str() == name)
-    }
+    pub fn from_name(name: &str) -> Option<Self>;
 }
 
 /// How much of a document is searched.

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
+use aeterna_named_enum::named_enum;
 use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::git::RemoteUrl;
 
@@ -16,30 +17,22 @@ use crate::{Catalog, CatalogError, Connection, now};
 /// PostgreSQL cannot index much longer keys, so no repository has one.
 const MAX_KEY_BYTES: usize = 2_000;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Source {
-    /// A connected forge has listed the repository as public.
-    Forge,
-    /// The remote has answered git without a credential, or a conclusive forge has listed it as public.
-    Git,
-    /// The remote has refused git without a credential. Only [`Self::Git`] replaces this.
-    Refusal,
-    /// A local repository, of whose origins nothing has been known so far.
-    Disk,
-    /// A local repository with a known origin. It does not open when the origin is forgotten.
-    Clone,
-}
-
-impl Source {
-    pub(super) fn as_str(self) -> &'static str {
-        match self {
-            Self::Forge => "forge",
-            Self::Git => "git",
-            Self::Refusal => "refusal",
-            Self::Disk => "disk",
-            Self::Clone => "clone",
-        }
+named_enum! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum Source {
+        /// A connected forge has listed the repository as public.
+        Forge = "forge",
+        /// The remote has answered git without a credential, or a conclusive forge has listed it as public.
+        Git = "git",
+        /// The remote has refused git without a credential. Only [`Self::Git`] replaces this.
+        Refusal = "refusal",
+        /// A local repository, of whose origins nothing has been known so far.
+        Disk = "disk",
+        /// A local repository with a known origin. It does not open when the origin is forgotten.
+        Clone = "clone",
     }
+
+    pub(super) fn as_str(self) -> &'static str;
 }
 
 row! {

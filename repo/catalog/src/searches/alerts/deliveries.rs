@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use aeterna_index::RepositoryId;
+use aeterna_named_enum::named_enum;
 use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
 use uuid::Uuid;
@@ -14,25 +15,17 @@ use crate::database::sql::{Column, Decoded, Row, Sql, Values, row};
 use crate::database::text::shortened;
 use crate::{Catalog, CatalogError, millis, now};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DeliveryState {
-    Pending,
-    Delivered,
-    Failed,
-    Cancelled,
-}
-
-impl DeliveryState {
-    const ALL: [Self; 4] = [Self::Pending, Self::Delivered, Self::Failed, Self::Cancelled];
-
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Pending => "pending",
-            Self::Delivered => "delivered",
-            Self::Failed => "failed",
-            Self::Cancelled => "cancelled",
-        }
+named_enum! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum DeliveryState {
+        Pending = "pending",
+        Delivered = "delivered",
+        Failed = "failed",
+        Cancelled = "cancelled",
     }
+
+    pub fn as_str(self) -> &'static str;
+    fn from_name(name: &str) -> Option<Self>;
 }
 
 row! {
@@ -75,8 +68,8 @@ impl Column for DeliveryState {
     type Stored = String;
 
     fn from_stored(value: String) -> Result<Self, CatalogError> {
-        let state = Self::ALL.into_iter().find(|state| state.as_str() == value);
-        state.ok_or(CatalogError::Unreadable { what: "the delivery state", value })
+        Self::from_name(&value)
+            .ok_or(CatalogError::Unreadable { what: "the delivery state", value })
     }
 }
 

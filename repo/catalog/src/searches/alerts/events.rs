@@ -1,6 +1,7 @@
 //! Alert events. Each event records the new matches that one change caused.
 
 use aeterna_index::RepositoryId;
+use aeterna_named_enum::named_enum;
 use aeterna_repo_boxed::boxed;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
@@ -18,27 +19,19 @@ const MAX_TEXT_CHARS: usize = 300;
 const MAX_EVENTS: i64 = 10_000;
 const EXPIRE_BATCH: i64 = 1_000;
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum MatchKind {
-    #[default]
-    Code,
-    Commit,
-    Diff,
-    Issue,
-    Pr,
-}
-
-impl MatchKind {
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Code => "code",
-            Self::Commit => "commit",
-            Self::Diff => "diff",
-            Self::Issue => "issue",
-            Self::Pr => "pr",
-        }
+named_enum! {
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    #[serde(rename_all = "lowercase")]
+    pub enum MatchKind {
+        #[default]
+        Code = "code",
+        Commit = "commit",
+        Diff = "diff",
+        Issue = "issue",
+        Pr = "pr",
     }
+
+    pub fn as_str(self) -> &'static str;
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
