@@ -324,16 +324,10 @@ impl From<Summary> for SourceSummary {
     }
 }
 
-/// The reasons that [`SkipReason`] lacks, with their names between nodes.
-const FINER_REASONS: [(GapReason, &str); 7] = [
-    (GapReason::NoCommitThatOld, "noCommitThatOld"),
-    (GapReason::OwnersUnknown, "ownersUnknown"),
-    (GapReason::HistoryCut, "historyCut"),
-    (GapReason::UnevenParts, "unevenParts"),
-    (GapReason::LastChangeUnknown, "lastChangeUnknown"),
-    (GapReason::TextElsewhere, "textElsewhere"),
-    (GapReason::ManifestUnread, "manifestUnread"),
-];
+/// Returns whether [`SkipReason`] lacks the reason.
+fn is_finer(reason: GapReason) -> bool {
+    reason != reason.broad()
+}
 
 /// The fields of a [`Summary`], and further ones that released nodes ignore. `#[serde(flatten)]` would buffer every
 /// value of the facets.
@@ -356,7 +350,7 @@ struct SentSummary {
     steps: Vec<(String, u64)>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     parts: Vec<SearchedPart>,
-    /// Indexes into `skipped`, each with a name from [`FINER_REASONS`]. A later release may send other names, and
+    /// Indexes into `skipped`, each with the name of a finer reason. A later release may send other names, and
     /// an earlier one sends no list.
     #[serde(default)]
     finer_reasons: Option<Vec<(usize, String)>>,
@@ -382,10 +376,8 @@ struct SentSummary {
 
 impl Serialize for SourceSummary {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let finer_reasons = self.skipped.iter().enumerate().filter_map(|(place, gap)| {
-            let (_, name) = FINER_REASONS.into_iter().find(|(reason, _)| *reason == gap.reason)?;
-            Some((place, name.to_owned()))
-        });
+        let finer = self.skipped.iter().enumerate().filter(|(_, gap)| is_finer(gap.reason));
+        let finer_reasons = finer.map(|(place, gap)| (place, gap.reason.name().to_owned()));
         let summary = Summary::from(self.clone());
         let sent = SentSummary {
             counts: summary.counts,
@@ -439,8 +431,8 @@ impl<'de> Deserialize<'de> for SourceSummary {
         let Some(finer_reasons) = sent.finer_reasons else { return Ok(summary) };
         summary.skipped.iter_mut().for_each(|gap| gap.reason = gap.reason.broad());
         for (place, name) in finer_reasons {
-            let known = FINER_REASONS.into_iter().find(|(_, known)| *known == name);
-            if let (Some((reason, _)), Some(gap)) = (known, summary.skipped.get_mut(place)) {
+            let known = GapReason::from_name(&name).filter(|reason| is_finer(*reason));
+            if let (Some(reason), Some(gap)) = (known, summary.skipped.get_mut(place)) {
                 gap.reason = reason;
             }
         }

@@ -2,46 +2,54 @@
 
 use std::fmt;
 
+use aeterna_named_enum::named_enum;
+
 use super::cause::GapCause;
 use crate::search::results::response::SKIPPED_ITEMS;
 
 /// Number of counted files that a gap also names.
 pub(crate) const NAMED_FILES: usize = 3;
 
-/// Reason why an answer may lack results.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
-pub enum GapReason {
-    /// A part of the index is being restored, or was damaged and is being rebuilt.
-    ShardRestoring,
-    /// A part of the index cannot be read.
-    ShardUnavailable,
-    /// The deadline passed.
-    ShardTimeout,
-    /// A limit on matches, bytes or results was reached.
-    MatchLimit,
-    /// A revision named in the query is not indexed.
-    RevisionNotIndexed,
-    /// The text or the definitions of some files are not in the index. Binary files do not count.
-    FileNotIndexed,
-    /// The index lags behind: symbols, for example, are still being read.
-    IndexStale,
-    /// A repository is not in the index.
-    RepositoryNotIndexed,
-    /// A date in `rev:` precedes the first commit of every selected repository.
-    NoCommitThatOld,
-    /// `CODEOWNERS` is too large, or may be in another part of the repository.
-    OwnersUnknown,
-    /// Older commits are not indexed, because of a limit, a shallow clone or an archived history.
-    HistoryCut,
-    /// Parts of a repository are missing, or were searched at different commits.
-    UnevenParts,
-    /// `author:` or `updated:` cannot be tested for some files, since their last change was not read.
-    LastChangeUnknown,
-    /// `path:` selects submodules or files in Git LFS.
-    TextElsewhere,
-    /// A file that may list a package of `type:dependency` is damaged, of an unsupported format, or not in the index.
-    ManifestUnread,
+named_enum! {
+    /// Reason why an answer may lack results.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+    #[non_exhaustive]
+    pub enum GapReason {
+        /// A part of the index is being restored, or was damaged and is being rebuilt.
+        ShardRestoring = "shardRestoring",
+        /// A part of the index cannot be read.
+        ShardUnavailable = "shardUnavailable",
+        /// The deadline passed.
+        ShardTimeout = "shardTimeout",
+        /// A limit on matches, bytes or results was reached.
+        MatchLimit = "matchLimit",
+        /// A revision named in the query is not indexed.
+        RevisionNotIndexed = "revisionNotIndexed",
+        /// The text or the definitions of some files are not in the index. Binary files do not count.
+        FileNotIndexed = "fileNotIndexed",
+        /// The index lags behind: symbols, for example, are still being read.
+        IndexStale = "indexStale",
+        /// A repository is not in the index.
+        RepositoryNotIndexed = "repositoryNotIndexed",
+        /// A date in `rev:` precedes the first commit of every selected repository.
+        NoCommitThatOld = "noCommitThatOld",
+        /// `CODEOWNERS` is too large, or may be in another part of the repository.
+        OwnersUnknown = "ownersUnknown",
+        /// Older commits are not indexed, because of a limit, a shallow clone or an archived history.
+        HistoryCut = "historyCut",
+        /// Parts of a repository are missing, or were searched at different commits.
+        UnevenParts = "unevenParts",
+        /// `author:` or `updated:` cannot be tested for some files, since their last change was not read.
+        LastChangeUnknown = "lastChangeUnknown",
+        /// `path:` selects submodules or files in Git LFS.
+        TextElsewhere = "textElsewhere",
+        /// A file that may list a package of `type:dependency` is damaged, of an unsupported format, or not indexed.
+        ManifestUnread = "manifestUnread",
+    }
+
+    /// Returns the name by which nodes exchange the reason itself.
+    pub(crate) fn name(self) -> &'static str;
+    pub(crate) fn from_name(name: &str) -> Option<Self>;
 }
 
 impl GapReason {
@@ -59,21 +67,7 @@ impl GapReason {
 
     /// Returns the name of the [broad](Self::broad) reason in the API.
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::ShardRestoring => "shardRestoring",
-            Self::ShardUnavailable => "shardUnavailable",
-            Self::ShardTimeout => "shardTimeout",
-            Self::MatchLimit => "matchLimit",
-            Self::RevisionNotIndexed | Self::NoCommitThatOld => "revisionNotIndexed",
-            Self::FileNotIndexed
-            | Self::LastChangeUnknown
-            | Self::TextElsewhere
-            | Self::ManifestUnread => "fileNotIndexed",
-            Self::IndexStale | Self::OwnersUnknown | Self::HistoryCut | Self::UnevenParts => {
-                "indexStale"
-            }
-            Self::RepositoryNotIndexed => "repositoryNotIndexed",
-        }
+        self.broad().name()
     }
 }
 
