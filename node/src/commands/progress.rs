@@ -41,11 +41,3 @@ impl Progress {
         }
     }
 }
-
-impl Drop for Progress {
-    fn drop(&mut self) {
-        if let Some(bar) = &self.bar {
-            bar.finish_and_clear();
-        }
-    }
-}
