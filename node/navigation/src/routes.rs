@@ -37,6 +37,8 @@ const MAX_CONTEXT: u64 = 20;
 /// Maximum number of occurrences of `name` in the line that are tried.
 const MAX_TRIES: usize = 16;
 
+type Call = (State<Arc<Navigator>>, Extension<Routes>, Authorized, Parameters<PositionParameters>);
+
 pub fn routes(state: &Arc<ServerState>) -> OpenApiRouter {
     OpenApiRouter::new()
         .routes(routes!(definitions))
@@ -73,13 +75,8 @@ enum LookupErrors {
     params(PositionParameters),
     responses((status = 200, body = Navigation), LookupErrors)
 )]
-async fn definitions(
-    State(navigator): State<Arc<Navigator>>,
-    Extension(routes): Extension<Routes>,
-    by: Authorized,
-    Parameters(position): Parameters<PositionParameters>,
-) -> Result<Json<Navigation>, Problem> {
-    answer(navigator, routes, by, position, Lookup::Definitions).await
+async fn definitions(call: Call) -> Result<Json<Navigation>, Problem> {
+    answer(call, Lookup::Definitions).await
 }
 
 /// Finds the references to the name at a position, with its definitions.
@@ -93,13 +90,8 @@ async fn definitions(
     params(PositionParameters),
     responses((status = 200, body = Navigation), LookupErrors)
 )]
-async fn references(
-    State(navigator): State<Arc<Navigator>>,
-    Extension(routes): Extension<Routes>,
-    by: Authorized,
-    Parameters(position): Parameters<PositionParameters>,
-) -> Result<Json<Navigation>, Problem> {
-    answer(navigator, routes, by, position, Lookup::References).await
+async fn references(call: Call) -> Result<Json<Navigation>, Problem> {
+    answer(call, Lookup::References).await
 }
 
 /// Finds the implementations of the type or member at a position.
@@ -110,22 +102,12 @@ async fn references(
     params(PositionParameters),
     responses((status = 200, body = Navigation), LookupErrors)
 )]
-async fn implementations(
-    State(navigator): State<Arc<Navigator>>,
-    Extension(routes): Extension<Routes>,
-    by: Authorized,
-    Parameters(position): Parameters<PositionParameters>,
-) -> Result<Json<Navigation>, Problem> {
-    answer(navigator, routes, by, position, Lookup::Implementations).await
+async fn implementations(call: Call) -> Result<Json<Navigation>, Problem> {
+    answer(call, Lookup::Implementations).await
 }
 
-async fn answer(
-    navigator: Arc<Navigator>,
-    Routes(routes): Routes,
-    by: Authorized,
-    position: PositionParameters,
-    lookup: Lookup,
-) -> Result<Json<Navigation>, Problem> {
+async fn answer(call: Call, lookup: Lookup) -> Result<Json<Navigation>, Problem> {
+    let (State(navigator), Extension(Routes(routes)), by, Parameters(position)) = call;
     let page = page(&position, lookup)?;
     let context = within("context", position.context.unwrap_or(0).into(), 0, MAX_CONTEXT)? as u32;
     let repository = by.repository(&navigator.state, &position.repo).await?;
