@@ -13,7 +13,7 @@ use aeterna_node_service_cache::flights::{Flight, FlightState, Flights};
 pub use aeterna_node_service_cache::key::{Digester, Key, Kind};
 pub use aeterna_node_service_cache::memory::Memory;
 pub use aeterna_node_service_cache::sets::RepositorySets;
-use aeterna_node_service_cache::store::{Store, Unavailable};
+use aeterna_node_service_cache::store::Store;
 use aeterna_node_service_cache::value;
 pub use aeterna_node_service_cache::value::Value;
 use aeterna_node_service_cache::visible::SharedSets;
@@ -94,32 +94,25 @@ impl Cache {
         is_wanted: &dyn Fn() -> bool,
     ) -> Lookup<'_, T> {
         let (flight, is_new) = self.flights.join(&key);
-        let (found, outcome) = block_in_place(|| match is_new {
-            true => self.read(&key),
+        let found = block_in_place(|| match is_new {
+            true => self.store.as_ref().map_or(Ok(None), |store| store.get(&key)),
             false => match flight.wait(until, is_wanted) {
-                FlightState::Ended(bytes) => (Some(bytes), "hit"),
-                FlightState::Running | FlightState::Abandoned => (None, "miss"),
+                FlightState::Ended(bytes) => Ok(Some(bytes)),
+                FlightState::Running | FlightState::Abandoned => Ok(None),
             },
         });
         let computation = Computation { cache: self, key, flight: is_new.then_some(flight) };
-        let value = found.and_then(|bytes| Some((value::decode(&key, &bytes)?, bytes)));
+        let miss = if found.is_ok() { "miss" } else { "unavailable" };
         // A value that cannot be decoded counts as missing.
-        let outcome = if value.is_none() && outcome == "hit" { "miss" } else { outcome };
-        self.metrics.cache_lookup(key.kind.as_str(), outcome);
+        let value =
+            found.ok().flatten().and_then(|bytes| Some((value::decode(&key, &bytes)?, bytes)));
+        self.metrics.cache_lookup(key.kind.as_str(), if value.is_some() { "hit" } else { miss });
         match value {
             Some((value, bytes)) => {
                 computation.end(Some(bytes));
                 Lookup::Found(value)
             }
             None => Lookup::Missing(computation),
-        }
-    }
-
-    fn read(&self, key: &Key) -> (Option<Bytes>, &'static str) {
-        match self.store.as_ref().map(|store| store.get(key)) {
-            Some(Ok(Some(bytes))) => (Some(bytes), "hit"),
-            Some(Ok(None)) | None => (None, "miss"),
-            Some(Err(Unavailable)) => (None, "unavailable"),
         }
     }
 }
