@@ -20,13 +20,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const SETTLES_IN: Duration = Duration::from_secs(2);
 const MAX_FILE_BYTES: u64 = 1 << 20;
 
-pub enum PolicySource {
-    /// The catalog. The built-in policies apply until someone stores policies there.
-    Catalog,
-    /// A file, or a folder with `*.cedar` files.
-    Path(PathBuf),
-}
-
 /// Orders versions by age, although a database that went back in time uses their numbers again.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Version {
@@ -36,7 +29,9 @@ struct Version {
 }
 
 pub struct Policies {
-    source: PolicySource,
+    /// A file, or a folder with `*.cedar` files. `None` stands for the catalog, where the built-in policies apply until
+    /// someone stores others.
+    path: Option<PathBuf>,
     now: RwLock<Arc<PolicyEvaluator>>,
     /// The documents in force, if they come from files. The files may since have become invalid.
     files: Mutex<Option<BTreeMap<String, String>>>,
@@ -90,16 +85,16 @@ pub enum LoadError {
 }
 
 impl Policies {
-    pub async fn load(source: PolicySource, catalog: &Catalog) -> Result<Self, LoadError> {
+    pub async fn load(path: Option<PathBuf>, catalog: &Catalog) -> Result<Self, LoadError> {
         let rewinds = catalog.rewinds();
-        let (version, documents) = read(&source, catalog, None).await?;
+        let (version, documents) = read(path.as_deref(), catalog, None).await?;
         let (policies, missing) = evaluator(documents.as_ref(), catalog).await?;
         log_missing_sets(&missing);
         let now = RwLock::new(Arc::new(policies));
         let unsettled = Mutex::new((version, Instant::now()));
-        let files = Mutex::new(documents.filter(|_| matches!(source, PolicySource::Path(_))));
+        let files = Mutex::new(documents.filter(|_| path.is_some()));
         Ok(Self {
-            source,
+            path,
             files,
             now,
             version: Mutex::new(Version { rewinds, number: version }),
@@ -114,21 +109,21 @@ impl Policies {
 
     /// Returns the version in force; 0 for the built-in policies, `None` for policies from files.
     pub fn version(&self) -> Option<u64> {
-        matches!(self.source, PolicySource::Catalog).then(|| self.version.lock().number)
+        self.path.is_none().then(|| self.version.lock().number)
     }
 
     fn set(&self, version: Version, policies: Arc<PolicyEvaluator>) {
         let mut known = self.version.lock();
-        if matches!(self.source, PolicySource::Path(_)) || version >= *known {
+        if self.path.is_some() || version >= *known {
             *known = version;
             *self.now.write() = policies;
         }
     }
 
     pub(super) async fn refresh(&self, catalog: &Catalog) -> Result<(), LoadError> {
-        let stored = match self.source {
-            PolicySource::Catalog => catalog.newest_policy_version().await?,
-            PolicySource::Path(_) => 0,
+        let stored = match self.path {
+            None => catalog.newest_policy_version().await?,
+            Some(_) => 0,
         };
         self.refresh_to(catalog, stored).await
     }
@@ -152,7 +147,7 @@ impl Policies {
             }
             wanted = wanted.or(Some(version));
         }
-        let (version, documents) = read(&self.source, catalog, wanted).await?;
+        let (version, documents) = read(self.path.as_deref(), catalog, wanted).await?;
         let (policies, missing) = evaluator(documents.as_ref(), catalog).await?;
         if policies.fingerprint() != self.now().fingerprint() {
             tracing::info!(version, fingerprint = policies.fingerprint(), "policies changed");
@@ -162,7 +157,7 @@ impl Policies {
             log_missing_sets(&missing);
         }
         self.set(Version { rewinds, number: version }, Arc::new(policies));
-        *self.files.lock() = documents.filter(|_| matches!(self.source, PolicySource::Path(_)));
+        *self.files.lock() = documents.filter(|_| self.path.is_some());
         Ok(())
     }
 
@@ -210,17 +205,15 @@ fn log_missing_sets(names: &[String]) {
 /// Returns the number and the documents of a version, by default the newest. `None` in place of the
 /// documents stands for the built-in policies.
 async fn read(
-    source: &PolicySource,
+    path: Option<&Path>,
     catalog: &Catalog,
     version: Option<u64>,
 ) -> Result<(u64, Option<BTreeMap<String, String>>), LoadError> {
-    match source {
-        PolicySource::Catalog => {
-            let newest = catalog.policies(version).await?;
-            Ok(newest.map_or((0, None), |set| (set.version.version, Some(set.documents))))
-        }
-        PolicySource::Path(path) => Ok((0, Some(files(path)?))),
+    if let Some(path) = path {
+        return Ok((0, Some(files(path)?)));
     }
+    let newest = catalog.policies(version).await?;
+    Ok(newest.map_or((0, None), |set| (set.version.version, Some(set.documents))))
 }
 
 fn files(path: &Path) -> Result<BTreeMap<String, String>, LoadError> {
@@ -360,7 +353,7 @@ impl Access {
         {
             return Ok(false);
         }
-        let (_, documents) = read(&policies.source, catalog, None).await?;
+        let (_, documents) = read(policies.path.as_deref(), catalog, None).await?;
         Ok(names_it(&evaluator(documents.as_ref(), catalog).await?.0))
     }
 
@@ -383,9 +376,9 @@ impl Access {
     /// Returns the policies in force, if they can be changed through the API.
     pub(super) fn stored_policies(&self) -> Result<&Policies, PolicyChangeError> {
         let control = self.control.as_ref().ok_or(PolicyChangeError::Off)?;
-        match &control.policies.source {
-            PolicySource::Catalog => Ok(&control.policies),
-            PolicySource::Path(path) => Err(PolicyChangeError::FromFiles(path.clone())),
+        match &control.policies.path {
+            None => Ok(&control.policies),
+            Some(path) => Err(PolicyChangeError::FromFiles(path.clone())),
         }
     }
 

@@ -16,7 +16,7 @@ use super::callers::Callers;
 use super::credential_cache::CredentialCache;
 use super::limits::Limits;
 use super::links::LinkOptions;
-use super::policies::{LoadError, Policies, PolicySource};
+use super::policies::{LoadError, Policies};
 use super::proxy::TrustedProxy;
 use super::readers::ForgeReaders;
 use super::sign_in::SignInMethods;
@@ -62,11 +62,8 @@ impl Access {
             github: super::github::open(config)?,
             proxy: TrustedProxy::open(config)?,
         };
-        let source = match &config.policies.0 {
-            Some(path) => PolicySource::Path(PathBuf::from(path)),
-            None => PolicySource::Catalog,
-        };
-        let policies = Policies::load(source, manager.catalog()).await?;
+        let path = config.policies.0.as_ref().map(PathBuf::from);
+        let policies = Policies::load(path, manager.catalog()).await?;
         for warning in policies.now().warnings() {
             tracing::warn!("policies: {warning}");
         }
