@@ -27,22 +27,13 @@ struct CachedToken {
     file: Option<FileVersion>,
 }
 
-#[derive(PartialEq, Eq)]
-struct FileVersion {
-    inode: u64,
-    length: u64,
-    seconds: i64,
-    nanoseconds: i64,
-}
+/// The inode, the length, and the time of the last change since 1970.
+type FileVersion = (u64, u64, Duration);
 
-impl FileVersion {
-    fn of(file: &Metadata) -> Option<Self> {
-        let (seconds, nanoseconds) = (file.ctime(), file.ctime_nsec());
-        let changed = Duration::new(seconds.try_into().ok()?, nanoseconds.try_into().ok()?);
-        let age = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH + changed).ok()?;
-        let version = Self { inode: file.ino(), length: file.len(), seconds, nanoseconds };
-        (age >= SETTLES_IN).then_some(version)
-    }
+fn version_of(file: &Metadata) -> Option<FileVersion> {
+    let changed = Duration::new(file.ctime().try_into().ok()?, file.ctime_nsec().try_into().ok()?);
+    let age = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH + changed).ok()?;
+    (age >= SETTLES_IN).then_some((file.ino(), file.len(), changed))
 }
 
 impl AdministratorFile {
@@ -55,7 +46,7 @@ impl AdministratorFile {
     /// Returns the current token; `None` if the file has no valid token.
     pub fn token(&self) -> Option<AdministratorToken> {
         let mut known = self.known.lock();
-        let file = fs::metadata(&self.path).ok().as_ref().and_then(FileVersion::of);
+        let file = fs::metadata(&self.path).ok().as_ref().and_then(version_of);
         if file.is_none() || file != known.file {
             let token = read(&self.path);
             if let (Err(error), Some(_)) = (&token, &known.token) {
