@@ -100,15 +100,12 @@ impl Opening {
             Arc::clone(&adapter),
             Arc::clone(&peers) as _,
         );
-        let (saved_version, saved_map_error) =
-            match saved_map::read(&self.folder, &self.claimed.claim, self.claimed.incarnation) {
-                Ok(map) => {
-                    let version = map.version();
-                    router.offer(&Arc::new(map));
-                    (version, None)
-                }
-                Err(reason) => (0, Some(reason)),
-            };
+        let saved = saved_map::read(&self.folder, &self.claimed.claim, self.claimed.incarnation);
+        let saved_version = saved.map(|map| {
+            let version = map.version();
+            router.offer(&Arc::new(map));
+            version
+        });
         let host = Host::new(Arc::clone(&manager), Arc::clone(&metrics));
         let restores = usize::try_from(config.concurrent_restores).unwrap_or(usize::MAX);
         manager.limit_restores(restores);
@@ -145,7 +142,6 @@ impl Opening {
             config: config.clone(),
             folder: self.folder,
             saved_version,
-            saved_map_error,
             grpc,
             constant_facts: facts,
             machine: self.machine,

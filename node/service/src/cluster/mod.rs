@@ -177,10 +177,8 @@ pub struct Cluster {
     name: NodeName,
     config: Config,
     folder: PathBuf,
-    /// Version of the shard map that was on the disk at the start; 0 for none.
-    saved_version: u64,
-    /// The reason why the disk had no usable shard map at the start.
-    saved_map_error: Option<String>,
+    /// Version of the shard map that was on the disk at the start, or the reason why it had no usable one.
+    saved_version: Result<u64, String>,
     grpc: SocketAddr,
     constant_facts: Facts,
     machine: Option<String>,

@@ -109,7 +109,7 @@ impl Cluster {
                  separate bucket or `cold_storage.prefix`, a separate database, and empty disks. The saved \
                  shard map cannot be used: {}",
                 time_of(*made_at),
-                self.saved_map_error.as_deref().unwrap_or("it is empty")
+                self.saved_version.as_ref().err().map_or("it is empty", String::as_str)
             )
         })
     }

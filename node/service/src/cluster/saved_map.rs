@@ -52,7 +52,7 @@ impl Cluster {
     /// Writes the map to the disk whenever it has changed.
     pub(super) async fn run_map_saver(&self) {
         let mut maps = self.router.watch();
-        let mut saved = self.saved_version;
+        let mut saved = self.saved_version.clone().unwrap_or(0);
         loop {
             let map = Arc::clone(&maps.borrow_and_update());
             if map.version() > saved {
