@@ -329,7 +329,11 @@ impl Cluster {
 
     /// Waits for a failure from which the node cannot recover, and returns its description.
     async fn wait_for_failure(&self) -> String {
-        let mut consensus = self.consensus.watch_status();
+        let (mut consensus, mut maps) = (self.consensus.watch_status(), self.router.watch());
+        // The Raft group was recovered while this disk still belongs to the old group.
+        let is_replaced = |incarnation: u32| {
+            incarnation > self.consensus.incarnation() && self.consensus.has_been_member()
+        };
         tokio::select! {
             error = self.membership.failed() => error.to_string(),
             Ok(status) = consensus.wait_for(|status| status.stopped.is_some()) => {
@@ -338,7 +342,7 @@ impl Cluster {
             }
             reason = self.wait_for_unsupported_node() => reason,
             name = self.supervisor.failed() => format!("{name} failed"),
-            () = self.wait_until_group_is_replaced() => {
+            Ok(_) = maps.wait_for(|map| is_replaced(map.incarnation())) => {
                 "the Raft group was recreated by `aeterna cluster recover`, and this node belongs to \
                  the old group: restart the node to join the new group".to_owned()
             }
@@ -349,20 +353,6 @@ impl Cluster {
         let mut superseded = self.membership.superseded();
         if superseded.wait_for(|superseded| *superseded).await.is_err() {
             std::future::pending().await
-        }
-    }
-
-    /// Waits until a shard map shows that the Raft group was recovered while this disk still belongs to the old group.
-    async fn wait_until_group_is_replaced(&self) {
-        let mut maps = self.router.watch();
-        loop {
-            let incarnation = maps.borrow_and_update().incarnation();
-            if incarnation > self.consensus.incarnation() && self.consensus.has_been_member() {
-                return;
-            }
-            if maps.changed().await.is_err() {
-                return std::future::pending().await;
-            }
         }
     }
 
