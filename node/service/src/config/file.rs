@@ -63,11 +63,7 @@ fn entry(key: String, value: &Spanned<DeValue>, line: usize) -> Result<Entry, St
             let parsed = parsed.map_err(|_| format!("line {line}: `{key}` is out of range"))?;
             (parsed.to_string(), true)
         }
-        DeValue::Float(number) => (number.as_str().to_owned(), true),
-        DeValue::Boolean(value) => (value.to_string(), true),
-        DeValue::Array(_) | DeValue::Datetime(_) | DeValue::Table(_) => {
-            (inline(value.get_ref()), true)
-        }
+        other => (inline(other), true),
     };
     Ok(Entry { key, value, bare, line })
 }

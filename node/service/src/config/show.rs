@@ -1,7 +1,5 @@
 //! `aeterna config show`: prints the effective value and the source of each setting.
 
-use std::fmt::Write;
-
 use serde_json::{Value, json};
 
 use super::{Loaded, NODE_KEYS, NodeConfig};
@@ -18,12 +16,7 @@ impl Loaded<NodeConfig> {
             })
             .collect();
         let width = rows.iter().map(|(left, _)| left.chars().count()).max().unwrap_or(0);
-        rows.iter().fold(String::new(), |mut text, (left, source)| {
-            let padding = width - left.chars().count();
-            // Writing to a String cannot fail.
-            let _ = writeln!(text, "{left}{:padding$}  # {source}", "");
-            text
-        })
+        rows.iter().map(|(left, source)| format!("{left:width$}  # {source}\n")).collect()
     }
 
     /// Returns an object with the value, source and description of each setting.
