@@ -49,7 +49,6 @@ pub(super) struct Readings<'a> {
     pub(super) began: i64,
     /// The readings at that time, by the forge's id.
     stored: HashMap<String, StoredReading>,
-    has_earlier_nodes: bool,
     /// For each stored set, whether the forge has shown it.
     sets: Mutex<HashMap<String, bool>>,
     dropped: Mutex<Vec<String>>,
@@ -78,7 +77,6 @@ impl<'a> Readings<'a> {
             began,
             count: AtomicUsize::new(stored.repositories.len()),
             stored: stored.repositories,
-            has_earlier_nodes: stored.has_earlier_nodes,
             sets: Mutex::new(sets.collect()),
             dropped: Mutex::default(),
             is_silent: AtomicBool::new(false),

@@ -28,7 +28,7 @@ impl Readings<'_> {
         &self,
         names: Option<Vec<String>>,
     ) -> Result<Option<Vec<String>>, ScanError> {
-        let Some(names) = names.filter(|_| self.is_large() && !self.has_earlier_nodes) else {
+        let Some(names) = names.filter(|_| self.is_large()) else {
             return Ok(None);
         };
         let index = [INDEX.to_owned()];
