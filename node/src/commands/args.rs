@@ -1,11 +1,12 @@
 //! Commands and flags. Help, completions and man pages are generated from these definitions and the `*_args` modules.
 
+use std::ffi::OsString;
 use std::path::PathBuf;
 
 use aeterna_node_cli::connect_args::ConnectOptions;
 use aeterna_node_cli::search_args::SearchOptions;
 use aeterna_node_service::config::{ConfigError, FlagValue, Loaded, NodeConfig, load_node};
-use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{Args, FromArgMatches, Subcommand};
 
 use super::cluster_args::{BackupCommand, ClusterCommand, StorageCommand};
 use super::docs::PageName;
@@ -59,7 +60,7 @@ fn help_template(program: &clap::Command) -> String {
     format!("{text}\n{header}Options:{header:#}\n{{options}}{{after-help}}")
 }
 
-/// Implements the clap traits by hand, so that a command parses to the same [`Command`] with and without [`PREFIX`].
+/// Is parsed by hand, so that a command parses to the same [`Command`] with and without [`PREFIX`].
 #[derive(Debug)]
 pub struct Cli {
     pub command: Command,
@@ -67,10 +68,8 @@ pub struct Cli {
     pub search_options: SearchOptions,
 }
 
-impl Parser for Cli {}
-
-impl CommandFactory for Cli {
-    fn command() -> clap::Command {
+impl Cli {
+    pub fn command() -> clap::Command {
         let group =
             |name| clap::Command::new(name).subcommand_required(true).arg_required_else_help(true);
         let program =
@@ -93,14 +92,15 @@ impl CommandFactory for Cli {
             .after_help(EXAMPLES)
     }
 
-    fn command_for_update() -> clap::Command {
-        Self::command()
+    pub fn try_parse_from(
+        arguments: impl IntoIterator<Item: Into<OsString> + Clone>,
+    ) -> Result<Self, clap::Error> {
+        let matches = Self::command().try_get_matches_from(arguments)?;
+        let matches = matches.subcommand_matches(PREFIX).unwrap_or(&matches);
+        Self::of(matches).map_err(|error| error.format(&mut Self::command()))
     }
-}
 
-impl FromArgMatches for Cli {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let matches = matches.subcommand_matches(PREFIX).unwrap_or(matches);
+    fn of(matches: &clap::ArgMatches) -> Result<Self, clap::Error> {
         let connect_options = match matches.subcommand() {
             Some(("connect", flags)) => ConnectOptions::from_arg_matches(flags)?,
             _ => ConnectOptions::default(),
@@ -110,11 +110,6 @@ impl FromArgMatches for Cli {
             _ => SearchOptions::default(),
         };
         Ok(Self { command: Command::from_arg_matches(matches)?, connect_options, search_options })
-    }
-
-    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        *self = Self::from_arg_matches(matches)?;
-        Ok(())
     }
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use aeterna_node_cli::client::Client;
 use aeterna_node_cli::{CommandError, Exit, NAME, client_config, credentials, shell_quoted};
-use clap::{Command, CommandFactory};
+use clap::Command;
 use clap_complete::env::Shells;
 use clap_complete::{ArgValueCompleter, CompleteEnv, CompletionCandidate, Shell};
 use reqwest::Method;

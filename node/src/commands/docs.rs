@@ -52,7 +52,6 @@ pub fn run(page: Option<&str>) -> Result<Exit, CommandError> {
 
 #[cfg(test)]
 mod tests {
-    use clap::CommandFactory;
 
     use super::*;
     use crate::commands::args::Cli;

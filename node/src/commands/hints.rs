@@ -4,7 +4,7 @@ use std::ffi::OsString;
 
 use aeterna_query::Qualifier;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
-use clap::{Command, CommandFactory, Error};
+use clap::{Command, Error};
 
 use super::args::{Cli, PREFIX};
 
@@ -72,7 +72,6 @@ fn instead_of(command: &Command, word: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use clap::Parser;
 
     use super::*;
 

@@ -22,7 +22,6 @@ use std::process::ExitCode;
 use aeterna_node_cli::{CommandError, Exit, account_links, block_on, cluster, folders};
 use aeterna_node_control::Home;
 use aeterna_node_service::config;
-use clap::{CommandFactory, Parser};
 
 use self::args::{Cli, Command, ConfigArgs, ConfigCommand};
 use self::cluster_args::{BackupCommand, ClusterCommand, StorageCommand};

@@ -165,7 +165,6 @@ fn short_flags(letters: &str, after_word: bool, search: &Command) -> Option<Kind
 #[cfg(test)]
 mod tests {
     use aeterna_node_cli::search_args::SearchArgs;
-    use clap::Parser;
 
     use super::*;
     use crate::commands::args::Cli;
