@@ -37,7 +37,6 @@ use aeterna_node_service::telemetry::{self, Metrics};
 use aeterna_repo::cold_storage::ColdStorage;
 use aeterna_repo::git::OwnFiles;
 use aeterna_repo::{ManagerError, Observer, RemoteObserver, RepoManager, is_disk_full};
-use tokio::io::AsyncReadExt;
 use tokio_util::sync::CancellationToken;
 
 use self::database::DatabaseLock;
@@ -331,7 +330,9 @@ async fn run_opened(
         cluster.serve(calls, service, stop.clone(), ended.clone());
         cluster.run(stop.clone());
     }
-    announce(&ports.url);
+    // Scripts that use port 0 learn the port from this line.
+    output::print(&format!("listening on {}", ports.url));
+    tracing::debug!(url = ports.url, "listening");
     systemd::report_started();
     if !is_local {
         tasks.spawn("first-index", first_index::run(Arc::clone(&manager), options.index, url));
@@ -406,9 +407,8 @@ fn archive_of(config: &Config) -> Option<Arc<ColdStorage>> {
 }
 
 async fn stop_at_end_of_input(stop: Stop) {
-    let mut input = tokio::io::stdin();
-    let mut buffer = [0; 256];
-    while input.read(&mut buffer).await.is_ok_and(|read| read > 0) {}
+    // An error ends the input too.
+    let _ = tokio::io::copy(&mut tokio::io::stdin(), &mut tokio::io::sink()).await;
     tracing::info!("standard input has ended; stopping");
     stop.begin();
 }
@@ -438,10 +438,4 @@ async fn end(
         }
     }
     stop.drained.cancel();
-}
-
-/// Prints the URL, from which scripts that use port 0 learn the port.
-fn announce(url: &str) {
-    output::print(&format!("listening on {url}"));
-    tracing::debug!(url, "listening");
 }
