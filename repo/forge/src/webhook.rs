@@ -160,22 +160,16 @@ pub fn verify_signature(kind: Kind, secret: &Secret, proof: &str, body: &[u8]) -
         }
         Kind::Github | Kind::Gitea | Kind::Bitbucket | Kind::BitbucketDc | Kind::List => {
             let proof = proof.strip_prefix("sha256=").unwrap_or(proof);
-            let Some(proof) = from_hex(proof) else { return false };
+            let mut signature = vec![0; proof.len() / 2];
+            let Ok(()) = faster_hex::hex_decode(proof.as_bytes(), &mut signature) else {
+                return false;
+            };
             ["", "\n", "\r\n"].iter().any(|end| {
                 let key = hmac::Key::new(hmac::HMAC_SHA256, format!("{secret}{end}").as_bytes());
-                hmac::verify(&key, body, &proof).is_ok()
+                hmac::verify(&key, body, &signature).is_ok()
             })
         }
     }
-}
-
-fn from_hex(text: &str) -> Option<Vec<u8>> {
-    let digit = |byte: u8| char::from(byte).to_digit(16);
-    let pairs = text.as_bytes().chunks(2).map(|pair| match pair {
-        [high, low] => u8::try_from(digit(*high)? << 4 | digit(*low)?).ok(),
-        _ => None,
-    });
-    pairs.collect()
 }
 
 #[derive(Default, Deserialize)]

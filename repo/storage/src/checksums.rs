@@ -7,7 +7,7 @@ use std::path::Path;
 use aws_lc_rs::digest::{Context, SHA256};
 use xxhash_rust::xxh3::Xxh3Default;
 
-use super::{ColdError, ColdFile, hex};
+use super::{ColdError, ColdFile};
 
 const READ_BYTES: u64 = 1 << 20;
 
@@ -57,7 +57,7 @@ impl Hasher {
     /// Returns the checksum in hex.
     pub(crate) fn finish(self) -> String {
         match self {
-            Self::Sha256(context) => hex(context.finish().as_ref()),
+            Self::Sha256(context) => faster_hex::hex_string(context.finish().as_ref()),
             Self::Xxh3(state) => format!("{:032x}", state.digest128()),
         }
     }

@@ -6,13 +6,14 @@ use std::path::Path;
 
 use aeterna_index::MANIFEST_FILE;
 use aws_lc_rs::digest::{SHA256, digest};
+use faster_hex::hex_string;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use super::ColdError;
 use super::checksums::Checksums;
 use super::document::parse_up_to;
 use super::layout::{self, ManifestScope, Position};
-use super::{ColdError, hex};
 
 const FORMAT: u32 = 1;
 const MAX_FILES: usize = 1_000_000;
@@ -33,7 +34,7 @@ impl ColdFile {
 
     #[doc(hidden)]
     pub fn has_content(&self, content: &[u8]) -> bool {
-        hex(digest(&SHA256, content).as_ref()) == self.sha256
+        hex_string(digest(&SHA256, content).as_ref()) == self.sha256
     }
 }
 
@@ -158,7 +159,7 @@ impl ColdManifest {
         let key = layout::manifest(self.place, self.position);
         let body = serde_json::to_vec(&Stored::from(self.clone()))
             .map_err(|error| ColdError::Damaged { key, detail: error.to_string() })?;
-        let sum = hex(digest(&SHA256, &body).as_ref());
+        let sum = hex_string(digest(&SHA256, &body).as_ref());
         let mut bytes = format!("{{\"sha256\":\"{sum}\"}}\n").into_bytes();
         bytes.extend_from_slice(&body);
         bytes.push(b'\n');
@@ -181,7 +182,7 @@ impl ColdManifest {
         let body = bytes[cut + 1..].trim_ascii_end();
         let sum: Sum =
             serde_json::from_slice(&bytes[..cut]).map_err(|error| damaged(error.to_string()))?;
-        if sum.sha256 != hex(digest(&SHA256, body).as_ref()) {
+        if sum.sha256 != hex_string(digest(&SHA256, body).as_ref()) {
             return Err(damaged("its checksum does not fit".to_owned()));
         }
         let manifest = Self::from(parse_up_to::<Stored>(FORMAT, &key, body)?);

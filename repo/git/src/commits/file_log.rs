@@ -1,7 +1,6 @@
 //! Lists the commits that changed a file, newest first, like `git log --follow -- PATH`.
 
 use std::collections::{BinaryHeap, HashMap, HashSet};
-use std::fmt::Write;
 use std::rc::Rc;
 use std::time::Instant;
 
@@ -211,10 +210,7 @@ fn cursor_part(version: Version, path: &[u8]) -> String {
     let mut part = version.about.id;
     if *version.path != *path {
         part.push('-');
-        for byte in version.path.iter() {
-            // Writing to a string cannot fail.
-            let _ = write!(part, "{byte:02x}");
-        }
+        part.push_str(&faster_hex::hex_string(&version.path));
     }
     part
 }
