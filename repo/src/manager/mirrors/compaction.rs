@@ -107,7 +107,7 @@ impl Compaction<'_> {
     }
 
     fn unreachable_bytes(&self, tips: &[ObjectId]) -> Result<u64, ManagerError> {
-        let Some(before) = marks::unreachable(self.mirror.path()) else { return Ok(0) };
+        let Some(before) = marks::UNREACHABLE.read(self.mirror.path()) else { return Ok(0) };
         let objects = self.mirror.objects(1)?;
         let mut former = object_ids(&before.tips);
         former.sort_unstable();
@@ -131,6 +131,6 @@ impl Compaction<'_> {
 
     fn record(&self, tips: &[ObjectId], bytes: u64) -> Result<(), ManagerError> {
         let tips = tips.iter().map(ObjectId::to_string).collect();
-        Ok(marks::set_unreachable(self.mirror.path(), &Unreachable { tips, bytes })?)
+        Ok(marks::UNREACHABLE.write(self.mirror.path(), &Unreachable { tips, bytes })?)
     }
 }

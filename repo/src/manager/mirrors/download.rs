@@ -150,7 +150,7 @@ impl MirrorBackup<'_> {
         let existing =
             Mirror::open(&home).ok().flatten().filter(|old| old.hash() == metadata.hash());
         let bytes: u64 = files.values().map(|file| file.bytes).sum();
-        let present = marks::stored(&home).zip(stored).and_then(|(present, stored)| {
+        let present = marks::STORED.read(&home).zip(stored).and_then(|(present, stored)| {
             let pairs = present.bundles.iter().zip(&stored.bundles);
             let common = pairs.take_while(|(a, b)| a == b).count();
             // A bundle that replaces incremental ones repeats their objects. Joining packs drops only small repetitions.

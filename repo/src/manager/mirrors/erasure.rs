@@ -25,7 +25,7 @@ pub(super) fn run(pass: &Pass<'_>, repository: &Repository) -> Result<Outcome, M
     let Some(mirror) = Mirror::open(&inner.config.mirror_path(id))? else {
         return Ok(Outcome::Done);
     };
-    let before = marks::erased(mirror.path());
+    let before = marks::ERASED.read(mirror.path());
     let former = object_ids(before.iter().flat_map(|before| &before.tips));
     if inner.cluster.is_some() {
         check_bundles(&mirror, &former)?;
@@ -69,7 +69,7 @@ pub(super) fn run(pass: &Pass<'_>, repository: &Repository) -> Result<Outcome, M
             Err(error) => return Err(error.into()),
         }
     }
-    marks::set_erased(mirror.path(), &now)?;
+    marks::ERASED.write(mirror.path(), &now)?;
     Ok(Outcome::Done)
 }
 

@@ -44,7 +44,9 @@ async fn use_of(inner: &Inner, id: RepositoryId) -> Result<Use, ManagerError> {
         },
         None if !catalog.has_cluster().await? => Err(CatalogError::Emptied.into()),
         // Only nodes of a cluster write these marks.
-        None if marks::stored(&home).is_some() || marks::fetched(&home).is_some() => Ok(Use::None),
+        None if marks::STORED.read(&home).is_some() || marks::FETCHED.read(&home).is_some() => {
+            Ok(Use::None)
+        }
         None if is_mirror(&home)? => Ok(Use::Unknown),
         None => Ok(Use::None),
     }
@@ -118,7 +120,7 @@ async fn is_stored(
         return Ok(true);
     }
     let Some(newest) = cold.newest_mirror(whole(repository).0).await? else { return Ok(false) };
-    let is_later = match (marks::fetched(&home), marks::stored(&home)) {
+    let is_later = match (marks::FETCHED.read(&home), marks::STORED.read(&home)) {
         // A further part indexes only commits of the first part, which uploads them.
         _ if repository.is_further_part() => true,
         (Some(epoch), _) => newest.position.epoch > epoch,

@@ -3,6 +3,7 @@
 use std::fs;
 use std::io::ErrorKind::NotFound;
 use std::io::Write;
+use std::marker::PhantomData;
 use std::path::{Path, PathBuf};
 
 use gix::hash::ObjectId;
@@ -14,17 +15,17 @@ use crate::cold_storage::Position;
 use crate::git::{GitError, Mirror, write_durably};
 
 /// Epoch of the last fetch from the remote. A download removes it.
-const FETCHED: &str = "fetched";
-const STORED: &str = "stored";
+pub(super) const FETCHED: Mark<u64> = Mark("fetched", PhantomData);
+pub(super) const STORED: Mark<Stored> = Mark("stored", PhantomData);
 /// A copy of the last upload's list of tips, which the next upload builds on.
 const STORED_TIPS: &str = "stored-tips";
 /// The tips of the bundles that were uploaded since the last upkeep, one in each line.
 const BUNDLED: &str = "bundled";
-const ERASED: &str = "erased";
+pub(super) const ERASED: Mark<Erased> = Mark("erased", PhantomData);
 /// Present while the bundles in cold storage may have objects that the mirror has dropped.
 const NEEDS_FULL_BUNDLE: &str = "needs-full-bundle";
-const DAMAGED: &str = "damaged";
-const UNREACHABLE: &str = "unreachable";
+pub(super) const DAMAGED: Mark<String> = Mark("damaged", PhantomData);
+pub(super) const UNREACHABLE: Mark<Unreachable> = Mark("unreachable", PhantomData);
 
 /// The state in cold storage that the mirror last uploaded or downloaded.
 #[derive(Serialize, Deserialize)]
@@ -56,16 +57,20 @@ pub(super) struct Erased {
     pub(super) sum: Option<u64>,
 }
 
-/// Files are not synced: a torn one counts as missing, which costs at most a download.
-fn read<T: DeserializeOwned>(home: &Path, name: &str) -> Option<T> {
-    serde_json::from_slice(&fs::read(home.join(name)).ok()?).ok()
-}
+/// A file with JSON. It is not synced: a torn one counts as missing, which costs at most a download.
+pub(super) struct Mark<T>(&'static str, PhantomData<T>);
 
-fn write(home: &Path, name: &str, value: &impl Serialize) -> Result<(), GitError> {
-    let (path, new) = (home.join(name), home.join(format!("{name}.new")));
-    let text = serde_json::to_vec(value).map_err(std::io::Error::from);
-    let written = text.and_then(|text| fs::write(&new, text));
-    written.and_then(|()| fs::rename(&new, &path)).map_err(GitError::io("cannot write", path))
+impl<T: Serialize + DeserializeOwned> Mark<T> {
+    pub(super) fn read(&self, home: &Path) -> Option<T> {
+        serde_json::from_slice(&fs::read(home.join(self.0)).ok()?).ok()
+    }
+
+    pub(super) fn write(&self, home: &Path, value: &T) -> Result<(), GitError> {
+        let (path, new) = (home.join(self.0), home.join(format!("{}.new", self.0)));
+        let text = serde_json::to_vec(value).map_err(std::io::Error::from);
+        let written = text.and_then(|text| fs::write(&new, text));
+        written.and_then(|()| fs::rename(&new, &path)).map_err(GitError::io("cannot write", path))
+    }
 }
 
 pub(super) fn remove_file(path: &Path) -> Result<(), GitError> {
@@ -75,40 +80,12 @@ pub(super) fn remove_file(path: &Path) -> Result<(), GitError> {
     }
 }
 
-pub(super) fn fetched(home: &Path) -> Option<u64> {
-    read(home, FETCHED)
-}
-
 pub(crate) fn set_fetched(home: &Path, epoch: u64) -> Result<(), GitError> {
-    if fetched(home) == Some(epoch) { Ok(()) } else { write(home, FETCHED, &epoch) }
-}
-
-pub(super) fn stored(home: &Path) -> Option<Stored> {
-    read(home, STORED)
-}
-
-pub(super) fn set_stored(home: &Path, stored: &Stored) -> Result<(), GitError> {
-    write(home, STORED, stored)
+    if FETCHED.read(home) == Some(epoch) { Ok(()) } else { FETCHED.write(home, &epoch) }
 }
 
 pub(super) fn stored_tips_path(home: &Path) -> PathBuf {
     home.join(STORED_TIPS)
-}
-
-pub(super) fn unreachable(home: &Path) -> Option<Unreachable> {
-    read(home, UNREACHABLE)
-}
-
-pub(super) fn set_unreachable(home: &Path, unreachable: &Unreachable) -> Result<(), GitError> {
-    write(home, UNREACHABLE, unreachable)
-}
-
-pub(super) fn erased(home: &Path) -> Option<Erased> {
-    read(home, ERASED)
-}
-
-pub(super) fn set_erased(home: &Path, erased: &Erased) -> Result<(), GitError> {
-    write(home, ERASED, erased)
 }
 
 pub(super) fn bundled(home: &Path) -> Vec<String> {
@@ -138,24 +115,20 @@ pub(super) fn set_needs_full_bundle(home: &Path) -> Result<(), GitError> {
 }
 
 pub(super) fn set_uploaded(home: &Path, stored: &Stored) -> Result<(), GitError> {
-    set_stored(home, stored)?;
+    STORED.write(home, stored)?;
     remove_file(&home.join(NEEDS_FULL_BUNDLE))
 }
 
 pub(crate) fn is_damaged(home: &Path) -> bool {
-    home.join(DAMAGED).exists()
-}
-
-pub(super) fn set_damaged(home: &Path, reason: &str) -> Result<(), GitError> {
-    write(home, DAMAGED, &reason)
+    home.join(DAMAGED.0).exists()
 }
 
 /// Records that the mirror now has the content of cold storage, or of an archive if `stored` is `None`.
 pub(super) fn set_downloaded(home: &Path, stored: Option<&Stored>) -> Result<(), GitError> {
-    [FETCHED, DAMAGED].iter().try_for_each(|name| remove_file(&home.join(name)))?;
+    [FETCHED.0, DAMAGED.0].iter().try_for_each(|name| remove_file(&home.join(name)))?;
     match stored {
-        Some(stored) => set_stored(home, stored),
-        None => remove_file(&home.join(STORED)),
+        Some(stored) => STORED.write(home, stored),
+        None => remove_file(&home.join(STORED.0)),
     }
 }
 

@@ -98,7 +98,7 @@ impl Pass<'_> {
         let (home, indexed_at) =
             (self.inner.config.mirror_path(repository.id), repository.indexed_at.map(millis));
         let is_current = |stored: &Stored| indexed_at.is_some() && stored.indexed_at == indexed_at;
-        let Some(stored) = marks::stored(&home).filter(is_current) else { return Ok(true) };
+        let Some(stored) = marks::STORED.read(&home).filter(is_current) else { return Ok(true) };
         // A kill may have come between a fetch and its upload.
         Ok(self.role != Role::Replica && !upload::is_unchanged(&home, &stored)?)
     }
@@ -107,17 +107,17 @@ impl Pass<'_> {
     fn mark_current(&self, repository: &Repository, has_exchanged: bool) -> Result<(), GitError> {
         let (home, indexed_at) =
             (self.inner.config.mirror_path(repository.id), repository.indexed_at.map(millis));
-        let stored = marks::stored(&home).filter(|stored| stored.indexed_at != indexed_at);
+        let stored = marks::STORED.read(&home).filter(|stored| stored.indexed_at != indexed_at);
         let Some(stored) = stored else { return Ok(()) };
         // The lease rules out that the record is that of a later owner.
         let has_fetched_last = || {
-            let Some(fetched) = marks::fetched(&home) else { return false };
+            let Some(fetched) = marks::FETCHED.read(&home) else { return false };
             let leased = self.inner.block_on(self.inner.catalog.leased_epochs());
             let shard = self.inner.index.number_of(repository.id);
             leased.is_valid && leased.by_shard.get(&shard) == Some(&fetched)
         };
         match has_exchanged || has_fetched_last() {
-            true => marks::set_stored(&home, &Stored { indexed_at, ..stored }),
+            true => marks::STORED.write(&home, &Stored { indexed_at, ..stored }),
             false => Ok(()),
         }
     }
@@ -199,22 +199,22 @@ impl Pass<'_> {
         // A complete copy needs the manifest only if there is a newer one.
         if !is_owner
             && *is_complete
-            && let Some(stored) = marks::stored(&home)
+            && let Some(stored) = marks::STORED.read(&home)
             && !backup.has_newer(repository, stored.position)?
         {
             return Ok(Outcome::Done);
         }
         // After a fetch by this owner, cold storage has nothing newer, even if a forced push has dropped commits.
         let is_fetched =
-            || is_owner && marks::fetched(&home) == Some(epoch) && !marks::is_damaged(&home);
+            || is_owner && marks::FETCHED.read(&home) == Some(epoch) && !marks::is_damaged(&home);
         let uploads = is_owner && !repository.is_further_part();
         let (newest, has_files) = match uploads {
             true => backup.checked_newest(repository)?,
             false => (backup.newest(repository)?, true),
         };
         let is_older = |is_complete: bool| {
-            let stored = marks::stored(&home).map(|stored| stored.position);
-            let fetched = marks::fetched(&home);
+            let stored = marks::STORED.read(&home).map(|stored| stored.position);
+            let fetched = marks::FETCHED.read(&home);
             match newest.as_ref().map(|newest| newest.position) {
                 _ if is_fetched() => false,
                 _ if marks::is_damaged(&home) => true,
@@ -299,7 +299,7 @@ pub(crate) fn verify(
     stop: &dyn Fn() -> bool,
 ) -> Result<(), ManagerError> {
     let Some(damage) = find_new_damage(inner, id, stop)? else { return Ok(()) };
-    marks::set_damaged(&inner.config.mirror_path(id), &damage)?;
+    marks::DAMAGED.write(&inner.config.mirror_path(id), &damage)?;
     tracing::warn!(repository = %id, damage, "a mirror is damaged, and will be replaced");
     if inner.ownership.owns_repository(id) {
         let message = format!("its mirror is damaged, and will be replaced: {damage}");

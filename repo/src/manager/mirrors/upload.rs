@@ -49,8 +49,8 @@ impl MirrorBackup<'_> {
             return Ok(());
         };
         // A mirror that was fetched anew does not show which objects of the stored bundles are unreachable.
-        let stored = marks::stored(mirror.path());
-        let is_new = stored.is_none() && marks::fetched(mirror.path()).is_some();
+        let stored = marks::STORED.read(mirror.path());
+        let is_new = stored.is_none() && marks::FETCHED.read(mirror.path()).is_some();
         let lost = self.inner.mirrors.notes(self.id).lost;
         let before = newest.filter(|newest| {
             !is_new && lost != Some(newest.position) && !marks::needs_full_bundle(mirror.path())
@@ -123,7 +123,7 @@ impl MirrorBackup<'_> {
             false
         });
         // Replicas would overlook a manifest at the position of a lost one.
-        let written = marks::stored(mirror.path()).map(|stored| stored.position);
+        let written = marks::STORED.read(mirror.path()).map(|stored| stored.position);
         let known = queue.notes(self.id).position.max(written.filter(|at| at.epoch == epoch));
         let manifest =
             self.wait(self.cold.upload_mirror((self.id.0, epoch), known, files, kept))?;
