@@ -17,6 +17,7 @@ use crate::git::{
     File, GitError, LastChanges, LastChangesQuery, Mirror, ObjectDb, Tips, Trees, committed_at,
     last_changes, new_changes,
 };
+use crate::manager::model::types::object_ids;
 use crate::manager::sources::documents;
 use crate::manager::state::attempts::{Attempt, Work};
 use crate::manager::state::bulk::{CHECK_INTERVAL, Deferral, HISTORY_DELAY};
@@ -162,7 +163,7 @@ impl HistoryReader<'_> {
         if !is_pending && !fills_gaps {
             return Ok(None);
         }
-        if !ids(commits.values()).iter().all(|commit| objects.has(commit)) {
+        if !object_ids(commits.values()).iter().all(|commit| objects.has(commit)) {
             // The history is read again once the mirror has caught up with the index.
             if is_pending {
                 self.inner.mirrors.request(self.id, Needs::default());
@@ -209,7 +210,9 @@ impl HistoryReader<'_> {
         let Some(gaps) = known.gaps() else { return true };
         let mut reader = objects.reader();
         gaps.limit.is_some_and(|limit| limit < self.inner.config.history_commits)
-            || ids(gaps.unreadable.iter()).iter().any(|id| committed_at(&mut reader, *id).is_some())
+            || object_ids(&gaps.unreadable)
+                .iter()
+                .any(|id| committed_at(&mut reader, *id).is_some())
     }
 
     /// Walks all commits to find the last changes that `before` lacks.
@@ -220,7 +223,7 @@ impl HistoryReader<'_> {
         before: Option<&History>,
     ) -> Result<(HistoryUpdate, HistoryGaps), ManagerError> {
         let mut update = HistoryUpdate { keep: before.is_some(), ..HistoryUpdate::default() };
-        let tips = ids(commits.values());
+        let tips = object_ids(commits.values());
         let mut files = self.files(objects, &tips)?;
         files.retain(|file| before.is_none_or(|before| is_unknown(before, file)));
         let (left, gaps) = add(&mut update, self.walk(objects, (&tips, &[]), files, last_changes)?);
@@ -240,8 +243,8 @@ impl HistoryReader<'_> {
         let is_new =
             |(name, commit): &(&String, &String)| before.commits().get(*name) != Some(*commit);
         let new: Vec<_> = commits.iter().filter(is_new).collect();
-        let tips = ids(new.iter().map(|(_, commit)| *commit));
-        let known = ids(before.commits().values());
+        let tips = object_ids(new.iter().map(|(_, commit)| *commit));
+        let known = object_ids(before.commits().values());
         let mut files = HashSet::new();
         for (name, commit) in new {
             let base = before.commits().get(name).or_else(|| before.commits().values().next());
@@ -274,7 +277,7 @@ impl HistoryReader<'_> {
         base: Option<&String>,
         commit: &String,
     ) -> Result<Vec<File>, ManagerError> {
-        let (base, tips) = (ids(base.into_iter()), ids([commit].into_iter()));
+        let (base, tips) = (object_ids(base), object_ids([commit]));
         let stop = || self.should_stop();
         let mut reader = objects.reader();
         let mut trees = Trees::new(&mut reader, self.inner.config.git.max_files, &stop);
@@ -325,10 +328,4 @@ fn add(update: &mut HistoryUpdate, found: LastChanges) -> (Vec<File>, HistoryGap
         }
     }
     (found.missing, gaps)
-}
-
-fn ids<'c>(commits: impl Iterator<Item = &'c String>) -> Vec<ObjectId> {
-    let ids: BTreeSet<ObjectId> =
-        commits.filter_map(|commit| ObjectId::from_hex(commit.as_bytes()).ok()).collect();
-    ids.into_iter().collect()
 }

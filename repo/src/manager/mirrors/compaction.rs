@@ -110,7 +110,6 @@ impl Compaction<'_> {
         let Some(before) = marks::UNREACHABLE.read(self.mirror.path()) else { return Ok(0) };
         let objects = self.mirror.objects(1)?;
         let mut former = object_ids(&before.tips);
-        former.sort_unstable();
         let new: Vec<_> =
             tips.iter().copied().filter(|id| former.binary_search(id).is_err()).collect();
         former.retain(|id| tips.binary_search(id).is_err() && objects.has(id));

@@ -38,8 +38,6 @@ pub async fn import_mirror(
             return Err(GitError::Mirror { path: mirror.path().to_owned(), detail }.into());
         }
         // Alerts compare the next push with the indexed commits, which a fetched forced push may have overwritten.
-        indexed.sort_unstable();
-        indexed.dedup();
         indexed.retain(|commit| tips.binary_search(commit).is_err());
         contents.refs.extend(indexed.into_iter().map(indexed_ref));
         let (program, timeout) = (&config.git_program, config.bundle_timeout);

@@ -137,11 +137,7 @@ impl Inner {
     fn indexed_commits(&self, repository: &Repository) -> Vec<ObjectId> {
         let shard = self.index.shard_of(repository.id).ok();
         let held = shard.and_then(|shard| shard.revisions(repository.id)).unwrap_or_default();
-        let mut commits = recorded_commits(repository);
-        commits.extend(object_ids(held.values()));
-        commits.sort_unstable();
-        commits.dedup();
-        commits
+        object_ids(repository.revisions.iter().map(|one| &one.commit).chain(held.values()))
     }
 
     /// Opens a mirror, unless it is missing or lacks one of these commits.

@@ -1,6 +1,6 @@
 //! Parameters and results of the manager's operations.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hash;
 use std::time::Duration;
 
@@ -128,9 +128,10 @@ pub(crate) fn revisions_of(revisions: &[Revision]) -> BTreeMap<String, String> {
     revisions.iter().map(pair).collect()
 }
 
-/// Leaves out texts that are no ids.
+/// Returns the distinct ids, sorted. Leaves out texts that are no ids.
 pub(crate) fn object_ids<'a>(texts: impl IntoIterator<Item = &'a String>) -> Vec<ObjectId> {
-    texts.into_iter().filter_map(|hex| ObjectId::from_hex(hex.as_bytes()).ok()).collect()
+    let ids = texts.into_iter().filter_map(|hex| ObjectId::from_hex(hex.as_bytes()).ok());
+    Vec::from_iter(BTreeSet::from_iter(ids))
 }
 
 pub(crate) fn duration_millis(duration: Duration) -> i64 {
