@@ -7,7 +7,6 @@ use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Instant;
 
 use aeterna_index::search::Visible;
 use aeterna_index::{RepositoryId, ShardSet};
@@ -19,7 +18,7 @@ use tokio::sync::watch;
 use super::working_folder::{Version, WorkingFolder};
 use crate::git::{self, FetchContext, Fetched, FolderMirror, GitError, MirrorPaths, OwnFiles};
 use crate::manager::model::remote_access::RemoteAccess;
-use crate::{GitConfig, ManagerConfig, ManagerError, Progress, StoredUrl};
+use crate::{GitConfig, ManagerConfig, ManagerError, StoredUrl};
 
 const PLAIN_BRANCH: &str = "files";
 /// Unused objects are removed by one in this many jobs.
@@ -184,20 +183,12 @@ impl Folders {
         id: RepositoryId,
         url: &str,
         from_scratch: bool,
-        cancel: &AtomicBool,
-        report: &(dyn Fn(Progress) + Sync),
+        context: &FetchContext<'_>,
     ) -> Result<Fetched, ManagerError> {
         let (home, temporary) =
             (self.base_path.join(id.to_string()), self.base_path.join(format!("tmp-{id}")));
-        let context = FetchContext {
-            config: &self.git,
-            stop: &|| cancel.load(Ordering::Acquire),
-            report,
-            location: StoredUrl::read(url).folder().unwrap_or(url).to_owned(),
-            started: Instant::now(),
-        };
         let place = MirrorPaths { home: &home, temporary: &temporary };
-        let fetched = self.write_snapshots(id, url, place, from_scratch, &context);
+        let fetched = self.write_snapshots(id, url, place, from_scratch, context);
         if fetched.is_err() {
             git::remove_folder(&temporary)?;
         }

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Instant;
 
 use aeterna_index::RepositoryId;
 use aeterna_repo_model::kind::Kind;
@@ -141,8 +140,11 @@ pub(super) async fn fetch(
     if Kind::of(&record.repository).is_read_from_disk() {
         return blocking::run("read-folders", move || {
             aeterna_index::yield_to_searches(inner.config.background_nice);
+            let stop = || cancel.load(Ordering::Acquire);
             let report = |progress| inner.report(id, progress);
-            inner.folders.fetch(id, &url, is_damaged || kind == JobKind::Reindex, &cancel, &report)
+            let root = StoredUrl::read(&url).folder().unwrap_or(&url).to_owned();
+            let context = FetchContext { report: &report, ..inner.remotes.context(root, &stop) };
+            inner.folders.fetch(id, &url, is_damaged || kind == JobKind::Reindex, &context)
         })
         .await;
     }
@@ -167,13 +169,10 @@ async fn fetch_git(
         let url = RemoteUrl::parse_stored(&repository.url, &inner.config.git)?;
         let home = inner.config.mirror_path(id);
         let temporary = inner.config.base_path.join(format!("tmp-{id}"));
-        let context = FetchContext {
-            config: &inner.config.git,
-            stop: &|| cancel.load(Ordering::Acquire),
-            report: &|progress| inner.report(id, progress),
-            location: url.to_string(),
-            started: Instant::now(),
-        };
+        let stop = || cancel.load(Ordering::Acquire);
+        let report = |progress| inner.report(id, progress);
+        let context =
+            FetchContext { report: &report, ..inner.remotes.context(url.to_string(), &stop) };
         let place = MirrorPaths { home: &home, temporary: &temporary };
         let caller = inner.remotes.caller(&repository.tenant, &url);
         let login = caller.login()?;
