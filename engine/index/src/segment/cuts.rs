@@ -1,26 +1,15 @@
 //! The places at which long lines were cut into units.
 
-use super::tables::{Record, Table};
+use super::tables::{Record, Table, record};
 use crate::bits::Bits;
 
-/// A unit that starts within a line. It also has the grams of the [`OVERLAP`](crate::trigram::OVERLAP) before it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Cut {
-    pub(crate) unit: u32,
-    /// Number of the line's characters in earlier units.
-    pub(crate) column: u32,
-}
-
-impl Record for Cut {
-    const BYTES: usize = 8;
-
-    fn write(&self, bytes: &mut Vec<u8>) {
-        self.unit.write(bytes);
-        self.column.write(bytes);
-    }
-
-    fn read(bytes: &[u8]) -> Self {
-        Self { unit: u32::read(&bytes[..4]), column: u32::read(&bytes[4..]) }
+record! {
+    /// A unit that starts within a line. It also has the grams of the [`OVERLAP`](crate::trigram::OVERLAP) before it.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub(crate) struct Cut {
+        pub(crate) unit: u32,
+        /// Number of the line's characters in earlier units.
+        pub(crate) column: u32,
     }
 }
 

@@ -11,7 +11,7 @@
 use std::ops::Range;
 
 use super::file::SectionFile;
-use super::tables::Record;
+use super::tables::{Record, record};
 use crate::IndexError;
 use crate::fourgram::{ROWS, folded_row, upper_case_bits, written_row};
 
@@ -23,12 +23,14 @@ pub(crate) const NARROWEST: usize = 3;
 /// Number of units that are sifted together, and no further once none of them is left. A multiple of 64.
 pub(super) const STRIP_UNITS: u32 = 40 * 64;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Sieve {
-    pub(crate) first: u32,
-    pub(crate) units: u32,
-    /// Start of the rows in the content section.
-    pub(crate) offset: u64,
+record! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub(crate) struct Sieve {
+        pub(crate) first: u32,
+        pub(crate) units: u32,
+        /// Start of the rows in the content section.
+        pub(crate) offset: u64,
+    }
 }
 
 impl Sieve {
@@ -97,22 +99,6 @@ impl Strip {
             *held &= u64::from_le_bytes(*word) >> shift;
         }
         Ok(())
-    }
-}
-
-impl Record for Sieve {
-    const BYTES: usize = 16;
-
-    fn write(&self, bytes: &mut Vec<u8>) {
-        bytes.extend_from_slice(&self.first.to_le_bytes());
-        bytes.extend_from_slice(&self.units.to_le_bytes());
-        bytes.extend_from_slice(&self.offset.to_le_bytes());
-    }
-
-    fn read(bytes: &[u8]) -> Self {
-        let number = |at: usize| u32::read(&bytes[at..at + 4]);
-        let offset = u64::from(number(8)) | u64::from(number(12)) << 32;
-        Self { first: number(0), units: number(4), offset }
     }
 }
 

@@ -159,132 +159,108 @@ pub(crate) trait Record: Sized {
     fn write(&self, bytes: &mut Vec<u8>);
     /// Reads a record from exactly [`Record::BYTES`] bytes.
     fn read(bytes: &[u8]) -> Self;
+
+    #[inline]
+    fn read_next(bytes: &mut &[u8]) -> Self {
+        let (first, rest) = bytes.split_at(Self::BYTES);
+        *bytes = rest;
+        Self::read(first)
+    }
 }
 
-#[inline]
-fn u16_at(bytes: &[u8], at: usize) -> u16 {
-    u16::from_le_bytes([bytes[at], bytes[at + 1]])
+macro_rules! numbers {
+    ($($number:ty),*) => {$(
+        impl Record for $number {
+            const BYTES: usize = size_of::<$number>();
+            fn write(&self, bytes: &mut Vec<u8>) {
+                bytes.extend_from_slice(&self.to_le_bytes());
+            }
+            #[inline]
+            fn read(bytes: &[u8]) -> Self {
+                Self::from_le_bytes(bytes.as_chunks().0[0])
+            }
+        }
+    )*};
 }
 
-#[inline]
-fn u32_at(bytes: &[u8], at: usize) -> u32 {
-    u32::from_le_bytes([bytes[at], bytes[at + 1], bytes[at + 2], bytes[at + 3]])
-}
+numbers!(u8, u16, u32, u64);
 
-impl Record for u8 {
+impl Record for bool {
     const BYTES: usize = 1;
     fn write(&self, bytes: &mut Vec<u8>) {
-        bytes.push(*self);
+        bytes.push(u8::from(*self));
     }
     #[inline]
     fn read(bytes: &[u8]) -> Self {
-        bytes[0]
+        bytes[0] != 0
     }
 }
 
-impl Record for u32 {
-    const BYTES: usize = 4;
-    fn write(&self, bytes: &mut Vec<u8>) {
-        bytes.extend_from_slice(&self.to_le_bytes());
-    }
-    #[inline]
-    fn read(bytes: &[u8]) -> Self {
-        u32_at(bytes, 0)
-    }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Unit {
-    /// Offset in [`section::CONTENT`].
-    pub(crate) offset: u64,
-    /// Size after compression.
-    pub(crate) stored: u32,
-    /// Size before compression.
-    pub(crate) length: u32,
-    /// Index of the unit's first piece. Its pieces end where those of the next unit begin.
-    pub(crate) first_piece: u32,
-}
-
-impl Record for Unit {
-    const BYTES: usize = 20;
-    fn write(&self, bytes: &mut Vec<u8>) {
-        bytes.extend_from_slice(&self.offset.to_le_bytes());
-        [self.stored, self.length, self.first_piece].iter().for_each(|number| number.write(bytes));
-    }
-    #[inline]
-    fn read(bytes: &[u8]) -> Self {
-        Self {
-            offset: u64::from(u32_at(bytes, 0)) | u64::from(u32_at(bytes, 4)) << 32,
-            stored: u32_at(bytes, 8),
-            length: u32_at(bytes, 12),
-            first_piece: u32_at(bytes, 16),
+/// Declares a struct that is stored as its fields, without padding. Their order and types are part of the file format.
+macro_rules! record {
+    ($(#[$meta:meta])* pub(crate) struct $name:ident {
+        $($(#[$doc:meta])* pub(crate) $field:ident: $kind:ty,)*
+    }) => {
+        $(#[$meta])*
+        pub(crate) struct $name {
+            $($(#[$doc])* pub(crate) $field: $kind,)*
         }
-    }
-}
 
-/// The part of a blob in one unit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Piece {
-    pub(crate) blob: u32,
-    pub(crate) unit: u32,
-    /// Byte offset in the unit.
-    pub(crate) start: u32,
-    pub(crate) length: u32,
-    /// Number of the blob's line ends before this piece.
-    pub(crate) line: u32,
-}
-
-impl Record for Piece {
-    const BYTES: usize = 20;
-    fn write(&self, bytes: &mut Vec<u8>) {
-        [self.blob, self.unit, self.start, self.length, self.line]
-            .iter()
-            .for_each(|number| number.write(bytes));
-    }
-    #[inline]
-    fn read(bytes: &[u8]) -> Self {
-        Self {
-            blob: u32_at(bytes, 0),
-            unit: u32_at(bytes, 4),
-            start: u32_at(bytes, 8),
-            length: u32_at(bytes, 12),
-            line: u32_at(bytes, 16),
+        impl Record for $name {
+            const BYTES: usize = 0 $(+ <$kind>::BYTES)*;
+            fn write(&self, bytes: &mut Vec<u8>) {
+                $(self.$field.write(bytes);)*
+            }
+            #[inline]
+            fn read(mut bytes: &[u8]) -> Self {
+                Self { $($field: <$kind>::read_next(&mut bytes),)* }
+            }
         }
+    };
+}
+pub(super) use record;
+
+record! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub(crate) struct Unit {
+        /// Offset in [`section::CONTENT`].
+        pub(crate) offset: u64,
+        /// Size after compression.
+        pub(crate) stored: u32,
+        /// Size before compression.
+        pub(crate) length: u32,
+        /// Index of the unit's first piece. Its pieces end where those of the next unit begin.
+        pub(crate) first_piece: u32,
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Blob {
-    pub(crate) first_piece: u32,
-    pub(crate) pieces: u32,
-    /// Size in bytes; for an omitted content, as far as known.
-    pub(crate) length: u32,
-    /// Number of the [`crate::OmitReason`]; 0 if the content is stored.
-    pub(crate) omitted: u8,
-    /// Whether a line was cut between two units, so that a match may span them.
-    pub(crate) cut_line: bool,
-    /// Language in which its symbols are extracted.
-    pub(crate) language: u16,
+record! {
+    /// The part of a blob in one unit.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub(crate) struct Piece {
+        pub(crate) blob: u32,
+        pub(crate) unit: u32,
+        /// Byte offset in the unit.
+        pub(crate) start: u32,
+        pub(crate) length: u32,
+        /// Number of the blob's line ends before this piece.
+        pub(crate) line: u32,
+    }
 }
 
-impl Record for Blob {
-    const BYTES: usize = 16;
-    fn write(&self, bytes: &mut Vec<u8>) {
-        [self.first_piece, self.pieces, self.length].iter().for_each(|number| number.write(bytes));
-        bytes.push(self.omitted);
-        bytes.push(u8::from(self.cut_line));
-        bytes.extend_from_slice(&self.language.to_le_bytes());
-    }
-    #[inline]
-    fn read(bytes: &[u8]) -> Self {
-        Self {
-            first_piece: u32_at(bytes, 0),
-            pieces: u32_at(bytes, 4),
-            length: u32_at(bytes, 8),
-            omitted: bytes[12],
-            cut_line: bytes[13] != 0,
-            language: u16_at(bytes, 14),
-        }
+record! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub(crate) struct Blob {
+        pub(crate) first_piece: u32,
+        pub(crate) pieces: u32,
+        /// Size in bytes; for an omitted content, as far as known.
+        pub(crate) length: u32,
+        /// Number of the [`crate::OmitReason`]; 0 if the content is stored.
+        pub(crate) omitted: u8,
+        /// Whether a line was cut between two units, so that a match may span them.
+        pub(crate) cut_line: bool,
+        /// Language in which its symbols are extracted.
+        pub(crate) language: u16,
     }
 }
 
@@ -294,26 +270,16 @@ impl Blob {
     }
 }
 
-/// Encoding of a content that is not in UTF-8. Other contents have no such record.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Encoded {
-    /// The blob, which is set when the record is written.
-    pub(crate) blob: u32,
-    /// Number of the [`Encoding`] that the text was decoded from; 0 if the bytes were stored unchanged.
-    pub(crate) encoding: u8,
-    /// Number of the encoding that the repository specifies, or 0.
-    pub(crate) named: u8,
-}
-
-impl Record for Encoded {
-    const BYTES: usize = 6;
-    fn write(&self, bytes: &mut Vec<u8>) {
-        self.blob.write(bytes);
-        bytes.extend_from_slice(&[self.encoding, self.named]);
-    }
-    #[inline]
-    fn read(bytes: &[u8]) -> Self {
-        Self { blob: u32_at(bytes, 0), encoding: bytes[4], named: bytes[5] }
+record! {
+    /// Encoding of a content that is not in UTF-8. Other contents have no such record.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+    pub(crate) struct Encoded {
+        /// The blob, which is set when the record is written.
+        pub(crate) blob: u32,
+        /// Number of the [`Encoding`] that the text was decoded from; 0 if the bytes were stored unchanged.
+        pub(crate) encoding: u8,
+        /// Number of the encoding that the repository specifies, or 0.
+        pub(crate) named: u8,
     }
 }
 
@@ -345,39 +311,20 @@ impl Encoded {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Document {
-    /// Index in [`Meta::repositories`].
-    pub(crate) repository: u32,
-    pub(crate) blob: u32,
-    /// End of its path in [`section::PATHS`]. It starts at the end of the previous document's path.
-    pub(crate) path_end: u32,
-    /// Index in [`Meta::languages`], or [`NO_LANGUAGE`].
-    pub(crate) language: u16,
-    /// Bits of [`flag`].
-    pub(crate) flags: u8,
-    /// Attributes that the repository sets: see [`super::build::attribute_code`].
-    pub(crate) attributes: u8,
-}
-
-impl Record for Document {
-    const BYTES: usize = 16;
-    fn write(&self, bytes: &mut Vec<u8>) {
-        [self.repository, self.blob, self.path_end].iter().for_each(|number| number.write(bytes));
-        bytes.extend_from_slice(&self.language.to_le_bytes());
-        bytes.push(self.flags);
-        bytes.push(self.attributes);
-    }
-    #[inline]
-    fn read(bytes: &[u8]) -> Self {
-        Self {
-            repository: u32_at(bytes, 0),
-            blob: u32_at(bytes, 4),
-            path_end: u32_at(bytes, 8),
-            language: u16_at(bytes, 12),
-            flags: bytes[14],
-            attributes: bytes[15],
-        }
+record! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub(crate) struct Document {
+        /// Index in [`Meta::repositories`].
+        pub(crate) repository: u32,
+        pub(crate) blob: u32,
+        /// End of its path in [`section::PATHS`]. It starts at the end of the previous document's path.
+        pub(crate) path_end: u32,
+        /// Index in [`Meta::languages`], or [`NO_LANGUAGE`].
+        pub(crate) language: u16,
+        /// Bits of [`flag`].
+        pub(crate) flags: u8,
+        /// Attributes that the repository sets: see [`super::build::attribute_code`].
+        pub(crate) attributes: u8,
     }
 }
 
@@ -426,5 +373,38 @@ impl<'a, R: Record> Table<'a, R> {
 
     pub(crate) fn iter(self) -> impl ExactSizeIterator<Item = R> + use<'a, R> {
         (0..self.len()).map(move |at| self.get(at))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::segment::cuts::Cut;
+    use crate::segment::sieve::Sieve;
+
+    #[track_caller]
+    fn is_stored_as<R: Record + Copy + PartialEq + std::fmt::Debug>(record: R, bytes: &[u8]) {
+        assert_eq!(R::BYTES, bytes.len());
+        assert_eq!(encode(&[record]), bytes);
+        assert_eq!(R::read(bytes), record);
+    }
+
+    #[test]
+    fn records_keep_their_layout() {
+        let words = |numbers: &[u32]| encode(numbers);
+        is_stored_as(0x0403_0201_u32, &[1, 2, 3, 4]);
+        let unit = Unit { offset: 0x2_0000_0001, stored: 3, length: 4, first_piece: 5 };
+        is_stored_as(unit, &words(&[1, 2, 3, 4, 5]));
+        let piece = Piece { blob: 1, unit: 2, start: 3, length: 4, line: 5 };
+        is_stored_as(piece, &words(&[1, 2, 3, 4, 5]));
+        let blob =
+            Blob { first_piece: 1, pieces: 2, length: 3, omitted: 4, cut_line: true, language: 5 };
+        is_stored_as(blob, &words(&[1, 2, 3, 0x0005_0104]));
+        let document =
+            Document { repository: 1, blob: 2, path_end: 3, language: 4, flags: 5, attributes: 6 };
+        is_stored_as(document, &words(&[1, 2, 3, 0x0605_0004]));
+        is_stored_as(Encoded { blob: 1, encoding: 2, named: 3 }, &[1, 0, 0, 0, 2, 3]);
+        is_stored_as(Sieve { first: 1, units: 2, offset: 0x4_0000_0003 }, &words(&[1, 2, 3, 4]));
+        is_stored_as(Cut { unit: 1, column: 2 }, &words(&[1, 2]));
     }
 }
