@@ -64,7 +64,7 @@ pub(crate) use self::write::file_name;
 use self::zstd_units::ZstdDecompressor;
 use crate::IndexError;
 use crate::bits::Bits;
-use crate::document::{ContentId, OmitReason, RepositoryId};
+use crate::document::{ContentId, RepositoryId};
 use crate::encoding::Encoding;
 use crate::languages::Language;
 use crate::owners::CodeOwners;
@@ -173,14 +173,8 @@ impl Segment {
         &self.file
     }
 
-    /// Returns the documents whose content was omitted, by reason.
-    pub(crate) fn omitted<'a>(&self, view: &View<'a>) -> &'a [(OmitReason, Bits)] {
-        &view.summary.omitted
-    }
-
-    /// Returns the documents grouped by the part of their prior that does not depend on the query.
-    pub(crate) fn base_priors<'a>(&self, view: &View<'a>) -> &'a [(u8, Bits)] {
-        &view.summary.base_priors
+    pub(crate) fn language(&self, number: u16) -> Option<Language> {
+        self.languages.get(usize::from(number)).copied().flatten()
     }
 
     /// Returns the units with texts of the kept repositories; `None` if all are kept. Texts of the others must not

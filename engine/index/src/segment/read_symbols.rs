@@ -99,8 +99,7 @@ impl SymbolReader<'_> {
     fn blob(&self, blob: u32, worker: &mut Worker) -> Result<BlobSymbols, IndexError> {
         let Worker { extractor, collector, last_unit, content } = worker;
         let record = self.view.blobs.get(blob);
-        let language =
-            self.view.segment.languages.get(usize::from(record.language)).copied().flatten();
+        let language = self.view.segment.language(record.language);
         let is_notebook = language.is_some_and(|language| language.name() == "Jupyter Notebook");
         let Some(language) =
             language.filter(|language| is_notebook || Extractor::supports(*language))

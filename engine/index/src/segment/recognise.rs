@@ -77,10 +77,7 @@ impl<'a> Recogniser<'a> {
 
     fn candidates(&self, view: &View<'_>, blob: u32) -> Result<Vec<Candidate<'a>>, IndexError> {
         let Some(wanted) = self.wanted.get(&view.content_id(blob)?) else { return Ok(Vec::new()) };
-        let group_of = |document: u32| {
-            let place = view.documents.get(document).repository as usize;
-            self.groups.get(&view.segment.meta.repositories[place])
-        };
+        let group_of = |document: u32| self.groups.get(&view.repository_of(document));
         let may_share = |documents: &&[u32]| {
             let group = self.groups.get(&self.repository(documents[0]));
             group.is_some() && view.documents_of(blob).any(|stored| group_of(stored) == group)
@@ -148,7 +145,7 @@ impl<'a> Recogniser<'a> {
         if !is_equal || view.encoded(blob) != encoded {
             return Ok(());
         }
-        let language = view.segment.languages.get(usize::from(record.language)).copied().flatten();
+        let language = view.segment.language(record.language);
         let rules = |one: &NewDocument| (one.entry.kind, named_encoding(&one.entry));
         for number in documents {
             let document = &self.documents[*number as usize];

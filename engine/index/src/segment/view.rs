@@ -203,6 +203,21 @@ impl<'a> View<'a> {
             .ok_or_else(|| self.segment.file.damaged("content ids have an impossible length"))
     }
 
+    #[inline]
+    pub(crate) fn repository_of(&self, document: u32) -> RepositoryId {
+        self.segment.meta.repositories[self.documents.get(document).repository as usize]
+    }
+
+    /// Returns the documents whose content was omitted, by reason.
+    pub(crate) fn omitted(&self) -> &'a [(OmitReason, Bits)] {
+        &self.summary.omitted
+    }
+
+    /// Returns the documents grouped by the part of their prior that does not depend on the query.
+    pub(crate) fn base_priors(&self) -> &'a [(u8, Bits)] {
+        &self.summary.base_priors
+    }
+
     pub(crate) fn empty_documents(&self) -> Bits {
         union([&*self.summary.empty], self.documents.len())
     }

@@ -87,7 +87,7 @@ impl Open<'_> {
 
     /// Whether a document has the language that the repository sets, if it sets one.
     fn is_in_language(&self, number: u16, file: &FileEntry) -> bool {
-        let own = self.loaded.segment.languages.get(usize::from(number)).copied().flatten();
+        let own = self.loaded.segment.language(number);
         file.attributes.language.is_none_or(|language| own == Some(language))
     }
 }
@@ -130,8 +130,9 @@ impl<'a> Locator<'a> {
         for open in self.segments.iter().filter(|open| open.loaded.entry.id < end) {
             for number in open.view.documents_at(open.documents.clone(), path) {
                 if open.loaded.alive.contains(number) {
-                    let language = usize::from(open.view.documents.get(number).language);
-                    all.push(open.loaded.segment.languages.get(language).copied().flatten());
+                    all.push(
+                        open.loaded.segment.language(open.view.documents.get(number).language),
+                    );
                 }
             }
         }

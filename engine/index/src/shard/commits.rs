@@ -221,7 +221,7 @@ impl Shard {
         for loaded in snapshot.segments.iter().filter(|loaded| loaded.live.of(id).is_some()) {
             let view = loaded.segment.view()?;
             let of_repository = view.documents_in(id);
-            let omitted = loaded.segment.omitted(&view).iter();
+            let omitted = view.omitted().iter();
             for (reason, documents) in omitted.filter(|(reason, _)| reason.may_hide_text()) {
                 for document in documents.iter().filter(|one| of_repository.contains(one)) {
                     let position = view.path(document);

@@ -162,7 +162,7 @@ impl Shard {
                 let holding = revisions.iter().filter(|(_, set)| set.contains(*number));
                 found.extend(holding.map(|(name, _)| name.clone()));
             }
-            for (reason, omitted) in loaded.segment.omitted(&view) {
+            for (reason, omitted) in view.omitted() {
                 for number in omitted.iter().filter(|number| documents.contains(number)) {
                     let blob = view.documents.get(number).blob;
                     if !may_be_readable(&view.blobs.get(blob), self.options.content_limit()) {

@@ -136,7 +136,7 @@ impl KnownCommits {
             commits[commit].1.push(FileDiff {
                 path: file_path(path).unwrap_or_default().to_vec(),
                 status: FileStatus::from_u8(document.attributes),
-                language: segment.languages.get(usize::from(document.language)).copied().flatten(),
+                language: segment.language(document.language),
                 flags: view.flags_of(&document, path),
                 content: OmitReason::from_u8(record.omitted).map_or(Ok(text), Err),
             });

@@ -463,8 +463,7 @@ fn with_largest_file(segments: &[Loaded]) -> Result<Option<RepositoryId>, IndexE
                 && let Some(document) =
                     view.documents_of(blob).find(|document| loaded.alive.contains(*document))
             {
-                let place = view.documents.get(document).repository as usize;
-                largest = Some((length, loaded.segment.meta.repositories[place]));
+                largest = Some((length, view.repository_of(document)));
             }
         }
     }

@@ -158,7 +158,6 @@ impl<'a> Merge<'a> {
                 if omitted.is_none() {
                     merge.symbols.extend(known_symbols(loaded, &view, document.blob)?);
                 }
-                let language = loaded.segment.languages.get(usize::from(document.language));
                 merge.documents.push(NewDocument {
                     repository: loaded.segment.meta.repositories[document.repository as usize],
                     entry: FileEntry {
@@ -168,7 +167,7 @@ impl<'a> Merge<'a> {
                         attributes: PathAttributes::default(),
                     },
                     known: Some(StoredFacts {
-                        language: language.copied().flatten(),
+                        language: loaded.segment.language(document.language),
                         flags: document.flags,
                         attributes: document.attributes,
                         omitted: omitted.map(|reason| (reason, blob.length)),
@@ -191,8 +190,7 @@ pub(super) fn known_symbols(
     view: &View<'_>,
     blob: u32,
 ) -> Result<Option<SymbolsOfText>, IndexError> {
-    let number = view.blobs.get(blob).language;
-    let language = loaded.segment.languages.get(usize::from(number)).copied().flatten();
+    let language = loaded.segment.language(view.blobs.get(blob).language);
     let (Some(symbols), Some(language)) = (loaded.lasting_symbols(), language) else {
         return Ok(None);
     };

@@ -106,11 +106,7 @@ pub(super) fn overlapping(
 fn overlap(groups: &Groups, a: &Loaded, b: &Loaded) -> Result<u64, IndexError> {
     let groups_of = |loaded: &Loaded, view: &View, blob: u32| -> Vec<RepositoryId> {
         let live = view.documents_of(blob).filter(|document| loaded.alive.contains(*document));
-        let group = |document: u32| {
-            let place = view.documents.get(document).repository as usize;
-            groups.get(&loaded.segment.meta.repositories[place]).copied()
-        };
-        live.filter_map(group).collect()
+        live.filter_map(|document| groups.get(&view.repository_of(document)).copied()).collect()
     };
     let (view_a, view_b) = (a.segment.paged_view()?, b.segment.paged_view()?);
     let bytes = a.segment.sketch()?.overlap(b.segment.sketch()?, |blob_a, blob_b| {

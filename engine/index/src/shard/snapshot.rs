@@ -172,7 +172,7 @@ impl Snapshot {
         if let Some(changes) = loaded.changes.get() {
             return Ok(changes.get(document));
         }
-        let id = loaded.segment.meta.repositories[view.documents.get(document).repository as usize];
+        let id = view.repository_of(document);
         self.histories.get(&id).map_or(Ok(None), |history| look_up(history, view, document))
     }
 

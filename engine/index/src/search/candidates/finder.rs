@@ -96,7 +96,7 @@ impl Finder<'_, '_> {
         if left.is_empty() || !self.query.searches_text() {
             return Vec::new();
         }
-        let omitted = self.loaded.segment.omitted(self.view);
+        let omitted = self.view.omitted();
         if omitted.is_empty() {
             return Vec::new();
         }

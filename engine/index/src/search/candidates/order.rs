@@ -281,11 +281,10 @@ async fn priors(
     gains.iter().for_each(|(documents, _)| gaining.or(documents));
     gaining.and(left);
     let mut by_prior = Vec::new();
-    let segment = &candidates.loaded.segment;
     let bases = match query.about {
-        About::Code | About::Any => segment.base_priors(&candidates.view),
+        About::Code | About::Any => candidates.view.base_priors(),
         // Recently changed tickets come first.
-        About::Tickets(_) => segment.tickets(&candidates.view).periods(),
+        About::Tickets(_) => candidates.loaded.segment.tickets(&candidates.view).periods(),
     };
     for (base, documents) in bases {
         let mut class = documents.clone();

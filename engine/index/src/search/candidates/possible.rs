@@ -86,7 +86,7 @@ fn possible_files(
         let (found_units, _) = rounds::complete(units_of(loaded, &view, lookup, None))?;
         loaded.segment.file().prefetch(view.places_of_unit_documents(&found_units.units));
         let mut may = view.documents_of_units(&found_units.units);
-        loaded.segment.omitted(&view).iter().for_each(|(_, omitted)| may.or(omitted));
+        view.omitted().iter().for_each(|(_, omitted)| may.or(omitted));
         view.encoded_blobs()
             .flat_map(|blob| view.documents_of(blob))
             .for_each(|one| may.insert(one));

@@ -99,12 +99,11 @@ impl SegmentCandidates<'_> {
     }
 
     pub(crate) fn repository_of(&self, document: u32) -> RepositoryId {
-        self.loaded.segment.meta.repositories[self.view.documents.get(document).repository as usize]
+        self.view.repository_of(document)
     }
 
     pub(crate) fn language_of(&self, document: u32) -> Option<Language> {
-        let number = self.view.documents.get(document).language;
-        self.loaded.segment.languages.get(usize::from(number)).copied().flatten()
+        self.loaded.segment.language(self.view.documents.get(document).language)
     }
 
     /// Returns the content id and the attributes, which distinguish the files that several revisions have at one path.

@@ -76,7 +76,7 @@ impl Finder<'_, '_> {
             |(_, atom): &(usize, &Atom)| atom.positive && matches!(atom.pattern.scope, Scope::Path);
         let places: Vec<(usize, &Atom)> =
             self.query.atoms.iter().enumerate().filter(is_place).collect();
-        for (reason, documents) in self.loaded.segment.omitted(self.view) {
+        for (reason, documents) in self.view.omitted() {
             let is_submodule = *reason == OmitReason::Submodule && self.query.reports_submodules;
             // A search for dependencies names its pointers among the unread manifests.
             let is_pointer = *reason == OmitReason::LfsPointer && !self.query.dependencies;

@@ -89,7 +89,7 @@ impl<'a> Lister<'a> {
         for loaded in &snapshot.segments {
             for id in loaded.segment.meta.repositories.iter().filter(is_selected) {
                 let view = loaded.segment.paged_view()?;
-                let Some(links) = gitlinks(loaded, &view) else { break };
+                let Some(links) = gitlinks(&view) else { break };
                 let documents = view.documents_in(*id);
                 if links.any_in(documents.start, documents.end) {
                     ids.insert(*id);
@@ -168,7 +168,7 @@ impl<'a> Lister<'a> {
         };
         for loaded in segments() {
             let view = loaded.segment.paged_view()?;
-            let (all, own) = (gitlinks(loaded, &view).into_iter(), view.documents_in(id));
+            let (all, own) = (gitlinks(&view).into_iter(), view.documents_in(id));
             for document in all.flat_map(Bits::iter).filter(|one| own.contains(one)) {
                 let (path, names) =
                     (String::from_utf8_lossy(view.path(document)), having(loaded, document));
@@ -242,7 +242,7 @@ pub(crate) fn selects_submodules(
 ) -> Result<bool, IndexError> {
     let pace = Pace::alone(budget);
     let has_named = |one: &SegmentCandidates| {
-        let mut links = gitlinks(one.loaded, &one.view).into_iter().flat_map(Bits::iter);
+        let mut links = gitlinks(&one.view).into_iter().flat_map(Bits::iter);
         links.any(|document| is_named(query, one.view.path(document), &pace))
     };
     for shard in segments.chunk_by(|a, b| std::ptr::eq(a.snapshot, b.snapshot)) {
@@ -257,7 +257,7 @@ pub(crate) fn selects_submodules(
     Ok(false)
 }
 
-fn gitlinks<'a>(loaded: &Loaded, view: &View<'a>) -> Option<&'a Bits> {
-    let mut all = loaded.segment.omitted(view).iter();
+fn gitlinks<'a>(view: &View<'a>) -> Option<&'a Bits> {
+    let mut all = view.omitted().iter();
     all.find(|(reason, _)| *reason == OmitReason::Submodule).map(|(_, documents)| documents)
 }

@@ -146,13 +146,12 @@ fn assert_agrees_with_tables(view: &View) {
     assert_eq!(view.documents_with_flag(flag::VENDORED).unwrap(), vendored);
     let tests = scan(&|one, _| view.path(one).starts_with(b"tests/"));
     assert_eq!(view.path_sets().unwrap().tests, tests);
-    assert_eq!(segment.base_priors(view).last(), Some(&(12, scan(&|_, one| one.flags == 0))));
+    assert_eq!(view.base_priors().last(), Some(&(12, scan(&|_, one| one.flags == 0))));
     let missing = scan(&|number, one| {
         blob(one).omitted == OmitReason::Missing as u8 && !view.path(number).ends_with(b".png")
     });
-    assert!(segment.omitted(view).contains(&(OmitReason::Missing, missing)));
-    let language =
-        |one: Document| segment.languages.get(usize::from(one.language)).copied().flatten();
+    assert!(view.omitted().contains(&(OmitReason::Missing, missing)));
+    let language = |one: Document| segment.language(one.language);
     let mut languages = Vec::new();
     for language in vendored.iter().map(|one| language(view.documents.get(one))) {
         if !languages.contains(&language) {
