@@ -29,6 +29,13 @@ impl Bits {
         set
     }
 
+    /// The members must be below `len`.
+    pub(crate) fn of(len: u32, members: impl Iterator<Item = u32>) -> Self {
+        let mut set = Self::none(len);
+        members.for_each(|member| set.insert(member));
+        set
+    }
+
     fn trim(&mut self) {
         if !self.len.is_multiple_of(64)
             && let Some(last) = self.words.last_mut()

@@ -44,11 +44,9 @@ impl Outline {
                 || matches!(reason, OmitReason::Submodule | OmitReason::LfsPointer)
         };
         let long_lines = LongLines::new(Table::new(file.section(section::CUTS)?), units);
-        let mut dense = None;
-        for unit in Table::<u32>::new(file.section(section::DENSE)?).iter().filter(|it| *it < units)
-        {
-            dense.get_or_insert_with(|| Bits::none(units)).insert(unit);
-        }
+        let dense = Table::<u32>::new(file.section(section::DENSE)?).iter();
+        let mut dense = dense.filter(|unit| *unit < units).peekable();
+        let dense = dense.peek().is_some().then(|| Bits::of(units, dense));
         Ok(Self {
             strips,
             is_small: units <= STRIP_UNITS,

@@ -65,13 +65,8 @@ impl View<'_> {
             found.and(documents);
             return Ok(found);
         }
-        let mut found = Bits::none(documents.len());
-        for number in documents.iter() {
-            if self.flags_of(&self.documents.get(number), self.path(number)) & flag != 0 {
-                found.insert(number);
-            }
-        }
-        Ok(found)
+        let flags = |number: u32| self.flags_of(&self.documents.get(number), self.path(number));
+        Ok(Bits::of(documents.len(), documents.iter().filter(|number| flags(*number) & flag != 0)))
     }
 
     /// Returns the documents that have a [`flag`].

@@ -96,11 +96,7 @@ impl View<'_> {
 
     pub(crate) async fn documents_of_blobs(&self, blobs: &[u32]) -> Bits {
         self.fetch_documents_of(blobs).await;
-        let mut documents = Bits::none(self.documents.len());
-        for blob in blobs {
-            self.documents_of(*blob).for_each(|document| documents.insert(document));
-        }
-        documents
+        Bits::of(self.documents.len(), blobs.iter().flat_map(|blob| self.documents_of(*blob)))
     }
 
     /// Requests what [`View::documents_of_units`] reads.

@@ -71,11 +71,10 @@ impl Tickets {
     }
 
     pub(crate) fn passing(&self, test: &Test, documents: u32) -> Bits {
-        let mut set = Bits::none(documents);
         match test {
             Test::Has(attribute) => {
                 let found = self.by_attribute.get(attribute.as_str()).into_iter().flatten();
-                found.for_each(|document| set.insert(*document));
+                Bits::of(documents, found.copied())
             }
             Test::Between(attribute, from, to) => {
                 let times = match attribute {
@@ -86,10 +85,9 @@ impl Tickets {
                 let (from, to) = (in_time(*from), in_time(*to));
                 let first = times.partition_point(|(time, _)| *time < from);
                 let found = times[first..].iter().take_while(|(time, _)| *time <= to);
-                found.for_each(|(_, document)| set.insert(*document));
+                Bits::of(documents, found.map(|(_, document)| *document))
             }
         }
-        set
     }
 
     pub(crate) fn visible_accounts(
@@ -97,10 +95,8 @@ impl Tickets {
         is_visible: impl Fn(&RepositoryId) -> bool,
         documents: u32,
     ) -> Bits {
-        let mut set = Bits::none(documents);
         let shown = self.accounts.iter().filter(|(_, id)| is_visible(id));
-        shown.for_each(|(document, _)| set.insert(*document));
-        set
+        Bits::of(documents, shown.map(|(document, _)| *document))
     }
 
     /// Tickets by the period of their last change. Later periods have higher numbers.

@@ -299,8 +299,7 @@ impl<'a> UnitReader<'a> {
     /// Creates a reader for patterns within a line.
     fn of_contents(lists: &'a ListReader<'a>, view: &View<'a>, seen: Option<&'a Bits>) -> Self {
         let (units, wide) = (view.units.len(), view.cut_without_overlap().into());
-        let mut always = Bits::none(units);
-        (0..view.unlisted.len()).for_each(|at| always.insert(view.unlisted.get(at)));
+        let always = Bits::of(units, view.unlisted.iter());
         let few = if view.outline.is_small { 0 } else { FEW_UNITS };
         Self { lists, wide, units, bytes: 0, always, seen, few }
     }

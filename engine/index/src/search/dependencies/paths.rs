@@ -33,10 +33,8 @@ impl Finder<'_, '_> {
         if self.view.may_be_cold() {
             self.view.fetch_paths(&Vec::from_iter(found.iter().map(|one| one..one + 1))).await;
         }
-        let mut others = Bits::none(documents.len());
-        for document in found.iter().filter(|one| !affects_dependencies(self.view.path(*one))) {
-            others.insert(document);
-        }
+        let others = found.iter().filter(|one| !affects_dependencies(self.view.path(*one)));
+        let others = Bits::of(documents.len(), others);
         // A path that could not be read is empty.
         if self.view.check().is_ok() {
             known.lock().get_or_insert_with(|| Bits::none(documents.len())).or(&others);

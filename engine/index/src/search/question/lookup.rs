@@ -85,11 +85,8 @@ impl<'a> Lookup<'a> {
     }
 
     fn read_contents(&mut self, question: &Question, lists: &ListReader) -> Result<(), IndexError> {
-        let mut units = Bits::none(self.segment.view.units.len());
-        (0..)
-            .zip(&self.pieces)
-            .filter(|(_, count)| **count > 0)
-            .for_each(|(unit, _)| units.insert(unit));
+        let all = self.segment.view.units.len();
+        let mut units = Bits::of(all, (0..all).filter(|unit| self.pieces[*unit as usize] > 0));
         // Random data has the trigrams of most short words.
         self.segment.view.outline.dense.iter().for_each(|dense| units.and_not(dense));
         for (number, term) in question.terms.iter().enumerate() {
@@ -129,13 +126,11 @@ impl<'a> Lookup<'a> {
         question: &Question,
         lists: &ListReader,
     ) -> Result<Vec<Bits>, IndexError> {
-        let scope = self.scope;
-        let mut blocks = Bits::none(scope.len().div_ceil(PATH_BLOCK));
-        for block in 0..blocks.len() {
-            if scope.any_in(block * PATH_BLOCK, scope.len().min((block + 1) * PATH_BLOCK)) {
-                blocks.insert(block);
-            }
-        }
+        let (scope, all) = (self.scope, self.scope.len().div_ceil(PATH_BLOCK));
+        let is_in_scope = |block: &u32| {
+            scope.any_in(block * PATH_BLOCK, scope.len().min((block + 1) * PATH_BLOCK))
+        };
+        let blocks = Bits::of(all, (0..all).filter(is_in_scope));
         let terms = question.terms.iter();
         terms.map(|term| self.containing(lists, term.needle.needle(), blocks.clone())).collect()
     }
