@@ -7,6 +7,7 @@ use aeterna_syntax::languages::name_allows;
 use super::query::{Atom, Compiled, CompiledFilter, Expr};
 use crate::document::FileEntry;
 use crate::languages::{Language, is_vendored};
+use crate::search::gaps::unindexed::decided_by;
 use crate::search::results::response::SearchRequest;
 use crate::search::running::budget::Budget;
 use crate::search::running::pace::Pace;
@@ -82,21 +83,11 @@ impl<'a> QueryFilter<'a> {
 
     /// Returns `None` if the facts do not decide the condition.
     fn holds(&self, condition: &Condition, file: &FileEntry, facts: Facts<'_>) -> Option<bool> {
-        let decided_by = |value: bool, children: &[Condition]| {
-            let mut result = Some(!value);
-            for child in children {
-                match self.holds(child, file, facts) {
-                    Some(found) if found == value => return Some(value),
-                    Some(_) => {}
-                    None => result = None,
-                }
-            }
-            result
-        };
+        let holds = |child: &Condition| self.holds(child, file, facts);
         match (condition, facts) {
-            (Condition::All(children), _) => decided_by(false, children),
-            (Condition::Any(children), _) => decided_by(true, children),
-            (Condition::Not(child), _) => self.holds(child, file, facts).map(|holds| !holds),
+            (Condition::All(children), _) => decided_by(false, children, holds),
+            (Condition::Any(children), _) => decided_by(true, children, holds),
+            (Condition::Not(child), _) => holds(child).map(|holds| !holds),
             (Condition::Atom(number), _) => self.matches(&self.atoms[*number], file, facts),
             (Condition::Vendored, _) => {
                 Some(file.attributes.vendored.unwrap_or_else(|| is_vendored(&file.path)))

@@ -31,23 +31,29 @@ pub(super) fn may_match_in(
 
 /// Evaluates an expression whose atoms and filters may have unknown values.
 pub(crate) fn decide(expr: &Expr, leaf: &dyn Fn(&Expr) -> Option<bool>) -> Option<bool> {
-    let all = |children: &[Expr], decisive: bool| {
-        let mut result = Some(!decisive);
-        for child in children {
-            match decide(child, leaf) {
-                Some(value) if value == decisive => return Some(decisive),
-                None => result = None,
-                Some(_) => {}
-            }
-        }
-        result
-    };
     match expr {
         Expr::All => Some(true),
         Expr::Nothing => Some(false),
-        Expr::And(children) => all(children, false),
-        Expr::Or(children) => all(children, true),
+        Expr::And(children) => decided_by(false, children, |child| decide(child, leaf)),
+        Expr::Or(children) => decided_by(true, children, |child| decide(child, leaf)),
         Expr::Not(child) => decide(child, leaf).map(|matches| !matches),
         Expr::Atom(_) | Expr::Filter(_) => leaf(expr),
     }
+}
+
+/// Combines values that may be unknown. One that is `decisive` settles the result: false for AND, and true for OR.
+pub(crate) fn decided_by<T>(
+    decisive: bool,
+    children: &[T],
+    value_of: impl Fn(&T) -> Option<bool>,
+) -> Option<bool> {
+    let mut result = Some(!decisive);
+    for child in children {
+        match value_of(child) {
+            Some(value) if value == decisive => return Some(decisive),
+            None => result = None,
+            Some(_) => {}
+        }
+    }
+    result
 }
