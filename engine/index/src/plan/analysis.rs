@@ -162,14 +162,8 @@ impl Info {
         {
             return Self { grams: GramExpr::and([self.grams, next.grams]), ..Self::exact(both) };
         }
-        let prefix = match &self.exact {
-            Some(first) => first.product(&next.prefix),
-            None => None,
-        };
-        let suffix = match &next.exact {
-            Some(second) => self.suffix.product(second),
-            None => None,
-        };
+        let prefix = self.exact.as_ref().and_then(|first| first.product(&next.prefix));
+        let suffix = next.exact.as_ref().and_then(|second| self.suffix.product(second));
         let border = self.border_with(&next);
         let (first, second) = (self.opened(), next.opened());
         let prefix = prefix.unwrap_or(first.prefix);

@@ -21,7 +21,6 @@ pub(super) fn looks_outside(syntax: &Hir) -> bool {
 /// The parser's limit on nesting also limits the recursion.
 pub(super) fn line_feeds(syntax: &Hir) -> usize {
     match syntax.kind() {
-        HirKind::Empty | HirKind::Look(_) => 0,
         HirKind::Literal(literal) => literal.0.iter().filter(|byte| **byte == b'\n').count(),
         HirKind::Class(Class::Unicode(class)) => {
             class.iter().any(|range| (range.start()..=range.end()).contains(&'\n')).into()
@@ -29,9 +28,7 @@ pub(super) fn line_feeds(syntax: &Hir) -> usize {
         HirKind::Class(Class::Bytes(class)) => {
             class.iter().any(|range| (range.start()..=range.end()).contains(&b'\n')).into()
         }
-        HirKind::Repetition(repetition) => line_feeds(&repetition.sub),
-        HirKind::Capture(capture) => line_feeds(&capture.sub),
-        HirKind::Concat(parts) | HirKind::Alternation(parts) => parts.iter().map(line_feeds).sum(),
+        kind => kind.subs().iter().map(line_feeds).sum(),
     }
 }
 

@@ -61,9 +61,7 @@ impl<'a> Decoder<'a> {
 
     pub(super) fn bytes(&mut self) -> Option<&'a [u8]> {
         let length = self.number()?;
-        let (bytes, rest) = self.0.split_at_checked(length as usize)?;
-        self.0 = rest;
-        Some(bytes)
+        self.0.split_off(..length as usize)
     }
 
     pub(super) fn list<T>(&mut self, read: impl Fn(&mut Self) -> Option<T>) -> Option<Vec<T>> {

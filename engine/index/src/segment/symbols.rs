@@ -193,12 +193,6 @@ pub(crate) fn encode_symbols(symbols: &[StoredSymbol]) -> Vec<u8> {
     bytes
 }
 
-fn take_byte(bytes: &mut &[u8]) -> Option<u8> {
-    let (first, rest) = bytes.split_first()?;
-    *bytes = rest;
-    Some(*first)
-}
-
 /// Reads a varint. Distances between symbols have one byte as often as two, so a branch on that would be mispredicted.
 fn read_distance(bytes: &mut &[u8]) -> u32 {
     match **bytes {
@@ -219,7 +213,7 @@ pub(crate) fn decode_symbols(mut bytes: &[u8], end: u32) -> Vec<StoredSymbol> {
     while !bytes.is_empty() && (before <= end || symbols.len() <= last_container) {
         let start = before.saturating_add(read_distance(&mut bytes));
         let length = read_varint(&mut bytes).min(u32::MAX - start);
-        let kind = take_byte(&mut bytes).unwrap_or_default();
+        let kind = bytes.split_off_first().copied().unwrap_or_default();
         let container = match read_varint(&mut bytes) {
             0 => None,
             distance => u32::try_from(symbols.len() as i64 + unzigzag(distance - 1)).ok(),

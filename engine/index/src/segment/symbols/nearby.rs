@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use super::{StoredSymbol, decode_symbols, read_distance, take_byte};
+use super::{StoredSymbol, decode_symbols, read_distance};
 use crate::segment::grams::read_varint;
 
 /// A shorter list is decoded from its start.
@@ -123,7 +123,7 @@ fn divide(bytes: &[u8]) -> Vec<Block> {
             first = first.min(last);
             // The length and the kind do not matter here.
             read_varint(&mut rest);
-            take_byte(&mut rest);
+            rest.split_off_first();
             has_containers |= read_varint(&mut rest) != 0;
             count += 1;
         }

@@ -32,6 +32,7 @@ use super::similar::SimilarNames;
 use crate::IndexError;
 use crate::rounds::fetch;
 use crate::segment::file::SectionFile;
+use crate::segment::once;
 
 /// Memory for tantivy's writer, which gets no names.
 const WRITER_MEMORY: usize = 256 << 10;
@@ -175,11 +176,7 @@ impl TantivyNames {
     }
 
     fn names(&self) -> Result<Option<&Dictionary>, IndexError> {
-        if let Some(names) = self.names.get() {
-            return Ok(names.as_ref());
-        }
-        let opened = self.open()?;
-        Ok(self.names.get_or_init(|| opened).as_ref())
+        Ok(once(&self.names, || self.open())?.as_ref())
     }
 
     fn open(&self) -> Result<Option<Dictionary>, IndexError> {
