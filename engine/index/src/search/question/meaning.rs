@@ -4,7 +4,7 @@
 
 use super::embedding::{Vector, WordCounts};
 use super::terms::Question;
-use super::weights::PARAMETERS;
+use super::weights;
 use crate::IndexError;
 use crate::search::running::shared::Running;
 use crate::search::verify::read_ahead::{Units, may_be_cold};
@@ -64,7 +64,7 @@ fn fetch_beginnings(running: Running, results: &[&mut Verified]) {
 /// similarity matters most when few words of the question occur in the code.
 fn combined(of_terms: f32, similarity: f32) -> f32 {
     let strong = of_terms.max(0.0);
-    of_terms + strong * strong / PARAMETERS.strong_terms + PARAMETERS.meaning * similarity.max(0.0)
+    of_terms + strong * strong / weights::STRONG_TERMS + weights::MEANING * similarity.max(0.0)
 }
 
 fn file_vector(

@@ -5,7 +5,7 @@ use std::ops::Range;
 use memchr::{memchr, memrchr, memrchr_iter};
 
 use super::read::Role;
-use super::weights::PARAMETERS;
+use super::weights;
 use crate::symbols::SymbolKind;
 
 /// Definitions that no blank line separates form one passage up to this length, in bytes.
@@ -15,7 +15,7 @@ const PREAMBLE: &[u8] = b"/*#@-;[%";
 
 /// Returns passages that cover the text. `names` are the ascending offsets of the names of its definitions.
 pub(super) fn cut(text: &[u8], names: impl Iterator<Item = usize>) -> Vec<Range<usize>> {
-    cut_to(PARAMETERS.longest_passage as usize, text, names)
+    cut_to(weights::LONGEST_PASSAGE as usize, text, names)
 }
 
 /// Returns passages that cover the text, without dividing long definitions. `names` are ascending offsets in the lines of

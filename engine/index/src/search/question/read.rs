@@ -6,7 +6,7 @@ use super::passages;
 use super::scan::{Occurrence, scan};
 use super::shortlist::SetWeights;
 use super::terms::{Question, TermSet};
-use super::weights::PARAMETERS;
+use super::weights;
 use crate::search::candidates::order::Candidate;
 use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::verify::line_feeds::count_line_feeds;
@@ -69,7 +69,7 @@ pub(super) struct PieceTerms {
 impl Role {
     /// Returns the weight of a term in the name of this kind of definition.
     pub(super) fn factor(self) -> f32 {
-        if self == Self::Other { PARAMETERS.other_definition } else { 1.0 }
+        if self == Self::Other { weights::OTHER_DEFINITION } else { 1.0 }
     }
 
     pub(super) fn for_kind(kind: SymbolKind) -> Self {
@@ -245,7 +245,7 @@ fn named(question: &Question, name: &[u8]) -> f32 {
     let last = name.rsplit(|byte| matches!(byte, b'.' | b':')).next().unwrap_or(name);
     let weights = question.names.iter().map(|asked| match asked.written.as_bytes() {
         written if written == last => asked.weight,
-        written if written.eq_ignore_ascii_case(last) => asked.weight * PARAMETERS.other_case,
+        written if written.eq_ignore_ascii_case(last) => asked.weight * weights::OTHER_CASE,
         _ => 0.0,
     });
     weights.fold(0.0, f32::max)

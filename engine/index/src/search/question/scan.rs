@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use super::stem::is_form;
 use super::terms::{Question, Term};
-use super::weights::PARAMETERS;
+use super::weights;
 use crate::trigram::fold_char;
 
 /// Maximum number of letters by which a word of the text may exceed a term.
@@ -68,8 +68,8 @@ fn separate(question: &Question, before: &mut Occurrence, next: &mut Occurrence)
     let term = &question.terms[usize::from(before.term)];
     if next.start >= before.start + term.stem as u32 {
         before.end = next.start;
-        before.strength = before.strength.max(PARAMETERS.other_form);
-        next.strength = next.strength.max(PARAMETERS.other_form);
+        before.strength = before.strength.max(weights::OTHER_FORM);
+        next.strength = next.strength.max(weights::OTHER_FORM);
         return true;
     }
     if next.strength > before.strength {
@@ -99,12 +99,12 @@ pub(super) fn match_at(
     let end = (from..from + MAX_REST).find(|end| is_boundary(text, *end))?;
     let found = &folded[at..end];
     let strength = match found.split_at_checked(term.stem).filter(|_| common >= term.stem) {
-        Some((stem, rest)) if !starts_word => is_form(stem, rest).then_some(PARAMETERS.infix)?,
+        Some((stem, rest)) if !starts_word => is_form(stem, rest).then_some(weights::INFIX)?,
         Some(_) if singular(found) == singular(word) => 1.0,
-        Some((stem, rest)) if is_form(stem, rest) => PARAMETERS.other_form,
-        Some(_) if common >= word.len().clamp(3, SHORTEST_ROOT) => PARAMETERS.prefix,
-        None if singular(found).len() <= common => PARAMETERS.abbreviation,
-        None if common >= SHORTEST_ROOT && common + 2 >= term.stem => PARAMETERS.prefix,
+        Some((stem, rest)) if is_form(stem, rest) => weights::OTHER_FORM,
+        Some(_) if common >= word.len().clamp(3, SHORTEST_ROOT) => weights::PREFIX,
+        None if singular(found).len() <= common => weights::ABBREVIATION,
+        None if common >= SHORTEST_ROOT && common + 2 >= term.stem => weights::PREFIX,
         _ => return None,
     };
     Some((at..end, strength))

@@ -6,7 +6,7 @@ use super::paths;
 use super::read::{Passage, Reading, Role};
 use super::scan::{Occurrence, scan};
 use super::terms::{MAX_TERMS, Question, TermSet, members};
-use super::weights::{PARAMETERS, Signals};
+use super::weights::{self, Signals};
 use crate::languages::LanguageType;
 use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::verify::verifier::{Hit, Verified};
@@ -39,8 +39,8 @@ pub(super) fn term_weights(
 ) -> Vec<f32> {
     let weights = question.terms.iter().zip(frequencies).map(|(term, frequency)| {
         let others = (pieces as f32 - frequency).max(0.0);
-        let rarity = (1.0 + (others + 0.5) / (frequency + PARAMETERS.smoothing)).ln();
-        term.emphasis * (rarity + PARAMETERS.least_rarity).powf(exponent)
+        let rarity = (1.0 + (others + 0.5) / (frequency + weights::SMOOTHING)).ln();
+        term.emphasis * (rarity + weights::LEAST_RARITY).powf(exponent)
     });
     let weights: Vec<f32> = weights.collect();
     let sum: f32 = weights.iter().sum();
@@ -99,8 +99,8 @@ impl<'a> Scorer<'a> {
             |exponent| term_weights(question, pieces, frequencies.iter().copied(), exponent);
         Self {
             question,
-            weights: weights(PARAMETERS.rarity),
-            path_weights: weights(PARAMETERS.path_rarity),
+            weights: weights(weights::RARITY),
+            path_weights: weights(weights::PATH_RARITY),
         }
     }
 
@@ -113,8 +113,8 @@ impl<'a> Scorer<'a> {
         let (mut path_weights, mut weights) = (self.path_weights.clone(), self.weights.clone());
         for term in members(terms_of_repository(self.question, segment, document)) {
             signals.repository += path_weights[term];
-            path_weights[term] *= PARAMETERS.repository_word;
-            weights[term] *= PARAMETERS.repository_word;
+            path_weights[term] *= weights::REPOSITORY_WORD;
+            weights[term] *= weights::REPOSITORY_WORD;
         }
         let in_path =
             paths::add_signals(self.question, &path_weights, &weights, path, &mut signals);
@@ -168,10 +168,10 @@ impl<'a> Scorer<'a> {
         let all = &reading.occurrences[..];
         let counts = frequencies(all);
         let length = reading.bytes as f32 / USUAL_FILE;
-        let half = PARAMETERS.file_saturation * normalised(length, PARAMETERS.file_length);
+        let half = weights::FILE_SATURATION * normalised(length, weights::FILE_LENGTH);
         signals.file = self.sum(&counts, |count| saturated(count, half));
         signals.topic =
-            self.sum(&counts, |count| saturated(count, PARAMETERS.topic_saturation * half));
+            self.sum(&counts, |count| saturated(count, weights::TOPIC_SATURATION * half));
         signals.coverage = self.coverage(all);
         signals.opening = self.coverage(&all[..all.partition_point(|one| one.start < OPENING)]);
         let lines = all.chunk_by(|a, b| a.line == b.line);
@@ -184,7 +184,7 @@ impl<'a> Scorer<'a> {
                 pair.iter().for_each(|one| pairs[usize::from(one.term)] += strength);
             }
         }
-        signals.adjacent = self.sum(&pairs, |count| saturated(count, PARAMETERS.pair_saturation));
+        signals.adjacent = self.sum(&pairs, |count| saturated(count, weights::PAIR_SATURATION));
     }
 
     fn add_definition_signals(&self, reading: &Reading, signals: &mut Signals) {
@@ -210,7 +210,7 @@ impl<'a> Scorer<'a> {
             }
         }
         signals.definitions =
-            self.sum(&counts, |count| saturated(count, PARAMETERS.definition_saturation));
+            self.sum(&counts, |count| saturated(count, weights::DEFINITION_SATURATION));
         signals.types = self.sum(&in_types, |strength| strength);
     }
 
@@ -232,13 +232,11 @@ impl<'a> Scorer<'a> {
                 let factor = definition.role.factor();
                 named = named.max(factor * definition.named);
                 for one in &reading.occurrences[definition.occurrences.clone()] {
-                    counts[usize::from(one.term)] +=
-                        PARAMETERS.defined_word * factor * one.strength;
+                    counts[usize::from(one.term)] += weights::DEFINED_WORD * factor * one.strength;
                 }
             }
             let length = passage.bytes.len() as f32 / USUAL_PASSAGE;
-            let half =
-                PARAMETERS.passage_saturation * normalised(length, PARAMETERS.passage_length);
+            let half = weights::PASSAGE_SATURATION * normalised(length, weights::PASSAGE_LENGTH);
             let mut score = self.sum(&counts, |count| saturated(count, half));
             if best.is_none_or(|(best, _)| score + named > best) {
                 best = Some((score + named, passage));
@@ -266,7 +264,7 @@ impl<'a> Scorer<'a> {
             (start..end, &rest[..count])
         };
         let mut best = part(passage.bytes.start);
-        let mut most = self.coverage(best.1) * PARAMETERS.passage_beginning;
+        let mut most = self.coverage(best.1) * weights::PASSAGE_BEGINNING;
         for line in all.chunk_by(|a, b| a.line == b.line) {
             let next = part(line[0].start);
             let coverage = self.coverage(next.1);

@@ -7,7 +7,7 @@ use super::meaning;
 use super::read::{MAX_PIECES, Reading, best_pieces};
 use super::score::{Scorer, kind_signals, saturated, term_weights, terms_of_repository};
 use super::terms::{MAX_TERMS, Question, TermSet, members};
-use super::weights::PARAMETERS;
+use super::weights;
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::search::candidates::order::Candidate;
@@ -92,7 +92,7 @@ impl Shortlist {
         let frequency = |term| all().map(|lookup| lookup.frequencies[term]).sum();
         let frequencies: Vec<u64> = (0..question.terms.len()).map(frequency).collect();
         let listed = frequencies.iter().map(|frequency| *frequency as f32);
-        let weights = SetWeights::new(&term_weights(question, pieces, listed, PARAMETERS.rarity));
+        let weights = SetWeights::new(&term_weights(question, pieces, listed, weights::RARITY));
 
         let (level, is_cut) = lowest_level(all(), &weights);
         let entries = workers.in_rounds(&lookups, |(number, lookup)| {
@@ -319,14 +319,14 @@ impl Estimator<'_> {
         let names = names.filter(|(_, set)| set.contains(candidate.document));
         // A unit's terms may come from other documents in the same unit.
         let own_share = (blob.length as f32 / UNIT_BYTES as f32).min(1.0);
-        let estimate = PARAMETERS.estimated_unit * best
-            + PARAMETERS.estimated_spread * spread.sum::<f32>()
-            + PARAMETERS.estimated_share * best * own_share.sqrt()
-            + PARAMETERS.estimated_name * weight(in_name)
-            + PARAMETERS.estimated_folder * weight(in_folder)
-            + PARAMETERS.estimated_repository * in_repository
-            + PARAMETERS.estimated_definition * weight(defining)
-            + PARAMETERS.estimated_named * names.map(|(name, _)| name.weight).sum::<f32>()
+        let estimate = weights::ESTIMATED_UNIT * best
+            + weights::ESTIMATED_SPREAD * spread.sum::<f32>()
+            + weights::ESTIMATED_SHARE * best * own_share.sqrt()
+            + weights::ESTIMATED_NAME * weight(in_name)
+            + weights::ESTIMATED_FOLDER * weight(in_folder)
+            + weights::ESTIMATED_REPOSITORY * in_repository
+            + weights::ESTIMATED_DEFINITION * weight(defining)
+            + weights::ESTIMATED_NAMED * names.map(|(name, _)| name.weight).sum::<f32>()
             + kind_signals(self.question, segment, candidate.document, None).score();
         let bytes = (blob.length as usize).min(MAX_PIECES.min(blob.pieces as usize) * UNIT_BYTES);
         Entry { candidate, estimate, bytes }

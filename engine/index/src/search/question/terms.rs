@@ -7,7 +7,7 @@ use memchr::memmem::Finder;
 use super::embedding::Vector;
 use super::scan::is_boundary;
 use super::stem::stem_length;
-use super::weights::PARAMETERS;
+use super::weights;
 use crate::trigram::fold;
 
 /// Later words of a question are ignored. A [`TermSet`] needs a bit for each term.
@@ -71,7 +71,7 @@ impl Term {
         let length = if word.is_ascii() { stem.min(NEEDLE_BYTES) } else { stem };
         let needle = Finder::new(&word.as_bytes()[..length]).into_owned();
         let is_generic = GENERIC_STEMS.split(' ').any(|generic| generic == &word[..stem]);
-        let emphasis = if is_generic { emphasis * PARAMETERS.generic_word } else { emphasis };
+        let emphasis = if is_generic { emphasis * weights::GENERIC_WORD } else { emphasis };
         Self { word, stem, needle, emphasis }
     }
 
@@ -107,13 +107,13 @@ impl Question {
             let is_compound = parts.len() > 1;
             let weight = match is_one_name {
                 true if place + 1 == words.len() => 1.0,
-                true => PARAMETERS.qualifying_name,
-                false if is_compound || is_code => PARAMETERS.compound_name,
-                false if is_capitalised(word) && !is_stop_word(word) => PARAMETERS.capitalised_name,
+                true => weights::QUALIFYING_NAME,
+                false if is_compound || is_code => weights::COMPOUND_NAME,
+                false if is_capitalised(word) && !is_stop_word(word) => weights::CAPITALISED_NAME,
                 false => 0.0,
             };
             question.add_name(word, weight);
-            let emphasis = if weight > 0.0 { PARAMETERS.name_word } else { 1.0 };
+            let emphasis = if weight > 0.0 { weights::NAME_WORD } else { 1.0 };
             let mut kept = parts.into_iter().filter(|part| !is_stop_word(part)).peekable();
             if kept.peek().is_none() && (is_compound || is_code && word.len() > 1 || subjects == 0)
             {
@@ -140,10 +140,10 @@ impl Question {
         if self.terms.len() == MAX_TERMS {
             return;
         }
-        let position = 1.0 + PARAMETERS.later_word * self.terms.len() as f32;
+        let position = 1.0 + weights::LATER_WORD * self.terms.len() as f32;
         let term = Term::new(fold(word), emphasis / position);
         match self.terms.iter_mut().find(|known| known.stem() == term.stem()) {
-            Some(known) => known.emphasis *= PARAMETERS.repeated_word,
+            Some(known) => known.emphasis *= weights::REPEATED_WORD,
             None => self.terms.push(term),
         }
     }

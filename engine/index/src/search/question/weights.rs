@@ -20,16 +20,6 @@ macro_rules! signals {
     };
 }
 
-macro_rules! parameters {
-    ($($(#[doc = $doc:literal])+ $name:ident = $value:literal;)*) => {
-        pub(super) struct Parameters {
-            $($(#[doc = $doc])+ pub(super) $name: f32,)*
-        }
-
-        pub(super) const PARAMETERS: Parameters = Parameters { $($name: $value,)* };
-    };
-}
-
 signals! {
     /// BM25 of the best passage.
     passage = 1.9;
@@ -97,81 +87,79 @@ signals! {
     legacy = -1.0;
 }
 
-parameters! {
-    /// Strength of another form of a term, such as `router` for `routing`. The term itself has 1.
-    other_form = 0.85;
-    /// Strength of a longer word that begins like the term.
-    prefix = 0.45;
-    /// Strength of a word with which the term begins, such as `auth` for `authentication`.
-    abbreviation = 0.6;
-    /// Strength of a term at the end of a longer word.
-    infix = 0.35;
-    /// Factor for a generic word, such as "logic", that occurs in questions about any code.
-    generic_word = 0.6;
-    /// Factor for a word that is part of an identifier in the question, such as `TimerWheel`.
-    name_word = 1.4;
-    /// Factor for a word in a path that is also in the name of the repository.
-    repository_word = 0.3;
-    /// Factor for a word that the question repeats.
-    repeated_word = 1.2;
-    /// A term's weight is divided by `1 + later_word * position`, so that later terms count for less.
-    later_word = 0.1;
-    /// Weight of a name such as `TimerWheel` among other words. A name on its own has 1.
-    compound_name = 0.7;
-    /// Weight of a name such as `Timer` among other words.
-    capitalised_name = 0.4;
-    /// Weight of `a` in `a::b`.
-    qualifying_name = 0.2;
-    /// Factor for a definition whose name differs in case.
-    other_case = 0.5;
-    /// Weight of the cosine between the vectors of the question and of a file.
-    meaning = 28.0;
-    /// The term score at which its quadratic bonus equals the score itself, when it is combined with the cosine.
-    strong_terms = 15.0;
-    /// Exponent of a term's rarity, for text.
-    rarity = 0.85;
-    /// Exponent of a term's rarity, for paths.
-    path_rarity = 0.3;
-    /// Rarity of a term that is everywhere.
-    least_rarity = 0.2;
-    /// Added to the frequency of a term, which limits the weight of the rarest.
-    smoothing = 1.5;
-    /// Maximum length of a passage, in bytes.
-    longest_passage = 1500.0;
-    /// BM25's *k1* for passages.
-    passage_saturation = 1.0;
-    /// BM25's *b* for passages.
-    passage_length = 0.4;
-    /// Factor for the beginning of a long passage, when the part to show is chosen.
-    passage_beginning = 1.3;
-    /// BM25's *k1* for files.
-    file_saturation = 3.0;
-    /// BM25's *b* for files.
-    file_length = 0.6;
-    /// Factor for `file_saturation` in the signal `topic`.
-    topic_saturation = 6.0;
-    /// BM25's *k1* for adjacent terms.
-    pair_saturation = 2.0;
-    /// BM25's *k1* for terms in the names of definitions.
-    definition_saturation = 1.5;
-    /// A term in the name of a definition counts as this many extra occurrences in its passage.
-    defined_word = 1.5;
-    /// Factor for a definition that is neither a type nor a function.
-    other_definition = 0.3;
-    /// Estimate: terms in the document's best unit.
-    estimated_unit = 6.0;
-    /// Estimate: terms, weighted by the share of the document's units that contain them.
-    estimated_spread = 6.0;
-    /// Estimate: terms in its best unit, times the document's share of that unit.
-    estimated_share = 1.5;
-    /// Estimate: terms in the file's name.
-    estimated_name = 11.0;
-    /// Estimate: terms in the names of its folders.
-    estimated_folder = 4.0;
-    /// Estimate: terms in the name of its repository.
-    estimated_repository = 8.0;
-    /// Estimate: neighbouring terms that are together the name of a definition.
-    estimated_definition = 3.0;
-    /// Estimate: a definition has a name that the question contains.
-    estimated_named = 8.0;
-}
+/// Strength of another form of a term, such as `router` for `routing`. The term itself has 1.
+pub(super) const OTHER_FORM: f32 = 0.85;
+/// Strength of a longer word that begins like the term.
+pub(super) const PREFIX: f32 = 0.45;
+/// Strength of a word with which the term begins, such as `auth` for `authentication`.
+pub(super) const ABBREVIATION: f32 = 0.6;
+/// Strength of a term at the end of a longer word.
+pub(super) const INFIX: f32 = 0.35;
+/// Factor for a generic word, such as "logic", that occurs in questions about any code.
+pub(super) const GENERIC_WORD: f32 = 0.6;
+/// Factor for a word that is part of an identifier in the question, such as `TimerWheel`.
+pub(super) const NAME_WORD: f32 = 1.4;
+/// Factor for a word in a path that is also in the name of the repository.
+pub(super) const REPOSITORY_WORD: f32 = 0.3;
+/// Factor for a word that the question repeats.
+pub(super) const REPEATED_WORD: f32 = 1.2;
+/// A term's weight is divided by `1 + LATER_WORD * position`, so that later terms count for less.
+pub(super) const LATER_WORD: f32 = 0.1;
+/// Weight of a name such as `TimerWheel` among other words. A name on its own has 1.
+pub(super) const COMPOUND_NAME: f32 = 0.7;
+/// Weight of a name such as `Timer` among other words.
+pub(super) const CAPITALISED_NAME: f32 = 0.4;
+/// Weight of `a` in `a::b`.
+pub(super) const QUALIFYING_NAME: f32 = 0.2;
+/// Factor for a definition whose name differs in case.
+pub(super) const OTHER_CASE: f32 = 0.5;
+/// Weight of the cosine between the vectors of the question and of a file.
+pub(super) const MEANING: f32 = 28.0;
+/// The term score at which its quadratic bonus equals the score itself, when it is combined with the cosine.
+pub(super) const STRONG_TERMS: f32 = 15.0;
+/// Exponent of a term's rarity, for text.
+pub(super) const RARITY: f32 = 0.85;
+/// Exponent of a term's rarity, for paths.
+pub(super) const PATH_RARITY: f32 = 0.3;
+/// Rarity of a term that is everywhere.
+pub(super) const LEAST_RARITY: f32 = 0.2;
+/// Added to the frequency of a term, which limits the weight of the rarest.
+pub(super) const SMOOTHING: f32 = 1.5;
+/// Maximum length of a passage, in bytes.
+pub(super) const LONGEST_PASSAGE: f32 = 1500.0;
+/// BM25's *k1* for passages.
+pub(super) const PASSAGE_SATURATION: f32 = 1.0;
+/// BM25's *b* for passages.
+pub(super) const PASSAGE_LENGTH: f32 = 0.4;
+/// Factor for the beginning of a long passage, when the part to show is chosen.
+pub(super) const PASSAGE_BEGINNING: f32 = 1.3;
+/// BM25's *k1* for files.
+pub(super) const FILE_SATURATION: f32 = 3.0;
+/// BM25's *b* for files.
+pub(super) const FILE_LENGTH: f32 = 0.6;
+/// Factor for [`FILE_SATURATION`] in the signal `topic`.
+pub(super) const TOPIC_SATURATION: f32 = 6.0;
+/// BM25's *k1* for adjacent terms.
+pub(super) const PAIR_SATURATION: f32 = 2.0;
+/// BM25's *k1* for terms in the names of definitions.
+pub(super) const DEFINITION_SATURATION: f32 = 1.5;
+/// A term in the name of a definition counts as this many extra occurrences in its passage.
+pub(super) const DEFINED_WORD: f32 = 1.5;
+/// Factor for a definition that is neither a type nor a function.
+pub(super) const OTHER_DEFINITION: f32 = 0.3;
+/// Estimate: terms in the document's best unit.
+pub(super) const ESTIMATED_UNIT: f32 = 6.0;
+/// Estimate: terms, weighted by the share of the document's units that contain them.
+pub(super) const ESTIMATED_SPREAD: f32 = 6.0;
+/// Estimate: terms in its best unit, times the document's share of that unit.
+pub(super) const ESTIMATED_SHARE: f32 = 1.5;
+/// Estimate: terms in the file's name.
+pub(super) const ESTIMATED_NAME: f32 = 11.0;
+/// Estimate: terms in the names of its folders.
+pub(super) const ESTIMATED_FOLDER: f32 = 4.0;
+/// Estimate: terms in the name of its repository.
+pub(super) const ESTIMATED_REPOSITORY: f32 = 8.0;
+/// Estimate: neighbouring terms that are together the name of a definition.
+pub(super) const ESTIMATED_DEFINITION: f32 = 3.0;
+/// Estimate: a definition has a name that the question contains.
+pub(super) const ESTIMATED_NAMED: f32 = 8.0;
