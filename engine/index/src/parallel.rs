@@ -58,22 +58,20 @@ pub(crate) fn map_in_order<S, R: Send>(
         queue.lock().error.get_or_insert(error);
         changed.notify_all();
     };
-    std::thread::scope(|scope| {
-        for _ in 0..threads {
-            scope.spawn(|| {
-                // Without this, the other threads would wait forever for the result of a task that has panicked.
-                let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(&work));
-                match outcome {
-                    Ok(Ok(())) => {}
-                    Ok(Err(error)) => stop(error),
-                    Err(panic) => {
-                        stop(IndexError::Cancelled);
-                        std::panic::resume_unwind(panic);
-                    }
-                }
-            });
+    // As a trait object, it lets all callers share the code that starts a thread.
+    let guarded: &(dyn Fn() + Sync) = &|| {
+        // Without this, the other threads would wait forever for the result of a task that has panicked.
+        let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(&work));
+        match outcome {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => stop(error),
+            Err(panic) => {
+                stop(IndexError::Cancelled);
+                std::panic::resume_unwind(panic);
+            }
         }
-    });
+    };
+    std::thread::scope(|scope| (0..threads).for_each(|_| _ = scope.spawn(guarded)));
     queue.into_inner().error.map_or(Ok(()), Err)
 }
 

@@ -87,7 +87,7 @@ impl<'a> Folder<'a> {
         }
         let (left, made) = (Mutex::new(items.iter().enumerate()), Mutex::new(Vec::new()));
         let next = || left.lock().next();
-        let work = || {
+        let work: &(dyn Fn() + Sync) = &|| {
             while let Some((place, item)) = next() {
                 let value = open(item);
                 made.lock().push((place, value));
