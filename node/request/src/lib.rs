@@ -5,7 +5,7 @@
 //! - [`tried`] has the repositories on which a caller may try policies.
 //! - [`objects`] describes a request for the audit log, and [`limits`] counts it against the caller's limits.
 //! - [`extract`] reads parameters and bodies, and [`problem::Problem`] is the error of every handler.
-//! - [`search::Request`] describes one search.
+//! - [`search::Request`] describes one search, and [`body`] follows the progress of a body.
 //! - [`in_process`] lets a handler call other routes, and [`blocking`] runs its long computations.
 //!
 //! A request first passes `admit`, which identifies the caller, applies the limits and checks the route's permission.
@@ -13,6 +13,7 @@
 
 pub mod access;
 pub mod blocking;
+pub mod body;
 pub mod checked;
 pub mod client;
 pub mod compat;

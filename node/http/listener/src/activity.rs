@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use aeterna_node_request::body::Mapped;
 use axum::body::{Body, Bytes, HttpBody};
 use axum::http::Version;
-use hyper::body::{Frame, SizeHint};
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, sleep, sleep_until};
@@ -144,30 +144,15 @@ impl Drop for RunningRequest {
     }
 }
 
-/// The body of a response, whose end is the end of its request.
-pub struct WatchedBody {
-    pub body: Body,
-    pub request: RunningRequest,
-}
-
-impl HttpBody for WatchedBody {
-    type Data = Bytes;
-    type Error = axum::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        let frame = Pin::new(&mut self.body).poll_frame(context);
-        frame.map_ok(|frame| frame.map_data(|bytes| Chunk::watch(bytes, &self.request.0)))
+impl RunningRequest {
+    /// Returns the body of the response, whose end is the end of this request.
+    pub fn watch(self, body: Body) -> impl HttpBody<Data = Bytes, Error = axum::Error> + Send {
+        Mapped::new(body, move |frame, _| Some(frame?.map_data(|bytes| self.watch_chunk(bytes))))
     }
 
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
+    fn watch_chunk(&self, bytes: Bytes) -> Bytes {
+        self.0.state.lock().chunks += 1;
+        Bytes::from_owner(Chunk { bytes, activity: Arc::clone(&self.0) })
     }
 }
 
@@ -175,13 +160,6 @@ impl HttpBody for WatchedBody {
 struct Chunk {
     bytes: Bytes,
     activity: Arc<Activity>,
-}
-
-impl Chunk {
-    fn watch(bytes: Bytes, activity: &Arc<Activity>) -> Bytes {
-        activity.state.lock().chunks += 1;
-        Bytes::from_owner(Self { bytes, activity: Arc::clone(activity) })
-    }
 }
 
 impl AsRef<[u8]> for Chunk {

@@ -23,7 +23,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tower::ServiceExt;
 
-use super::activity::{Activity, Connection, Timeouts, WatchedBody, WatchedStream};
+use super::activity::{Activity, Connection, Timeouts, WatchedStream};
 use super::overflow::OverLimit;
 use super::slots::{Slot, Slots};
 use super::tls::Tls;
@@ -211,7 +211,7 @@ impl Server {
             let (request, body_watch) = BodyWatch::start(request);
             router.oneshot(request).map_ok(|mut response| {
                 body_watch.close_if_unread(response.headers_mut());
-                response.map(|body| WatchedBody { body, request: running })
+                response.map(|body| running.watch(body))
             })
         });
         let builder = if is_extra { &self.extra } else { &self.usual };

@@ -2,15 +2,14 @@
 //!
 //! hyper may close such a connection without saying so, and a load balancer's next request on it would fail.
 
-use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::task::{Context, Poll, ready};
 
-use axum::body::{Body, Bytes, HttpBody};
+use aeterna_node_request::body::Mapped;
+use axum::body::{Body, HttpBody};
 use axum::http::header::CONNECTION;
 use axum::http::{HeaderMap, HeaderValue, Request, Version};
-use hyper::body::{Frame, Incoming, SizeHint};
+use hyper::body::Incoming;
 
 pub struct BodyWatch {
     is_read: Option<Arc<AtomicBool>>,
@@ -23,39 +22,16 @@ impl BodyWatch {
         }
         let is_read = Arc::new(AtomicBool::new(false));
         let watch = Self { is_read: Some(Arc::clone(&is_read)) };
-        (request.map(|body| Body::new(RequestBody { body, is_read })), watch)
+        let note = move |frame, has_ended| {
+            is_read.store(has_ended, Ordering::Relaxed);
+            frame
+        };
+        (request.map(|body| Body::new(Mapped::new(body, note))), watch)
     }
 
     pub fn close_if_unread(self, response: &mut HeaderMap) {
         if self.is_read.is_some_and(|is_read| !is_read.load(Ordering::Relaxed)) {
             response.insert(CONNECTION, HeaderValue::from_static("close"));
         }
-    }
-}
-
-struct RequestBody {
-    body: Incoming,
-    is_read: Arc<AtomicBool>,
-}
-
-impl HttpBody for RequestBody {
-    type Data = Bytes;
-    type Error = hyper::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, hyper::Error>>> {
-        let frame = ready!(Pin::new(&mut self.body).poll_frame(context));
-        self.is_read.store(frame.is_none() || self.body.is_end_stream(), Ordering::Relaxed);
-        Poll::Ready(frame)
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
     }
 }
