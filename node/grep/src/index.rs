@@ -9,16 +9,13 @@ use std::os::fd::AsFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 
 use aeterna_node_control::{
     ControlError, Directory, Home, Listed, MAX_REQUEST_BYTES, Select, Selected,
 };
 use ignore::gitignore::gitconfig_excludes_path;
 
-use crate::messages::Messages;
 use crate::options::{Decoding, Options, Output};
-use crate::server::{self, Scan};
 use crate::visits::Visits;
 use crate::walk::{STANDARD_INPUT, Walk};
 
@@ -35,17 +32,10 @@ pub struct Answer {
     pub visits: Option<Arc<Visits>>,
     /// Files that the walk does not visit, but which are to be searched or printed.
     pub listed: Vec<Listed>,
-    /// These directories were walked without an index, so a slow search may have them indexed afterwards.
-    unindexed: Vec<PathBuf>,
-    has_server: bool,
-}
-
-impl Answer {
-    /// Call this after the walk, which indexing would slow down.
-    pub fn index_if_useful(&self, files: usize, elapsed: Duration, messages: &Messages) {
-        let (directories, has_server) = (&self.unindexed[..], self.has_server);
-        server::index_if_useful(&Scan { directories, has_server, files, elapsed }, messages);
-    }
+    /// These directories were walked without an index, so a slow search may have them indexed afterwards. The paths
+    /// are absolute, without symbolic links.
+    pub unindexed: Vec<PathBuf>,
+    pub has_server: bool,
 }
 
 impl Walk<'_> {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use aeterna_node_control::{Home, IndexedFolder, Request};
 use aeterna_repo_folder::project_of;
 
+use crate::index::Answer;
 use crate::messages::Messages;
 
 /// An index pays after a scan of at least this many files that took at least this long.
@@ -18,50 +19,39 @@ const MIN_FREE_BYTES: u64 = 64 << 20;
 /// Time for which a command waits until the server has confirmed a request to index. The request holds anyway.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// A walk for which no index was used.
-pub struct Scan<'a> {
-    /// Absolute paths without symbolic links.
-    pub directories: &'a [PathBuf],
-    pub has_server: bool,
-    pub files: usize,
-    pub elapsed: Duration,
-}
-
-/// Has the working trees of a slow scan indexed, and starts a server for folders that already have an index.
-pub fn index_if_useful(scan: &Scan<'_>, messages: &Messages) {
-    if scan.directories.is_empty() || scan.has_server && !scan.is_slow() {
-        return;
-    }
-    let home = Home::of_user();
-    let roots = scan.roots_to_index(&home.indexed_folders());
-    if roots.is_empty() {
-        return messages.debug(
-            "no new index: only slow searches of git working trees get one; `aeterna folders add` indexes any folder",
-        );
-    }
-    if home.free_space().is_ok_and(|free| free.bytes < MIN_FREE_BYTES) {
-        return messages.debug("no new index: the disk of the cache is nearly full");
-    }
-    let asked = match scan.has_server {
-        true => home.ask(&Request::Index(roots), CONFIRMATION_TIMEOUT, |_| {}).map(drop),
-        false => home.start_server(&roots).map(drop),
-    };
-    if let Err(error) = asked {
-        messages.debug(error);
-    }
-}
-
-impl Scan<'_> {
-    fn is_slow(&self) -> bool {
-        self.files >= MIN_FILES && self.elapsed >= MIN_TIME
+impl Answer {
+    /// Has the working trees of a slow scan indexed, and starts a server for folders that already have an index. Call
+    /// this after the walk, which indexing would slow down.
+    pub fn index_if_useful(&self, files: usize, elapsed: Duration, messages: &Messages) {
+        let is_slow = is_slow(files, elapsed);
+        if self.unindexed.is_empty() || self.has_server && !is_slow {
+            return;
+        }
+        let home = Home::of_user();
+        let roots = self.roots_to_index(is_slow, &home.indexed_folders());
+        if roots.is_empty() {
+            return messages.debug(
+                "no new index: only slow searches of git working trees get one; `aeterna folders add` indexes any folder",
+            );
+        }
+        if home.free_space().is_ok_and(|free| free.bytes < MIN_FREE_BYTES) {
+            return messages.debug("no new index: the disk of the cache is nearly full");
+        }
+        let asked = match self.has_server {
+            true => home.ask(&Request::Index(roots), CONFIRMATION_TIMEOUT, |_| {}).map(drop),
+            false => home.start_server(&roots).map(drop),
+        };
+        if let Err(error) = asked {
+            messages.debug(error);
+        }
     }
 
     /// A running server resumes the `indexed` folders by itself.
-    fn roots_to_index(&self, indexed: &[IndexedFolder]) -> Vec<PathBuf> {
+    fn roots_to_index(&self, is_slow: bool, indexed: &[IndexedFolder]) -> Vec<PathBuf> {
         let is_new = |tree: &&Path| indexed.iter().all(|folder| folder.root != *tree);
         let mut roots = Vec::new();
-        for directory in self.directories {
-            let new = self.is_slow().then(|| working_tree(directory)).flatten().filter(is_new);
+        for directory in &self.unindexed {
+            let new = is_slow.then(|| working_tree(directory)).flatten().filter(is_new);
             let known = IndexedFolder::root_around(indexed, directory).filter(|_| !self.has_server);
             roots.extend(new.or(known).map(Path::to_owned));
         }
@@ -69,6 +59,10 @@ impl Scan<'_> {
         roots.dedup();
         roots
     }
+}
+
+fn is_slow(files: usize, elapsed: Duration) -> bool {
+    files >= MIN_FILES && elapsed >= MIN_TIME
 }
 
 /// Returns the working tree that a directory is a part of. A home folder under version control is none.
@@ -92,7 +86,8 @@ mod tests {
         std::fs::write(at("tree/.gitignore"), "ignored\n").unwrap();
         let indexed = [IndexedFolder::new(at("plain"), "local/plain".to_owned())];
         let roots = |path: &str, files, elapsed, has_server, indexed: &[IndexedFolder]| {
-            Scan { directories: &[at(path)], has_server, files, elapsed }.roots_to_index(indexed)
+            let answer = Answer { unindexed: vec![at(path)], has_server, ..Answer::default() };
+            answer.roots_to_index(is_slow(files, elapsed), indexed)
         };
         assert_eq!(roots("tree/src", MIN_FILES, MIN_TIME, true, &[]), [at("tree")]);
         assert!(roots("tree", MIN_FILES - 1, MIN_TIME, false, &[]).is_empty());
