@@ -6,12 +6,11 @@ use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::{ForwardingErrors, Problem};
 use aeterna_node_search::restricted::finds_everything;
 use axum::Json;
-use axum::http::StatusCode;
 use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::call::{Call, NoParameters};
-use super::repos::{EventParameters, limit_of, queued, recount_queue_positions};
+use super::repos::{EventParameters, Queued, limit_of, queued, recount_queue_positions};
 
 const DEFAULT_DAYS: i64 = 30;
 /// Usage statistics are kept for this many days.
@@ -58,10 +57,7 @@ pub async fn shown_one(
     (status = 409, description = "The repository was never indexed"),
     ForwardingErrors,
 ))]
-pub async fn archive(
-    call: Call,
-    _: NoParameters,
-) -> Result<(StatusCode, Json<RepositoryReport>), Problem> {
+pub async fn archive(call: Call, _: NoParameters) -> Queued {
     call.count_usage("repoArchive");
     let repository = call.repository().await?;
     repository.archive().await?;
@@ -75,10 +71,7 @@ pub async fn archive(
     (status = 404),
     ForwardingErrors,
 ))]
-pub async fn restore(
-    call: Call,
-    _: NoParameters,
-) -> Result<(StatusCode, Json<RepositoryReport>), Problem> {
+pub async fn restore(call: Call, _: NoParameters) -> Queued {
     call.count_usage("repoRestore");
     let repository = call.repository().await?;
     repository.restore().await?;

@@ -35,6 +35,9 @@ use super::parts::not_indexed_further;
 const DEFAULT_LIMIT: u32 = 100;
 const MAX_LIMIT: u32 = 1000;
 
+/// The response to a change that a job completes later.
+pub type Queued = Result<(StatusCode, Json<RepositoryReport>), Problem>;
+
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
@@ -158,7 +161,7 @@ pub async fn add(
     _: NoParameters,
     new: Option<Extension<NewId>>,
     JsonBody(request): JsonBody<AddRequest>,
-) -> Result<(StatusCode, Json<RepositoryReport>), Problem> {
+) -> Queued {
     call.count_usage("repoAdd");
     let name = request.name.clone();
     let listed_name = call.forges.admit(&call.caller, &request.url).await?;
@@ -221,7 +224,7 @@ pub async fn change(
     call: Call,
     _: NoParameters,
     JsonBody(request): JsonBody<ChangeRequest>,
-) -> Result<(StatusCode, Json<RepositoryReport>), Problem> {
+) -> Queued {
     call.count_usage("repoSet");
     let repository = call.repository().await?;
     // A change has the same result as removing and adding the repository, so it needs both
@@ -281,10 +284,7 @@ pub async fn remove(call: Call, _: NoParameters) -> Result<StatusCode, Problem> 
     (status = 404),
     ForwardingErrors,
 ))]
-pub async fn sync(
-    call: Call,
-    _: NoParameters,
-) -> Result<(StatusCode, Json<RepositoryReport>), Problem> {
+pub async fn sync(call: Call, _: NoParameters) -> Queued {
     call.count_usage("repoSync");
     let repository = call.repository().await?;
     repository.sync().await?;
@@ -298,10 +298,7 @@ pub async fn sync(
     (status = 404),
     ForwardingErrors,
 ))]
-pub async fn reindex(
-    call: Call,
-    _: NoParameters,
-) -> Result<(StatusCode, Json<RepositoryReport>), Problem> {
+pub async fn reindex(call: Call, _: NoParameters) -> Queued {
     call.count_usage("repoReindex");
     let repository = call.repository().await?;
     repository.reindex().await?;
@@ -309,10 +306,7 @@ pub async fn reindex(
 }
 
 /// Returns the repository with the job that was just queued.
-pub async fn queued(
-    call: &Call,
-    repository: &CheckedRepository,
-) -> Result<(StatusCode, Json<RepositoryReport>), Problem> {
+pub async fn queued(call: &Call, repository: &CheckedRepository) -> Queued {
     let repository = repository.get().await?;
     Ok((StatusCode::ACCEPTED, shown_one(call, repository).await?))
 }

@@ -9,11 +9,10 @@ use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::problem::{ForwardingErrors, Problem};
 use aeterna_node_request::submodules::resolve;
 use axum::Json;
-use axum::http::StatusCode;
 
 use crate::call::{Call, NoParameters};
 use crate::commits::RevisionParameters;
-use crate::repos::queued;
+use crate::repos::{Queued, queued};
 
 const MAX_LISTED: usize = 1_000;
 const NOT_PERMITTED: &str =
@@ -73,7 +72,7 @@ pub async fn pin_commits(
     call: Call,
     _: NoParameters,
     JsonBody(request): JsonBody<PinnedCommits>,
-) -> Result<(StatusCode, Json<RepositoryReport>), Problem> {
+) -> Queued {
     let repository = call.repository().await?;
     // This shows code of other branches, so it needs the permissions for a change of the branches.
     let object = object_of(&repository);
