@@ -13,6 +13,7 @@ use aeterna_node_request::access::{absence_hint, object_of};
 use aeterna_node_request::checked::CheckedRepository;
 use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::problem::{ForwardingErrors, Problem};
+use aeterna_node_request::search::within;
 use aeterna_node_request::visible::visible_repositories_in;
 use aeterna_node_search::restricted::finds_everything;
 use aeterna_node_search::state::ServerState;
@@ -32,8 +33,8 @@ use super::call::{Call, NoParameters};
 use super::forward::{NewId, new_id};
 use super::parts::not_indexed_further;
 
-const DEFAULT_LIMIT: u32 = 100;
-const MAX_LIMIT: u32 = 1000;
+const DEFAULT_LIMIT: i64 = 100;
+const MAX_LIMIT: u64 = 1000;
 
 /// The response to a change that a job completes later.
 pub type Queued = Result<(StatusCode, Json<RepositoryReport>), Problem>;
@@ -76,16 +77,15 @@ pub struct EventParameters {
 }
 
 pub fn limit_of(limit: Option<i64>) -> Result<u32, Problem> {
-    let Some(limit) = limit else { return Ok(DEFAULT_LIMIT) };
-    u32::try_from(limit).ok().filter(|limit| (1..=MAX_LIMIT).contains(limit)).ok_or_else(|| {
-        Problem::parameter("limit", format!("`limit` must be from 1 to {MAX_LIMIT}, not {limit}"))
-    })
+    Ok(within("limit", limit.unwrap_or(DEFAULT_LIMIT), 1, MAX_LIMIT)? as u32)
+}
+
+pub fn invalid_cursor<E>(_: E) -> Problem {
+    Problem::parameter("cursor", "invalid cursor for this list; start without a cursor")
 }
 
 fn decode_cursor(cursor: &str) -> Result<Vec<u8>, Problem> {
-    URL_SAFE_NO_PAD.decode(cursor).map_err(|_| {
-        Problem::parameter("cursor", "invalid cursor for this list; start without a cursor")
-    })
+    URL_SAFE_NO_PAD.decode(cursor).map_err(invalid_cursor)
 }
 
 /// Lists repositories by name.
@@ -105,9 +105,7 @@ pub async fn list(
         return Ok(Json(RepositoryReports::default()));
     }
     let after = parameters.cursor.as_deref().map(decode_cursor).transpose()?;
-    let after = after.map(String::from_utf8).transpose().map_err(|_| {
-        Problem::parameter("cursor", "invalid cursor for this list; start without a cursor")
-    })?;
+    let after = after.map(String::from_utf8).transpose().map_err(invalid_cursor)?;
     let filter = ListFilter {
         tenant: call.caller.tenant.clone(),
         name: parameters.name,

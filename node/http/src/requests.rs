@@ -22,7 +22,7 @@ use uuid::Uuid;
 use super::approvals;
 use super::call::{Call, NoParameters};
 use super::forward::{Forwarding, NewId, forward, new_id};
-use super::repos::{limit_of, load_readers_of_new, recount_queue_positions};
+use super::repos::{invalid_cursor, limit_of, load_readers_of_new, recount_queue_positions};
 
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -108,9 +108,8 @@ pub async fn list(
     let limit = limit_of(parameters.limit)?;
     let wanted = parameters.state.map(|word| word.parse::<RequestState>()).transpose();
     let wanted = wanted.map_err(|error| Problem::parameter("state", error.to_string()))?;
-    let after = parameters.cursor.as_deref().map(Uuid::parse_str).transpose().map_err(|_| {
-        Problem::parameter("cursor", "invalid cursor for this list; start without a cursor")
-    })?;
+    let after =
+        parameters.cursor.as_deref().map(Uuid::parse_str).transpose().map_err(invalid_cursor)?;
     let mut filter = RequestFilter {
         tenant: call.caller.tenant.clone(),
         state: wanted,
