@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use aeterna_access::Actor;
-use aeterna_index::search::{Alert, CONTENT_ELSEWHERE, Cancel};
+use aeterna_index::search::{CONTENT_ELSEWHERE, Cancel};
 use aeterna_node_admission::{Entry, Permit};
 use aeterna_node_api::visitors::{NOT_SIGNED_IN, SIGN_IN_HINT};
 use aeterna_node_request::problem::Problem;
@@ -17,6 +17,7 @@ use aeterna_node_service::telemetry::{Metrics, traces};
 use tokio::task::{JoinError, JoinHandle, spawn_blocking};
 
 pub use crate::compat::execute::*;
+use crate::related::engine_alert;
 use crate::restricted::{Restricted, finds_everything, hide_statistics};
 use crate::run::{Next, Outcome, Search};
 use crate::sink::Sink;
@@ -124,9 +125,8 @@ pub(crate) fn account(search: Search<'_>, sink: &mut dyn Sink, next: Next<'_>) -
         false => response.alerts.retain(|alert| alert.code != CONTENT_ELSEWHERE),
     }
     if is_empty && caller.is_visitor() {
-        let code = NOT_SIGNED_IN.to_owned();
         let message = format!("{SIGN_IN_HINT}: {}", state.access.sign_in_advice());
-        response.alerts.push(Alert { code, message, rewrite: None, position: None });
+        response.alerts.push(engine_alert(NOT_SIGNED_IN, message));
     }
     response.alerts.extend(request.timeout_alert());
     response.alerts.extend(search.default_alert());

@@ -1,8 +1,9 @@
 //! Reports the local folders whose git repository cannot be read.
 
-use aeterna_index::search::{Alert, Gap, GapReason, SearchFailure};
+use aeterna_index::search::{Gap, GapReason, SearchFailure};
 use aeterna_query::tree::Filter;
 
+use crate::related::engine_alert;
 use crate::run::{Next, Outcome, Search};
 use crate::sink::Sink;
 use crate::submodules::add_gap;
@@ -31,8 +32,7 @@ pub(crate) fn report_unreadable(
     if query.history_kind().is_some() || query.tree()?.root.any_filter(&is_of_changes) {
         add_gap(&mut outcome, gap);
     } else {
-        let code = "git-unreadable".to_owned();
-        outcome.alerts.push(Alert { code, message, rewrite: None, position: None });
+        outcome.alerts.push(engine_alert("git-unreadable", message));
     }
     Ok(outcome)
 }

@@ -1,9 +1,9 @@
 //! Decides whether a search reads the files of pull requests or the code.
 
-use aeterna_index::search::Alert;
 use aeterna_node_request::search::Flag;
 use aeterna_query::{Qualifier, Query};
 
+use crate::related::engine_alert;
 use crate::run::{Next, Outcome, Search};
 use crate::sink::Sink;
 
@@ -33,9 +33,8 @@ pub(crate) fn fall_back_to_text(
         request = request.after(Some(cursor));
     }
     let mut outcome = next.run(&request, sink)?;
-    let (code, message) =
-        (SEARCHED_AS_TEXT.to_owned(), format!("`pr:` was searched as text, because {reason}"));
-    outcome.alerts.push(Alert { code, message, rewrite: None, position: None });
+    let message = format!("`pr:` was searched as text, because {reason}");
+    outcome.alerts.push(engine_alert(SEARCHED_AS_TEXT, message));
     Ok(outcome)
 }
 

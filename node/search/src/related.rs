@@ -8,7 +8,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
-use aeterna_index::search::{Intent, Ranked, reads_as_sentence};
+use aeterna_index::search::{Alert, Intent, Ranked, reads_as_sentence};
 use aeterna_node_api::origin::Origin;
 use aeterna_node_api::pasted::Certainty;
 use aeterna_node_api::question::{RELATED_FAILED, RELATED_INCOMPLETE};
@@ -216,7 +216,11 @@ pub(crate) fn failure(reason: &str) -> SearchNotice {
 }
 
 pub(crate) fn alert(code: &str, message: String) -> SearchNotice {
-    SearchNotice { code: code.to_owned(), message, rewrite: None, position: None }
+    engine_alert(code, message).into()
+}
+
+pub(crate) fn engine_alert(code: &str, message: String) -> Alert {
+    Alert { code: code.to_owned(), message, rewrite: None, position: None }
 }
 
 /// The fields of a result that identify its file on any branch.

@@ -19,6 +19,7 @@ use axum::http::StatusCode;
 
 use super::defaults::DefaultSet;
 use super::items::{candidates, choose};
+use crate::related::engine_alert;
 use crate::resolved::search_resolved;
 use crate::run::{Next, Outcome, Search};
 use crate::sink::Sink;
@@ -111,27 +112,18 @@ impl Search<'_> {
         let Self { caller, request, .. } = *self;
         let default = default_for(*self)?;
         let name = &default.full_name;
-        Some(match choose(SavedKind::Set, caller, name, &default.items) {
-            Ok(_) => Alert {
-                code: DEFAULT_SET.to_owned(),
-                message: format!(
-                    "only your default set `{name}` was searched; `set:global` searches all repositories"
-                ),
-                rewrite: Some(
-                    request.query().restricted_to(&Qualifier::Set.with(GLOBAL_SET)).to_string(),
-                ),
-                position: None,
-            },
-            Err(_) => Alert {
-                code: "default-set-missing".to_owned(),
-                message: format!(
-                    "all repositories were searched, because your default set `{name}` was deleted or \
+        if choose(SavedKind::Set, caller, name, &default.items).is_err() {
+            let message = format!(
+                "all repositories were searched, because your default set `{name}` was deleted or \
                  is no longer shared with you; choose another default"
-                ),
-                rewrite: None,
-                position: None,
-            },
-        })
+            );
+            return Some(engine_alert("default-set-missing", message));
+        }
+        let message = format!(
+            "only your default set `{name}` was searched; `set:global` searches all repositories"
+        );
+        let everywhere = request.query().restricted_to(&Qualifier::Set.with(GLOBAL_SET));
+        Some(Alert { rewrite: Some(everywhere.to_string()), ..engine_alert(DEFAULT_SET, message) })
     }
 
     /// Returns the query with its sets resolved, or in the caller's default set; `None` if no set applies. Blocks.
