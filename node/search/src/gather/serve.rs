@@ -47,14 +47,6 @@ struct ResumeGuard {
     key: (NodeName, u64),
 }
 
-impl ResumeGuard {
-    fn new(searches: &Searches, key: (NodeName, u64), more: mpsc::Sender<()>) -> Self {
-        let all = &mut *searches.lock();
-        all.insert(key.clone(), more);
-        Self { searches: Arc::clone(searches), key }
-    }
-}
-
 impl Drop for ResumeGuard {
     fn drop(&mut self) {
         self.searches.lock().remove(&self.key);
@@ -120,7 +112,10 @@ impl PartService {
         let pauses = request.first.is_some();
         let local = (&*self.cluster, &state.access, &state.pages);
         let mut parts = span.in_scope(|| part::start(local, &by, request, &wanted, Some(running)));
-        let may_resume = pauses.then(|| ResumeGuard::new(&self.searches, key, parts.resumer()));
+        let may_resume = pauses.then(|| {
+            self.searches.lock().insert(key.clone(), parts.resumer());
+            ResumeGuard { searches: Arc::clone(&self.searches), key }
+        });
         parts.wait_for_first(HEADERS_WAIT).await;
         let for_caller = state.access.is_on();
         let parts =

@@ -103,18 +103,14 @@ pub(super) fn encode_request(
     if matches!(caller.sign_in, SignInMethod::Local | SignInMethod::Visitor) {
         metadata.insert(CALLER_METADATA, request.caller.into());
     }
-    if request.output() == Output::Lines {
-        metadata.insert(LINES_METADATA, 1_u64.into());
-    }
-    if request.query().is_oldest_first() {
-        metadata.insert(OLDEST_METADATA, 1_u64.into());
-    }
-    for (flag, name) in [
-        (Flag::MayDecline, DECLINE_METADATA),
-        (Flag::SimilarNames, SIMILAR_METADATA),
-        (Flag::Incidental, INCIDENTAL_METADATA),
+    for (name, is_set) in [
+        (LINES_METADATA, request.output() == Output::Lines),
+        (OLDEST_METADATA, request.query().is_oldest_first()),
+        (DECLINE_METADATA, request.has(Flag::MayDecline)),
+        (SIMILAR_METADATA, request.has(Flag::SimilarNames)),
+        (INCIDENTAL_METADATA, request.has(Flag::Incidental)),
     ] {
-        if request.has(flag) {
+        if is_set {
             metadata.insert(name, 1_u64.into());
         }
     }
