@@ -63,15 +63,13 @@ impl FolderDocuments {
         for _ in 0..ATTEMPTS {
             let Some(newest) = self.numbers()?.into_iter().max() else { return Ok(None) };
             let path = self.path(newest);
-            match fs::metadata(&path).map(|metadata| metadata.len()) {
-                Ok(size @ MAX_DOCUMENT_BYTES..) => {
-                    return Err(io::Error::other(format!("it has {size} bytes")));
+            let read = fs::metadata(&path).and_then(|file| match file.len() {
+                size @ MAX_DOCUMENT_BYTES.. => {
+                    Err(io::Error::other(format!("it has {size} bytes")))
                 }
-                Ok(_) => {}
-                Err(error) if error.kind() == ErrorKind::NotFound => continue,
-                Err(error) => return Err(error),
-            }
-            match fs::read(&path) {
+                _ => fs::read(&path),
+            });
+            match read {
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
                 read => return read.map(|bytes| Some((newest, bytes))),
             }

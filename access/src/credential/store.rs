@@ -331,11 +331,7 @@ impl IdentityStore {
             return Ok(());
         }
         let read = self.places.read(&given.secret).await;
-        let read = read.map_err(|failure| CredentialError::Secret {
-            prefix: given.prefix.clone(),
-            place: given.secret.to_string(),
-            reason: failure.reason,
-        })?;
+        let read = read.map_err(|failure| unreadable(given, failure.reason))?;
         given.kind.normalized(&read).map(drop)
     }
 
@@ -345,11 +341,7 @@ impl IdentityStore {
         remote: Remote<'_>,
     ) -> Result<LoginSecret, CredentialError> {
         let kind = &one.given.kind;
-        let failed = |reason| CredentialError::Secret {
-            prefix: one.given.prefix.clone(),
-            place: one.given.secret.to_string(),
-            reason,
-        };
+        let failed = |reason| unreadable(&one.given, reason);
         let secret = match &one.given.secret {
             SecretLocation::Stored(secret) => secret.clone(),
             place => kind.normalized(&self.places.read_or_recall(place).await.map_err(failed)?)?,
@@ -423,6 +415,11 @@ impl IdentityStore {
 fn number_of(owner: Uuid) -> u64 {
     let (high, low) = owner.as_u64_pair();
     (high ^ low) | (1 << 63)
+}
+
+fn unreadable(given: &NewCredential, reason: String) -> CredentialError {
+    let NewCredential { prefix, secret, .. } = given;
+    CredentialError::Secret { prefix: prefix.clone(), place: secret.to_string(), reason }
 }
 
 fn decoded(sealed: &str) -> Result<Vec<u8>, CredentialError> {
