@@ -98,3 +98,20 @@ fn rebalance(plan: &Rebalance) -> String {
     }
     text
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_plan_escapes_the_names_of_nodes() {
+        let name = "a\x1b[2J";
+        let plan = json!({
+            "dryRun": true, "bytes": 0,
+            "moves": [{"shard": 1, "from": name, "to": name, "bytes": 0}],
+            "nodes": [{"name": name, "shardsBefore": 1, "shardsAfter": 0, "bytesBefore": 0, "bytesAfter": 0}],
+        });
+        let text = rebalance(&serde_json::from_value(plan).unwrap());
+        assert_eq!(text.matches("a\\x1b[2J").count(), 3, "{text:?}");
+    }
+}
