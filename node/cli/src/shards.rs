@@ -11,7 +11,7 @@ use super::client::Client;
 use super::cluster::{NODE_HEADING, SHARD_HEADING, node_rows, shard_rows};
 use super::cluster_args::{NodeArgs, NodeCommand, ShardArgs, ShardCommand};
 use super::output::json_line;
-use super::terminal::headed_table;
+use super::terminal::{headed_table, printable};
 use super::{CommandError, Exit};
 
 pub async fn shard(args: &ShardArgs) -> Result<Exit, CommandError> {
@@ -81,15 +81,15 @@ fn rebalance(plan: &Rebalance) -> String {
         text.push_str(&format!(
             "  shard {}: {} to {}, {}\n",
             moved.shard,
-            moved.from,
-            moved.to,
+            printable(moved.from.as_bytes()),
+            printable(moved.to.as_bytes()),
             HumanBytes(moved.bytes)
         ));
     }
     for node in &plan.nodes {
         text.push_str(&format!(
             "{}: {} shards, {} before; {} shards, {} after\n",
-            node.name,
+            printable(node.name.as_bytes()),
             node.shards_before,
             HumanBytes(node.bytes_before),
             node.shards_after,
