@@ -212,6 +212,18 @@ fn a_notice_explains_the_default_permissions_of_private_repositories() {
 }
 
 #[test]
+fn a_notice_that_nobody_reads_does_not_end_the_wait() {
+    let fixture = Fixture::start(&[]);
+    fixture.forge.has(&[fixture.repository(1, "acme/app")]);
+    let (reader, writer) = std::io::pipe().unwrap();
+    drop(reader);
+    let mut command = fixture.guarded.server.command(&["connect", &fixture.forge.url(), "--wait"]);
+    let output = command.env("AETERNA_TOKEN", ADMINISTRATOR).stderr(writer).output().unwrap();
+    let is_added = String::from_utf8_lossy(&output.stdout).contains("1 of 1 added");
+    assert!(output.status.success() && is_added, "{output:?}");
+}
+
+#[test]
 fn a_repository_that_was_there_before_its_connection_is_fetched() {
     let forge = Forge::start();
     let server = Server::start_with(&ServerOptions::set(&[PLAIN]));
