@@ -1,6 +1,6 @@
 //! `aeterna connect`: adds, lists, syncs and removes connections to forges.
 
-use std::io::{self, Write};
+use std::io;
 use std::time::Duration;
 
 use aeterna_node_api::connections::{
@@ -11,7 +11,7 @@ use reqwest::Method;
 
 use super::client::Client;
 use super::connect_args::{AddForgeArgs, ConnectArgs, ConnectCommand, ConnectOptions};
-use super::output::{print_answer, print_done, print_facts};
+use super::output::{note, print_answer, print_done, print_facts};
 use super::terminal::{print_headed_table, printable};
 use super::{CommandError, Exit};
 
@@ -26,7 +26,7 @@ pub async fn run(args: &ConnectArgs, options: &ConnectOptions) -> Result<Exit, C
             let added: ConnectionReport =
                 client.submit(Method::POST, &["connections"], &new).await?;
             if let Some(notice) = &added.connection.notice {
-                writeln!(io::stderr(), "note: {}", printable(notice.as_bytes()))?;
+                note(notice);
             }
             if args.add.wait { wait_until_listed(&client, &added.connection).await? } else { added }
         }
