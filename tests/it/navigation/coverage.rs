@@ -71,6 +71,14 @@ fn a_library_without_an_indexed_default_branch_is_searched_at_its_first_revision
     assert!(found.len() == 1 && found[0].starts_with("library:text/text.go:3:6 "), "{answer}");
     assert_eq!(answer["results"][0]["revision"], "v1", "{answer}");
     assert_eq!(answer["complete"], true, "{answer}");
+
+    let file = "/r/owner/library/-/file/text/text.go?rev=v1";
+    for position in ["", "&line=13"] {
+        let card = format!("/r/owner/shop/-/name/main.go?q=Shout&part=card{position}");
+        let card = page(server.address, &card).text();
+        assert!(card.contains(&format!("{file}#L3\"")), "{position}: {card}");
+    }
+    assert_eq!(page(server.address, file).status, 200);
 }
 
 #[test]
