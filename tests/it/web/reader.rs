@@ -211,7 +211,10 @@ fn names_lead_to_the_nearest_definition(server: &Server) {
     assert!(!total.contains("net + tax"), "{total}");
     assert_in_order(&card("src/cart.rs", "helper"), &["subtotal", "/file/src/cart.rs#L8\""]);
     assert_in_order(&card("src/price.rs", "helper"), &["/file/src/price.rs#L9\""]);
-    assert_in_order(&card("other/total.py", "imported"), &["/r/owner/library/-/file/lib.py#L1\""]);
+    assert_in_order(
+        &card("other/total.py", "imported"),
+        &["/r/owner/library/-/file/lib.py?rev=main#L1\""],
+    );
     assert_eq!(card("src/cart.rs", "sum").trim(), "");
 
     let panel = shown(server, "name/src/cart.rs?q=total");

@@ -251,18 +251,32 @@ impl Lookup<'_> {
     async fn candidates(&self, query: Query, enough: usize) -> Result<Candidates, Problem> {
         let elsewhere = (!self.languages.is_empty()).then(|| {
             let languages = any_of(self.languages.iter().map(|one| Qualifier::Language.with(one)));
-            query.with_filter(&Qualifier::Revision.with("HEAD")).with_filter(&languages)
+            let own = Qualifier::Repository.with(&self.scope.repository);
+            query.with_filter(&languages).excluding(&own)
         });
+        let at_heads =
+            elsewhere.as_ref().map(|all| (all.with_filter(&Qualifier::Revision.with("HEAD")), 1));
         let queries = self.widening(&query).map(|query| (query, enough));
         let (mut files, mut gaps) = (Vec::<SearchResult>::new(), Vec::new());
-        for (query, enough) in queries.into_iter().chain(elsewhere.map(|query| (query, 1))) {
+        let context = Some(signature::CONTEXT);
+        for (query, enough) in queries.into_iter().chain(at_heads) {
             let defined =
                 files.iter().flat_map(all_symbols).filter(|one| one.kind != "impl").count();
             if defined < enough {
-                let context = Some(signature::CONTEXT);
                 let answer = scope::search(self.visitor, query, FILES_OF_SEARCH, context).await?;
                 gaps.extend(gaps_of(&answer));
                 files.extend(answer.results);
+            }
+        }
+        // A repository whose default branch is not indexed is searched at its first revision.
+        if let Some(query) = elsewhere.filter(|_| files.is_empty()) {
+            let answer = scope::search(self.visitor, query, FILES_OF_SEARCH, context).await?;
+            gaps.extend(gaps_of(&answer));
+            for file in answer.results {
+                let about: Repository = self.visitor.get(&links::api(&file.repository, "")).await?;
+                if file.branches.contains(&Scope::new(&about, "").revision) {
+                    files.push(file);
+                }
             }
         }
         Ok((files, gaps))
@@ -348,7 +362,8 @@ impl Lookup<'_> {
     fn page(&self, result: &SearchResult) -> String {
         let path = links::bytes(&result.path, result.path_base64.as_deref());
         let is_here = result.repository == self.scope.repository;
-        let revision = if is_here { self.origin.searched } else { "" };
+        let found_at = result.branches.first().map_or("", String::as_str);
+        let revision = if is_here { self.origin.searched } else { found_at };
         links::path("file", &result.repository, &path, revision)
     }
 }

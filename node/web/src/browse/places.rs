@@ -140,7 +140,7 @@ impl Origin<'_> {
         {
             (true, true) => (place.path.clone(), self.revision),
             (true, false) => (place.path.clone(), self.searched),
-            (false, _) => (format!("{} · {}", place.repository, place.path), ""),
+            (false, _) => (format!("{} · {}", place.repository, place.path), &*place.revision),
         };
         (title, links::path("file", &place.repository, place.path.as_bytes(), revision))
     }
