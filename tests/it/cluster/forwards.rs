@@ -5,6 +5,7 @@ use std::net::TcpStream;
 
 use super::{SOON, repositories};
 use crate::harness::{Cluster, Git, Request, request_without_end};
+use crate::web::page;
 
 /// Starts three nodes with this repository. Returns the owner first, and then the nodes that have to forward requests.
 fn with_repository(git: &Git, settings: &[&str]) -> (Cluster, [usize; 3]) {
@@ -74,6 +75,8 @@ fn forwards_beyond_the_limit_are_refused() {
     // The node answers this request from the catalog, and other nodes still forward.
     assert_eq!(cluster.get(via, "/api/v1/repos/owner%2Frepository0").status, 200);
     assert_eq!(cluster.get(other, TREE).status, 200);
+    let overview = page(cluster.nodes[via].http, "/r/owner/repository0").text();
+    assert!(overview.contains("Its files could not be listed"), "{overview}");
     drop(slow);
     cluster.wait_until("free", || cluster.get(via, TREE).status == 200);
 }
