@@ -101,12 +101,14 @@ impl RepositoryView {
         matches!(&*self.about.state, "archiving" | "archived")
     }
 
-    /// Returns whether only other branches or tags can be read.
-    pub fn lacks_default_branch(&self) -> bool {
-        let (revisions, default) = (&self.about.revisions, self.about.default_branch.as_ref());
-        let is_readable =
-            !revisions.is_empty() && !self.is_archived() && self.about.any_archive().is_none();
-        is_readable && revisions.iter().all(|one| Some(&one.name) != default)
+    pub fn is_readable(&self) -> bool {
+        let has_archive = self.is_archived() || self.about.any_archive().is_some();
+        !self.about.revisions.is_empty() && !has_archive
+    }
+
+    pub fn has_default_branch(&self) -> bool {
+        let default = self.about.default_branch.as_ref();
+        self.about.revisions.iter().any(|one| Some(&one.name) == default)
     }
 
     /// Returns whether the repository's state will change without user action.
