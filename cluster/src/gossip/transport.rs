@@ -12,7 +12,7 @@ use chitchat::{ChitchatEnvelope, ChitchatMessage};
 use parking_lot::Mutex;
 use tokio::net::UdpSocket;
 use tokio::sync::mpsc;
-use tokio::task::AbortHandle;
+use tokio_util::task::AbortOnDropHandle;
 use uuid::Uuid;
 
 use super::codec::{Decoder, Encoder};
@@ -67,8 +67,8 @@ impl SealedTransport {
             decoder,
             sender,
         };
-        let reading = tokio::spawn(reader.run()).abort_handle();
-        let socket = SealedSocket { socket, seals, counting, encoder, incoming, reading };
+        let _reading = AbortOnDropHandle::new(tokio::spawn(reader.run()));
+        let socket = SealedSocket { _reading, socket, seals, counting, encoder, incoming };
         Ok(Self { socket: Mutex::new(Some(socket)) })
     }
 }
@@ -82,18 +82,12 @@ impl Transport for SealedTransport {
 }
 
 struct SealedSocket {
+    _reading: AbortOnDropHandle<()>,
     socket: Arc<UdpSocket>,
     seals: Arc<Seals>,
     counting: Arc<AtomicCounters>,
     encoder: Encoder,
     incoming: mpsc::Receiver<RecvOutcome>,
-    reading: AbortHandle,
-}
-
-impl Drop for SealedSocket {
-    fn drop(&mut self) {
-        self.reading.abort();
-    }
 }
 
 impl SealedSocket {

@@ -11,8 +11,8 @@ use futures_util::future::select_all;
 use object_store::path::Path;
 use object_store::{Error, GetOptions, GetResultPayload};
 use tokio::sync::OwnedSemaphorePermit;
-use tokio::task::JoinHandle;
 use tokio::time::Instant;
+use tokio_util::task::AbortOnDropHandle;
 
 use super::Calls;
 use crate::buffers::{Buffer, Buffers};
@@ -60,8 +60,7 @@ impl Calls {
         let slot = Arc::clone(&self.part_slots).acquire_owned().await.ok();
         let (calls, name) = (Arc::clone(self), key.to_owned());
         let fetching = tokio::spawn(async move { calls.part_in(slot, &name, range).await });
-        let mut fetching = AbortOnDrop(fetching);
-        let fetched = (&mut fetching.0).await;
+        let fetched = AbortOnDropHandle::new(fetching).await;
         fetched.unwrap_or_else(|error| Err(ColdError::unavailable(ColdAction::Read, key, error)))
     }
 
@@ -174,13 +173,5 @@ fn read_file(mut file: File, range: Range<u64>, mut buffer: Buffer) -> io::Resul
     match file.take(length).read_to_end(&mut buffer.bytes)? as u64 == length {
         true => Ok(buffer),
         false => Err(io::ErrorKind::UnexpectedEof.into()),
-    }
-}
-
-struct AbortOnDrop<T>(JoinHandle<T>);
-
-impl<T> Drop for AbortOnDrop<T> {
-    fn drop(&mut self) {
-        self.0.abort();
     }
 }
