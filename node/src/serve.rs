@@ -42,7 +42,6 @@ use tokio_util::sync::CancellationToken;
 use self::database::DatabaseLock;
 pub use self::folders::{FolderError, FolderLocks};
 use self::ports::{Ports, limits_of};
-use self::server_file::ServerFile;
 pub use self::server_file::{SERVER_FILE, ServerFacts, is_other as is_other_server_file};
 use crate::routes::Components;
 
@@ -315,7 +314,7 @@ async fn run_opened(
         }
     }
     // The API must answer before the server file exists, as clients read the address there.
-    let server_file = match ServerFile::write(&data, &ports.facts(cluster.as_deref())) {
+    let server_file = match server_file::write(&data, &ports.facts(cluster.as_deref())) {
         Ok(file) => Some(file),
         // A server with a full disk still answers searches.
         Err(error) if is_disk_full(&error) => {

@@ -46,17 +46,6 @@ pub struct LocalServer {
     work_ended: Notify,
 }
 
-/// Keeps the server from stopping as idle.
-pub(crate) struct Busy(Arc<LocalServer>);
-
-impl Drop for Busy {
-    fn drop(&mut self) {
-        *self.0.used_at.lock() = Instant::now();
-        self.0.busy.fetch_sub(1, Ordering::Relaxed);
-        self.0.work_ended.notify_one();
-    }
-}
-
 impl LocalServer {
     pub fn new(state: Arc<ServerState>, claim: Arc<Claim>) -> Arc<Self> {
         let (projects, sessions) = (Projects::default(), Sessions::default());
@@ -109,9 +98,14 @@ impl LocalServer {
         })
     }
 
-    pub(crate) fn busy(self: &Arc<Self>) -> Busy {
+    /// Keeps the server from stopping as idle until the guard is dropped.
+    pub(crate) fn busy(self: &Arc<Self>) -> impl Drop + use<> {
         self.busy.fetch_add(1, Ordering::Relaxed);
-        Busy(Arc::clone(self))
+        scopeguard::guard(Arc::clone(self), |server| {
+            *server.used_at.lock() = Instant::now();
+            server.busy.fetch_sub(1, Ordering::Relaxed);
+            server.work_ended.notify_one();
+        })
     }
 
     pub(crate) fn is_busy(&self) -> bool {

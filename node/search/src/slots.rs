@@ -30,19 +30,11 @@ enum Slot {
     },
 }
 
-/// Frees the slot of this thread on drop.
+/// Gives this thread a slot until the guard is dropped.
 #[must_use]
-pub struct SlotGuard(());
-
-impl Drop for SlotGuard {
-    fn drop(&mut self) {
-        SLOT.set(None);
-    }
-}
-
-pub fn hold(permit: Box<dyn Send>) -> SlotGuard {
+pub fn hold(permit: Box<dyn Send>) -> impl Drop {
     SLOT.set(Some(Slot::Held { _permit: permit }));
-    SlotGuard(())
+    scopeguard::guard((), |()| SLOT.set(None))
 }
 
 /// Waits for a client on a blocking thread. If the client is slow, another search gets the thread's slot.

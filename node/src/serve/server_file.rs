@@ -2,7 +2,7 @@
 //! machine.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
@@ -36,30 +36,19 @@ pub fn is_other(data: &Path) -> bool {
     }
 }
 
-/// The server file of this process, deleted on drop.
-#[derive(Debug)]
-pub struct ServerFile(PathBuf);
-
-impl ServerFile {
-    pub fn write(data: &Path, facts: &ServerFacts) -> io::Result<Self> {
-        let path = data.join(SERVER_FILE);
-        let content = serde_json::to_string(facts)?;
-        let partial = data.join(format!("{SERVER_FILE}.partial"));
-        let written = std::fs::write(&partial, format!("{content}\n"));
-        if written.is_err() {
-            // Remove the old file, too: it has the address of an earlier server.
-            let _ = std::fs::remove_file(&partial);
-            let _ = std::fs::remove_file(&path);
-        }
-        written?;
-        std::fs::rename(&partial, &path)?;
-        Ok(Self(path))
+/// Writes the server file of this process. Dropping the guard deletes it.
+pub fn write(data: &Path, facts: &ServerFacts) -> io::Result<impl Drop + use<>> {
+    let path = data.join(SERVER_FILE);
+    let content = serde_json::to_string(facts)?;
+    let partial = data.join(format!("{SERVER_FILE}.partial"));
+    let written = std::fs::write(&partial, format!("{content}\n"));
+    if written.is_err() {
+        // Remove the old file, too: it has the address of an earlier server.
+        let _ = std::fs::remove_file(&partial);
+        let _ = std::fs::remove_file(&path);
     }
-}
-
-impl Drop for ServerFile {
-    fn drop(&mut self) {
-        // A crash also leaves the file behind, so readers check that the server answers.
-        let _ = std::fs::remove_file(&self.0);
-    }
+    written?;
+    std::fs::rename(&partial, &path)?;
+    // A crash also leaves the file behind, so readers check that the server answers.
+    Ok(scopeguard::guard(path, |path| drop(std::fs::remove_file(path))))
 }

@@ -22,7 +22,6 @@ use self::checksums::{COARSE, Checksums, PageSet};
 use self::footer::Footer;
 pub(crate) use self::footer::tail_of;
 use self::map::Map;
-pub(crate) use self::map::Sequential;
 pub(crate) use self::writer::{SectionWriter, discard};
 use crate::IndexError;
 use crate::remote::RemoteFiles;
@@ -179,7 +178,8 @@ impl SectionFile {
 
     /// Lets the kernel read ahead of all reads until the guard is dropped, for background work that reads most of the
     /// file in order.
-    pub(crate) fn sequential(&self) -> Sequential<'_> {
+    #[must_use]
+    pub(crate) fn sequential(&self) -> impl Drop {
         self.map.sequential()
     }
 

@@ -16,18 +16,19 @@ pub(super) struct Gate {
     left: Condvar,
 }
 
-/// Guard that keeps the shard from closing until it is dropped.
-pub(super) struct Writing<'a>(&'a Gate);
-
 impl Gate {
-    /// Returns `None` once the gate is closed. The gate is reentrant.
-    pub(super) fn enter(&self) -> Option<Writing<'_>> {
+    /// Keeps the shard from closing until the guard is dropped. Returns `None` once the gate is closed.
+    /// The gate is reentrant.
+    pub(super) fn enter(&self) -> Option<impl Drop> {
         let mut writers = self.writers.lock();
         if self.is_closed() {
             return None;
         }
         *writers += 1;
-        Some(Writing(self))
+        Some(scopeguard::guard(self, |gate| {
+            *gate.writers.lock() -= 1;
+            gate.left.notify_all();
+        }))
     }
 
     pub(super) fn is_closed(&self) -> bool {
@@ -41,13 +42,6 @@ impl Gate {
         while *writers > 0 {
             self.left.wait(&mut writers);
         }
-    }
-}
-
-impl Drop for Writing<'_> {
-    fn drop(&mut self) {
-        *self.0.writers.lock() -= 1;
-        self.0.left.notify_all();
     }
 }
 

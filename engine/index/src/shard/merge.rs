@@ -14,7 +14,7 @@ use crate::document::{FileEntry, OmitReason, PathAttributes};
 use crate::languages::Language;
 use crate::options::ProgressSink;
 use crate::segment::build::{BlobLocation, Builder, Built, NewDocument, StoredFacts};
-use crate::segment::file::{SectionFile, Sequential};
+use crate::segment::file::SectionFile;
 use crate::segment::read_symbols::KnownSymbols;
 use crate::segment::source::{Groups, Source};
 use crate::segment::symbols::SymbolFile;
@@ -118,7 +118,7 @@ impl Shard {
 }
 
 /// Lets the kernel read ahead in a segment and in its symbols.
-pub(super) fn scans_of(loaded: &Loaded) -> Vec<Sequential<'_>> {
+pub(super) fn scans_of(loaded: &Loaded) -> Vec<impl Drop> {
     let symbols = loaded.symbols.iter().map(|symbols| symbols.file());
     symbols.chain([loaded.segment.file()]).map(SectionFile::sequential).collect()
 }

@@ -67,7 +67,7 @@ pub use self::damage::Damage;
 pub use self::exclusions::{ExclusionRules, Exclusions};
 pub use self::export::{Exported, ExportedFile};
 use self::folder::{Folder, Replaced};
-use self::gate::{Gate, Writing};
+use self::gate::Gate;
 pub use self::history::{Changed, History, HistoryGaps, HistoryUpdate, LastChange};
 use self::live::Live;
 pub use self::maintain::{Erasure, Maintenance};
@@ -227,7 +227,7 @@ impl Shard {
     }
 
     /// Must be held while writing in the folder.
-    fn writing(&self) -> Result<Writing<'_>, IndexError> {
+    fn writing(&self) -> Result<impl Drop, IndexError> {
         self.gate.enter().ok_or_else(|| self.closed())
     }
 

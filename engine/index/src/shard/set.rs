@@ -219,7 +219,8 @@ impl ShardSet {
         Ok(self.install(shard))
     }
 
-    /// Puts a shard in the place of the open one with its number, if there is one. The caller holds the [`Change`].
+    /// Puts a shard in the place of the open one with its number, if there is one. The caller holds the guard of
+    /// [`Self::change`].
     fn install(&self, shard: Shard) -> Arc<Shard> {
         if let Some(before) = self.shard(shard.number) {
             before.close();
@@ -245,8 +246,8 @@ impl ShardSet {
         self.folder.join(shard_name(number))
     }
 
-    /// Waits until nothing else opens or closes the shard.
-    fn change(&self, number: u32) -> Result<Change<'_>, IndexError> {
+    /// Waits until nothing else opens or closes the shard, and reserves that right until the guard is dropped.
+    fn change(&self, number: u32) -> Result<impl Drop, IndexError> {
         if number >= self.count {
             return Err(IndexError::NoSuchShard { shard: number, count: self.count });
         }
@@ -254,7 +255,10 @@ impl ShardSet {
         while !changing.insert(number) {
             self.changed.wait(&mut changing);
         }
-        Ok(Change { set: self, number })
+        Ok(scopeguard::guard(self, move |set| {
+            set.changing.lock().remove(&number);
+            set.changed.notify_all();
+        }))
     }
 
     /// Searches the open shards that the request covers. This blocks and uses the set's threads.
@@ -308,19 +312,6 @@ impl ShardSet {
 impl Drop for ShardSet {
     fn drop(&mut self) {
         self.shards().iter().for_each(|shard| shard.close());
-    }
-}
-
-/// Exclusive right to open or close a shard, which ends on drop.
-struct Change<'a> {
-    set: &'a ShardSet,
-    number: u32,
-}
-
-impl Drop for Change<'_> {
-    fn drop(&mut self) {
-        self.set.changing.lock().remove(&self.number);
-        self.set.changed.notify_all();
     }
 }
 

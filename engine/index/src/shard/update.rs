@@ -143,10 +143,10 @@ impl Shard {
     }
 
     /// Waits for other updates of the repository: each must start from the result of the previous one.
-    fn turn(&self, id: RepositoryId) -> Result<Turn<'_>, IndexError> {
+    fn turn(&self, id: RepositoryId) -> Result<impl Drop, IndexError> {
         while !self.gate.is_closed() {
             if self.busy.lock().insert(id) {
-                return Ok(Turn { shard: self, id });
+                return Ok(scopeguard::guard(self, move |shard| _ = shard.busy.lock().remove(&id)));
             }
             std::thread::sleep(Duration::from_millis(5));
         }
@@ -329,18 +329,6 @@ fn counts_of(built: &[Built], holders: &[Holders]) -> BTreeMap<RepositoryId, App
         }
     }
     all
-}
-
-/// Exclusive right to update a repository, which ends on drop.
-struct Turn<'a> {
-    shard: &'a Shard,
-    id: RepositoryId,
-}
-
-impl Drop for Turn<'_> {
-    fn drop(&mut self) {
-        self.shard.busy.lock().remove(&self.id);
-    }
 }
 
 fn check_bases(manifest: &Manifest, update: &RepositoryUpdate) -> Result<(), IndexError> {

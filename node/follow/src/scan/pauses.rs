@@ -20,15 +20,6 @@ const REPORTED_AFTER: Duration = Duration::from_secs(30);
 /// A scan starts again if one request has been refused for this long.
 const MAX_WAIT: Duration = Duration::from_secs(2 * 3600);
 
-/// Takes a scan out of the count of waiting ones, even if it is dropped.
-struct Waiting<'a>(&'a AtomicUsize);
-
-impl Drop for Waiting<'_> {
-    fn drop(&mut self) {
-        self.0.fetch_sub(1, Ordering::Relaxed);
-    }
-}
-
 impl Scan<'_> {
     /// Waits out the pauses of the scan's requests. Returns only if the scan has to start again. `paused` counts the
     /// scans of this node that are waiting.
@@ -46,7 +37,7 @@ impl Scan<'_> {
             }
             self.begin_pause(&pause).await?;
             paused.fetch_add(1, Ordering::Relaxed);
-            let _waiting = Waiting(paused);
+            scopeguard::defer! { paused.fetch_sub(1, Ordering::Relaxed); }
             self.forges.asked.notify_one();
             if !self.wait(pause.wait, address, &mut login, budget).await? {
                 break;

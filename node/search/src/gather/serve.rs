@@ -41,18 +41,6 @@ pub struct PartService {
 /// them. The limit on concurrent parts bounds their number.
 type Searches = Arc<Mutex<HashMap<(NodeName, u64), mpsc::Sender<()>>>>;
 
-/// An entry in [`Searches`], removed on drop.
-struct ResumeGuard {
-    searches: Searches,
-    key: (NodeName, u64),
-}
-
-impl Drop for ResumeGuard {
-    fn drop(&mut self) {
-        self.searches.lock().remove(&self.key);
-    }
-}
-
 fn calling_node<T>(request: &Request<T>) -> Result<NodeName, Status> {
     let node = request.extensions().get::<CallingNode>();
     node.map(|node| node.0.clone()).ok_or_else(|| Status::unauthenticated("nobody calls"))
@@ -114,7 +102,7 @@ impl PartService {
         let mut parts = span.in_scope(|| part::start(local, &by, request, &wanted, Some(running)));
         let may_resume = pauses.then(|| {
             self.searches.lock().insert(key.clone(), parts.resumer());
-            ResumeGuard { searches: Arc::clone(&self.searches), key }
+            scopeguard::guard(Arc::clone(&self.searches), move |all| drop(all.lock().remove(&key)))
         });
         parts.wait_for_first(HEADERS_WAIT).await;
         let for_caller = state.access.is_on();

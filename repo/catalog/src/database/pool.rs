@@ -109,8 +109,6 @@ struct Open {
 #[derive(Debug)]
 struct CountedAsOpen(Weak<ConnectionPool>);
 
-struct CountedAsOpening(Arc<ConnectionPool>);
-
 /// A connection that returns to its pool when it is dropped.
 #[derive(Debug)]
 pub(crate) struct Pooled {
@@ -273,7 +271,9 @@ impl ConnectionPool {
         };
         drop(state);
         for _ in 0..logins {
-            let (pool, counted) = (Arc::clone(self), CountedAsOpening(Arc::clone(self)));
+            let pool = Arc::clone(self);
+            let counted =
+                scopeguard::guard(Arc::clone(self), |pool| pool.state.lock().opening -= 1);
             spawn(async move {
                 sleep_until(start).await;
                 // Later waiters have started logins of their own.
@@ -438,12 +438,6 @@ impl Drop for CountedAsOpen {
             pool.state.lock().open -= 1;
             pool.grow();
         }
-    }
-}
-
-impl Drop for CountedAsOpening {
-    fn drop(&mut self) {
-        self.0.state.lock().opening -= 1;
     }
 }
 

@@ -65,7 +65,8 @@ pub fn read_commits(
     let (next, bytes, recognised, is_over) = Default::default();
     let shared = Shared { objects, ids, original, pace, next, bytes, recognised, is_over };
     let work = |number: usize| {
-        let _end = End(&shared);
+        // Ends the pauses of the other threads when this one ends, even by a panic.
+        scopeguard::defer! { shared.next.fetch_max(shared.ids.len(), Ordering::Relaxed); }
         shared.work(number).inspect_err(|_| shared.is_over.store(true, Ordering::Relaxed))
     };
     let mut commits = thread::scope(|scope| {
@@ -98,15 +99,6 @@ struct Shared<'a> {
     bytes: AtomicUsize,
     recognised: AtomicUsize,
     is_over: AtomicBool,
-}
-
-/// Ends the pauses of the other threads when one ends, even by a panic.
-struct End<'a>(&'a Shared<'a>);
-
-impl Drop for End<'_> {
-    fn drop(&mut self) {
-        self.0.next.fetch_max(self.0.ids.len(), Ordering::Relaxed);
-    }
 }
 
 impl Shared<'_> {

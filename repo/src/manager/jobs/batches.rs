@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use aeterna_index::{Applied, BranchKind, ProgressSink, RepositoryId, Updates};
@@ -25,23 +25,6 @@ const MAX_WAIT: Duration = Duration::from_secs(5);
 /// Interval at which a waiting job looks for its cancellation and for the end of the queue.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Counts a job as idle until it is dropped.
-struct Idle<'a>(&'a AtomicUsize);
-
-impl<'a> Idle<'a> {
-    fn begin(inner: &'a Inner) -> Self {
-        inner.batches.idle_jobs.fetch_add(1, Ordering::AcqRel);
-        inner.scheduler.notify_one();
-        Self(&inner.batches.idle_jobs)
-    }
-}
-
-impl Drop for Idle<'_> {
-    fn drop(&mut self) {
-        self.0.fetch_sub(1, Ordering::AcqRel);
-    }
-}
-
 /// Applies an update in a batch. Returns `None` if the job was cancelled or the batch failed. The job must then go on
 /// alone, so that a failure is that of its own repository.
 pub(super) async fn apply(inner: &Arc<Inner>, first: FirstUpdate) -> Option<Applied> {
@@ -52,7 +35,10 @@ pub(super) async fn apply(inner: &Arc<Inner>, first: FirstUpdate) -> Option<Appl
     if let Some(batch) = full {
         write(inner, batch).await;
     }
-    let idle = Idle::begin(inner);
+    inner.batches.idle_jobs.fetch_add(1, Ordering::AcqRel);
+    inner.scheduler.notify_one();
+    let idle =
+        scopeguard::guard((), |()| _ = inner.batches.idle_jobs.fetch_sub(1, Ordering::AcqRel));
     let own = loop {
         let is_due = cancel.load(Ordering::Acquire)
             || !inner.backlog.bulk.is_running()

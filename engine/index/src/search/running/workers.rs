@@ -44,9 +44,6 @@ pub(crate) struct Workers<'a> {
     is_idle: AtomicBool,
 }
 
-/// Guard for the time in which the search's own thread waits for the others. Dropping it reacquires a processor.
-struct Idle<'a>(&'a Workers<'a>);
-
 /// The items that no thread has taken yet, and the results so far.
 struct Work<T, R> {
     left: std::vec::IntoIter<T>,
@@ -221,13 +218,19 @@ impl<'a> Workers<'a> {
 
     /// Marks the search's own thread as idle until the other threads are done. They may have to wait for a processor
     /// meanwhile, so the idle thread must not keep one from waiting searches.
-    fn idle(&self) -> Idle<'_> {
+    /// Dropping the guard reacquires a processor.
+    fn idle(&self) -> impl Drop {
         self.turns.end_extension();
         self.is_idle.store(true, Ordering::SeqCst);
         if self.turns.is_wanted() {
             self.lend();
         }
-        Idle(self)
+        scopeguard::guard(self, |workers| {
+            if !workers.is_idle.swap(false, Ordering::SeqCst) {
+                workers.turns.take_again(workers.caller);
+                workers.begin_turn();
+            }
+        })
     }
 
     /// Releases the processor of the search's own thread if that thread is idle and has one. Returns whether it did.
@@ -250,16 +253,6 @@ impl<'a> Workers<'a> {
                 self.turns.pass(self.caller);
             }
             self.begin_turn();
-        }
-    }
-}
-
-impl Drop for Idle<'_> {
-    fn drop(&mut self) {
-        let Self(workers) = self;
-        if !workers.is_idle.swap(false, Ordering::SeqCst) {
-            workers.turns.take_again(workers.caller);
-            workers.begin_turn();
         }
     }
 }

@@ -22,7 +22,7 @@ pub(super) struct Map {
     map: MmapRaw,
     path: PathBuf,
     origin: Origin,
-    /// Number of living [`Sequential`] guards.
+    /// Number of living guards of [`Self::sequential`].
     scans: Mutex<usize>,
 }
 
@@ -110,11 +110,17 @@ impl Map {
         }
     }
 
-    pub(super) fn sequential(&self) -> Sequential<'_> {
+    pub(super) fn sequential(&self) -> impl Drop {
         let mut scans = self.scans.lock();
         *scans += 1;
         self.set_access(Advice::Normal);
-        Sequential(self)
+        scopeguard::guard(self, |map| {
+            let mut scans = map.scans.lock();
+            *scans -= 1;
+            if *scans == 0 {
+                map.set_access(Advice::Random);
+            }
+        })
     }
 
     /// A file of one coarse page keeps the kernel's read-ahead, as its first read checks all of it.
@@ -153,20 +159,6 @@ impl Map {
                 IndexError::Damaged { path: self.path.clone(), detail: detail.into() }
             }
             Origin::Restoring(_) => wait::failure(&self.path, detail.into()),
-        }
-    }
-}
-
-/// Keeps the kernel reading ahead in a file until it is dropped.
-#[must_use]
-pub(crate) struct Sequential<'a>(&'a Map);
-
-impl Drop for Sequential<'_> {
-    fn drop(&mut self) {
-        let mut scans = self.0.scans.lock();
-        *scans -= 1;
-        if *scans == 0 {
-            self.0.set_access(Advice::Random);
         }
     }
 }
