@@ -66,8 +66,11 @@ pub fn aligned<const N: usize>(rows: &[[String; N]]) -> String {
     let rows = Vec::from_iter(
         rows.iter().map(|row| row.each_ref().map(|cell| printable(cell.as_bytes()))),
     );
-    let width =
-        |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
+    let width = |column: usize| {
+        // The formatter panics on a width that exceeds `u16`.
+        let widths = rows.iter().filter_map(|row| u16::try_from(row[column].chars().count()).ok());
+        widths.max().map_or(0, usize::from)
+    };
     let widths: [usize; N] = std::array::from_fn(width);
     rows.iter().fold(String::new(), |mut text, row| {
         let cells: Vec<String> =
@@ -86,6 +89,14 @@ mod tests {
     fn columns_line_up() {
         let rows = [["A".to_owned(), "B".to_owned()], ["longer".to_owned(), "x".to_owned()]];
         assert_eq!(aligned(&rows), "A       B\nlonger  x\n");
+    }
+
+    #[test]
+    fn a_cell_of_more_than_64_kb_does_not_widen_its_column() {
+        let long = "a".repeat(70_000);
+        let rows = [["A", "B"], ["abc", "x"], [long.as_str(), "y"]];
+        let text = aligned(&rows.map(|row| row.map(str::to_owned)));
+        assert_eq!(text, format!("A    B\nabc  x\n{long}  y\n"));
     }
 
     #[test]

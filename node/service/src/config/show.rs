@@ -15,7 +15,9 @@ impl Loaded<NodeConfig> {
                 (format!("{} = {value}", key.name), self.source(key.name).to_string())
             })
             .collect();
-        let width = rows.iter().map(|(left, _)| left.chars().count()).max().unwrap_or(0);
+        // The formatter panics on a width that exceeds `u16`.
+        let widths = rows.iter().filter_map(|(left, _)| u16::try_from(left.chars().count()).ok());
+        let width = widths.max().map_or(0, usize::from);
         rows.iter().map(|(left, source)| format!("{left:width$}  # {source}\n")).collect()
     }
 

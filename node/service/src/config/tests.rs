@@ -147,6 +147,16 @@ fn unknown_variables_are_warned_of_and_those_of_others_are_not() {
 }
 
 #[test]
+fn a_value_of_more_than_64_kb_is_shown_whole() {
+    let url = format!("https://git.example.com/{}", "a".repeat(70_000));
+    let connections = format!("[{{url = '{url}'}}]");
+    let all = environment(&[("AETERNA_CONNECTIONS", connections.as_str())]);
+    let shown = load_from(None, &all, &[]).unwrap().to_toml();
+    assert!(shown.contains(&url));
+    assert_eq!(shown.lines().filter(|line| line.len() > 60_000).count(), 1);
+}
+
+#[test]
 fn secrets_are_masked_wherever_the_configuration_is_shown() {
     let all = environment(&[("DATABASE_URL", "postgres://me:hunter2@host/db")]);
     let loaded = load_from(None, &all, &[]).unwrap();
