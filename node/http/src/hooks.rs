@@ -128,11 +128,13 @@ pub async fn take(
         webhook::Request { event: &event, proof: &proof, content_type: &content_type, body: &[] };
     let received = messages.receive(body, request.is_form()).await?;
     let read = move || {
+        // The closure must own the permit, too: it runs on if the sender disconnects.
+        let Received { _room, body } = received;
         let request = webhook::Request {
             event: &event,
             proof: &proof,
             content_type: &content_type,
-            body: &received.body,
+            body: &body,
         };
         read(request, (kind, id), &secrets, &delivery)
     };
