@@ -1,4 +1,4 @@
-//! Query syntax that the previous release does not support. Each release starts this list anew.
+//! Query syntax that the previous release does not support. Empty this list after each release.
 
 use aeterna_node_service::cluster::{Cluster, Release};
 use aeterna_query::{PatternType, Qualifier, Query};
