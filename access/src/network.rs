@@ -10,14 +10,18 @@ use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use url::{Host, Url};
 
 /// A range of addresses outside the public internet.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
 pub enum AddressRange {
+    #[display("loopback")]
     Loopback,
     /// Private networks, and the shared address space of internet providers.
+    #[display("private")]
     Private,
     /// The local link, which includes the metadata services of clouds.
+    #[display("link-local")]
     LinkLocal,
     /// All other non-public addresses: unspecified, multicast, documentation and future use.
+    #[display("reserved")]
     Reserved,
 }
 
@@ -95,17 +99,6 @@ impl AddressRange {
             [0x2000..=0x3ffe, ..] => None,
             _ => Some(Self::Reserved),
         }
-    }
-}
-
-impl std::fmt::Display for AddressRange {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        formatter.write_str(match self {
-            Self::Loopback => "loopback",
-            Self::Private => "private",
-            Self::LinkLocal => "link-local",
-            Self::Reserved => "reserved",
-        })
     }
 }
 

@@ -15,7 +15,9 @@ pub const MAX_NODE_NAME_BYTES: usize = 253;
 /// assert_eq!(name.as_str(), "code-search-indexer-0");
 /// assert!("../etc".parse::<NodeName>().is_err());
 /// ```
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, derive_more::Display,
+)]
 #[serde(try_from = "String", into = "String")]
 pub struct NodeName(String);
 
@@ -67,12 +69,6 @@ impl std::str::FromStr for NodeName {
 impl From<NodeName> for String {
     fn from(name: NodeName) -> Self {
         name.0
-    }
-}
-
-impl fmt::Display for NodeName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
     }
 }
 

@@ -59,7 +59,8 @@ impl DiskUsage {
 type Probe = dyn Fn(&Path) -> io::Result<DiskUsage> + Send + Sync;
 
 /// Source of disk usage, which tests replace.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("DiskProbe")]
 pub struct DiskProbe(Arc<Probe>);
 
 impl DiskProbe {
@@ -85,12 +86,6 @@ impl DiskProbe {
 impl Default for DiskProbe {
     fn default() -> Self {
         Self(Arc::new(DiskUsage::measure))
-    }
-}
-
-impl std::fmt::Debug for DiskProbe {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("DiskProbe")
     }
 }
 

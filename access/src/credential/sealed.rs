@@ -9,8 +9,6 @@
 //!
 //! The tag also covers the document's number, so an old document cannot replace a newer one.
 
-use std::fmt;
-
 use aws_lc_rs::aead::{AES_256_GCM, Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
 use aws_lc_rs::error::Unspecified;
 use aws_lc_rs::hkdf;
@@ -26,6 +24,8 @@ const MIN_KEY_BYTES: usize = 32;
 const MAX_KEYS: usize = 16;
 
 /// Encryption keys: the first one encrypts, and all of them decrypt.
+#[derive(derive_more::Debug)]
+#[debug("SealingKeys({})", _0.len())]
 pub(crate) struct SealingKeys(Vec<SealingKey>);
 
 struct SealingKey {
@@ -154,12 +154,6 @@ impl SealingKey {
 
     fn associated_data(&self, number: u64) -> Aad<Vec<u8>> {
         Aad::from([MAGIC.as_slice(), &self.id, &number.to_be_bytes()].concat())
-    }
-}
-
-impl fmt::Debug for SealingKeys {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "SealingKeys({})", self.0.len())
     }
 }
 

@@ -45,7 +45,8 @@ fn more(others: &usize) -> String {
 }
 
 /// An error or a warning at a position in a policy document.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, derive_more::Display)]
+#[display("{document}:{line}:{column}: {message}")]
 pub struct Finding {
     pub document: String,
     /// Line, from 1.
@@ -53,12 +54,6 @@ pub struct Finding {
     /// Column in characters, from 1.
     pub column: usize,
     pub message: String,
-}
-
-impl fmt::Display for Finding {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}:{}: {}", self.document, self.line, self.column, self.message)
-    }
 }
 
 impl Finding {

@@ -25,7 +25,7 @@ mod verdict_cache;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::OnceLock;
-use std::{fmt, thread};
+use std::thread;
 
 use cedar_policy::Authorizer;
 use uuid::Uuid;
@@ -64,6 +64,8 @@ pub const DEFAULT_DOCUMENT: &str = "default.cedar";
 const MAX_ERRORS: usize = 16;
 
 /// A set of policies, ready for decisions. It never changes: new documents make a new evaluator.
+#[derive(derive_more::Debug)]
+#[debug("PolicyEvaluator {{ fingerprint: {fingerprint:?}, .. }}")]
 pub struct PolicyEvaluator {
     fingerprint: String,
     warnings: Vec<Finding>,
@@ -349,13 +351,5 @@ impl VisibleRepositories {
                 self.errors.push(error);
             }
         }
-    }
-}
-
-impl fmt::Debug for PolicyEvaluator {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("PolicyEvaluator")
-            .field("fingerprint", &self.fingerprint)
-            .finish_non_exhaustive()
     }
 }

@@ -9,7 +9,8 @@ use crate::audit::Digest;
 const MIN_LENGTH: usize = 32;
 
 /// Holds only the SHA-256 of the token.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("AdministratorToken(…)")]
 pub struct AdministratorToken([u8; 32]);
 
 /// The file has no valid token. The message does not quote its content.
@@ -41,12 +42,6 @@ impl AdministratorToken {
     /// Returns a value that identifies this token without revealing it.
     pub fn fingerprint(&self) -> Digest {
         Digest(sha256(&self.0))
-    }
-}
-
-impl std::fmt::Debug for AdministratorToken {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        formatter.write_str("AdministratorToken(…)")
     }
 }
 

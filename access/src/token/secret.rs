@@ -1,5 +1,3 @@
-use std::fmt;
-
 use aws_lc_rs::{constant_time, rand};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -9,8 +7,9 @@ use zeroize::Zeroizing;
 pub(crate) const SECRET_BYTES: usize = 32;
 
 /// A string without `Display`, whose `Debug` output is redacted and whose memory is overwritten when it is dropped.
-#[derive(Clone, Deserialize)]
+#[derive(Clone, Deserialize, derive_more::Debug)]
 #[serde(from = "String")]
+#[debug("Secret(…)")]
 pub struct Secret(Zeroizing<String>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -45,12 +44,6 @@ impl Secret {
 impl From<String> for Secret {
     fn from(text: String) -> Self {
         Self::new(text)
-    }
-}
-
-impl fmt::Debug for Secret {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("Secret(…)")
     }
 }
 

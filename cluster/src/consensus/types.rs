@@ -36,7 +36,8 @@ impl fmt::Display for RaftId {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
+#[display("{name} ({address})")]
 pub struct RaftNode {
     pub name: NodeName,
     /// gRPC address, `host:port`.
@@ -47,12 +48,6 @@ impl Default for RaftNode {
     /// A placeholder; openraft requires a default.
     fn default() -> Self {
         Self { name: NodeName::unknown(), address: String::new() }
-    }
-}
-
-impl fmt::Display for RaftNode {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} ({})", self.name, self.address)
     }
 }
 

@@ -25,8 +25,6 @@
 
 mod pieces;
 
-use std::fmt;
-
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use aws_lc_rs::{digest, hkdf, rand};
 use thiserror::Error;
@@ -53,7 +51,8 @@ const WINDOW: u64 = 128;
 const USES_PIECES: u64 = 1 << 63;
 
 /// The secret that all nodes of a cluster share. `Debug` does not show it.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("ClusterKey {{ .. }}")]
 pub struct ClusterKey {
     /// An identifier that does not reveal the key.
     pub(crate) id: KeyId,
@@ -95,12 +94,6 @@ impl ClusterKey {
         let derived = pseudo_random.expand(&purpose, hkdf::HKDF_SHA256);
         let filled = derived.and_then(|derived| derived.fill(&mut key));
         filled.map(|()| key).map_err(|_| SealError::Library)
-    }
-}
-
-impl fmt::Debug for ClusterKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ClusterKey").finish_non_exhaustive()
     }
 }
 

@@ -1,7 +1,6 @@
 //! Parses the seeds that a node contacts to join the cluster, and resolves them to addresses.
 
 use std::collections::BTreeSet;
-use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
@@ -16,10 +15,11 @@ const MAX_TARGETS: usize = 64;
 /// Time after which no further targets of a DNS service are resolved.
 const SERVICE_TIMEOUT: Duration = Duration::from_secs(10);
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
 pub enum Seed {
     Address(SocketAddr),
     /// A DNS name with A and AAAA records, and the port.
+    #[display("{_0}:{_1}")]
     Host(String, u16),
     /// A DNS name with SRV records, which include the ports.
     Service(String),
@@ -73,16 +73,6 @@ impl Seed {
 
     pub fn is_name(&self) -> bool {
         !matches!(self, Self::Address(_))
-    }
-}
-
-impl fmt::Display for Seed {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Address(address) => address.fmt(f),
-            Self::Host(name, port) => write!(f, "{name}:{port}"),
-            Self::Service(name) => name.fmt(f),
-        }
     }
 }
 

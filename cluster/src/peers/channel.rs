@@ -1,6 +1,5 @@
 //! A connection to one node that adds the caller's identity and proof to each call.
 
-use std::fmt;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -28,7 +27,8 @@ const WAITING_CALLS: usize = 1_024;
 const KEEP_ALIVE: Duration = Duration::from_secs(10);
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(5);
 
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("PeerChannel {{ to: {to:?}, .. }}")]
 pub struct PeerChannel {
     pub(super) channel: Channel,
     pub(super) caller: Arc<Identity>,
@@ -61,12 +61,6 @@ impl Identity {
 /// Converts a node's name or a cluster's id to a header value. Both are ASCII, so this does not fail.
 pub(super) fn header(text: &str) -> Result<http::HeaderValue, PeersError> {
     http::HeaderValue::from_str(text).map_err(|_| PeersError::Library)
-}
-
-impl fmt::Debug for PeerChannel {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("PeerChannel").field("to", &self.to).finish_non_exhaustive()
-    }
 }
 
 impl PeerChannel {

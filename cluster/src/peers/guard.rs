@@ -1,6 +1,5 @@
 //! Accepts only calls from nodes of this cluster that have its key and address this node.
 
-use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll};
@@ -78,6 +77,8 @@ impl Refusal {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Caller(pub NodeName);
 
+#[derive(derive_more::Debug)]
+#[debug("Guard {{ name: {name:?}, .. }}")]
 pub struct Guard {
     cluster: Uuid,
     name: NodeName,
@@ -154,12 +155,6 @@ impl Guard {
         let calls = std::mem::take(&mut logged.refused);
         tracing::warn!(calls, last = %reason, method, "calls of other nodes refused since the last report");
         logged.at = Some(Instant::now());
-    }
-}
-
-impl fmt::Debug for Guard {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Guard").field("name", &self.name).finish_non_exhaustive()
     }
 }
 

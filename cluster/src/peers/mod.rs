@@ -13,7 +13,6 @@ mod service;
 mod tls;
 
 use std::collections::{BTreeMap, HashMap};
-use std::fmt;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -55,7 +54,8 @@ pub type NodeClient = aeterna_proto::node_client::NodeClient<PeerChannel>;
 pub type SubmodulesClient = aeterna_proto::submodules_client::SubmodulesClient<PeerChannel>;
 
 /// `Debug` does not show the keys.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("PeersConfig {{ cluster: {cluster:?}, name: {name:?}, keys: {keys:?}, tls: {tls:?}, .. }}")]
 pub struct PeersConfig {
     pub cluster: Uuid,
     pub name: NodeName,
@@ -73,17 +73,6 @@ pub fn system_clock() -> WallClock {
         let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
     })
-}
-
-impl fmt::Debug for PeersConfig {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("PeersConfig")
-            .field("cluster", &self.cluster)
-            .field("name", &self.name)
-            .field("keys", &self.keys)
-            .field("tls", &self.tls)
-            .finish_non_exhaustive()
-    }
 }
 
 #[derive(Debug, Error)]
@@ -109,6 +98,8 @@ enum ChannelKind {
     Data,
 }
 
+#[derive(derive_more::Debug)]
+#[debug("Peers {{ .. }}")]
 pub struct Peers {
     identity: Arc<Identity>,
     connect_timeout: Duration,
@@ -231,10 +222,4 @@ impl Peers {
 fn check(tls: &PeerTls) -> Result<(), PeersError> {
     let endpoint = tonic::transport::Endpoint::from_static("https://127.0.0.1:1");
     endpoint.tls_config(tls.client()).map(drop).map_err(PeersError::tls)
-}
-
-impl fmt::Debug for Peers {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Peers").finish_non_exhaustive()
-    }
 }

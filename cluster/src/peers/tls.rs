@@ -1,11 +1,10 @@
 //! Mutual TLS between nodes: builds tonic's server and client settings from a node's certificates.
 
-use std::fmt;
-
 use tonic::transport::{Certificate, ClientTlsConfig, Identity, ServerTlsConfig};
 
 /// A node's certificates, as PEM. `Debug` does not show the key.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, derive_more::Debug)]
+#[debug("PeerTls {{ server_name: {server_name:?}, .. }}")]
 pub struct PeerTls {
     /// Authorities that must have issued a peer's certificate.
     pub authorities: Vec<u8>,
@@ -33,11 +32,5 @@ impl PeerTls {
             .identity(Identity::from_pem(&self.certificate, &self.key))
             .client_ca_root(Certificate::from_pem(&self.authorities))
             .client_auth_optional(false)
-    }
-}
-
-impl fmt::Debug for PeerTls {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("PeerTls").field("server_name", &self.server_name).finish_non_exhaustive()
     }
 }

@@ -22,7 +22,8 @@ impl fmt::Display for RepositoryId {
 /// Identity of a content: a git object id of 20 bytes (SHA-1) or 32 bytes (SHA-256). Equal ids mean equal bytes. A
 /// segment stores a content once for all documents that have it in one language; documents of several repositories
 /// share it only if each repository supplied it.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, derive_more::Debug)]
+#[debug("ContentId({self})")]
 pub struct ContentId {
     bytes: [u8; 32],
     len: u8,
@@ -50,12 +51,6 @@ impl fmt::Display for ContentId {
         // Every result has an id, and formatting it byte by byte takes ten times as long.
         let mut digits = [0; 64];
         f.write_str(faster_hex::hex_encode(self.as_bytes(), &mut digits).map_err(|_| fmt::Error)?)
-    }
-}
-
-impl fmt::Debug for ContentId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "ContentId({self})")
     }
 }
 

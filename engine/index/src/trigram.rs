@@ -112,7 +112,8 @@ pub const fn fold_byte(byte: u8) -> u8 {
 }
 
 /// Three folded bytes in 21 bits, the first in the highest bits.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Debug)]
+#[debug("Gram({self})")]
 pub struct Gram(u32);
 
 impl Gram {
@@ -169,12 +170,6 @@ impl fmt::Display for Gram {
             }
         }
         f.write_str("\"")
-    }
-}
-
-impl fmt::Debug for Gram {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Gram({self})")
     }
 }
 

@@ -1,6 +1,5 @@
 //! A query as it passes through the program, and the questions that it answers.
 
-use std::fmt;
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime};
@@ -29,7 +28,9 @@ const YEAR: Duration = Duration::from_secs(365 * 24 * 3600);
 /// dates count from the time at which the query was created.
 ///
 /// An invalid query can be asked and changed too; only [`Self::tree`] fails.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug, derive_more::Display)]
+#[debug("Query({:?})", self.text())]
+#[display("{}", self.text())]
 pub struct Query(Arc<Shared>);
 
 struct Shared {
@@ -285,18 +286,6 @@ impl Query {
     /// Splits the text into tokens, even if it is half typed.
     pub fn tokens(&self) -> Vec<Token<'_>> {
         tokens(self.text())
-    }
-}
-
-impl fmt::Display for Query {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.text())
-    }
-}
-
-impl fmt::Debug for Query {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Query").field(&self.text()).finish()
     }
 }
 

@@ -227,13 +227,16 @@ impl Filter {
 }
 
 /// How a search treats forks or archived repositories.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, derive_more::Display)]
 pub enum Inclusion {
     /// Searches forks or archived repositories along with all others, as in `fork:yes`.
+    #[display("yes")]
     Yes,
     /// Skips forks or archived repositories, as in `fork:no`.
+    #[display("no")]
     No,
     /// Searches only forks or archived repositories, as in `fork:only`.
+    #[display("only")]
     Only,
 }
 
@@ -260,16 +263,20 @@ pub struct QueryOptions {
 }
 
 /// Set by `type:`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, derive_more::Display)]
 pub enum ResultType {
     /// Documents that match by content or path.
     #[default]
+    #[display("file")]
     File,
     /// Documents that match by path.
+    #[display("path")]
     Path,
     /// Repositories whose name or documents match.
+    #[display("repo")]
     Repository,
     /// Definitions whose name matches.
+    #[display("symbol")]
     Symbol,
 }
 

@@ -10,6 +10,8 @@ use tree_sitter_language::LanguageFn;
 use crate::patterns::{Patterns, Syntax};
 use crate::symbols::rules::{Rule, Table};
 
+#[derive(derive_more::Debug)]
+#[debug("{}", self.name())]
 pub(crate) struct Grammar {
     /// The parsed languages, by their names in GitHub Linguist. The main language comes first.
     pub(crate) languages: &'static [&'static str],
@@ -88,11 +90,5 @@ impl Grammar {
 impl PartialEq for Grammar {
     fn eq(&self, other: &Self) -> bool {
         std::ptr::eq(self, other)
-    }
-}
-
-impl std::fmt::Debug for Grammar {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(self.name())
     }
 }

@@ -133,18 +133,13 @@ impl SavedAlert {
 }
 
 /// A destination of an alert's messages.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema, derive_more::Display)]
+#[display("{kind} {target}")]
 pub struct AlertChannel {
     /// `email`, `webhook`, `slack` or `teams`.
     pub kind: String,
     /// An e-mail address, or the scheme, host and port of a URL. The rest of a URL is secret.
     pub target: String,
-}
-
-impl std::fmt::Display for AlertChannel {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{} {}", self.kind, self.target)
-    }
 }
 
 /// Alerts, by owner and name.

@@ -2,8 +2,6 @@
 //!
 //! The server writes them at the start of a result's JSON, so that reading other results needs no second pass.
 
-use std::ops::{Deref, DerefMut};
-
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -100,12 +98,14 @@ impl Origin {
 }
 
 /// A result with all of its fields. [`SearchResult`] cannot get new ones.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, derive_more::Deref, derive_more::DerefMut)]
 #[doc(hidden)]
 pub struct FoundResult {
     #[serde(flatten)]
     pub origin: Origin,
     #[serde(flatten)]
+    #[deref]
+    #[deref_mut]
     pub result: SearchResult,
 }
 
@@ -137,19 +137,5 @@ impl FoundResult {
 impl From<SearchResult> for FoundResult {
     fn from(result: SearchResult) -> Self {
         Self { origin: Origin::default(), result }
-    }
-}
-
-impl Deref for FoundResult {
-    type Target = SearchResult;
-
-    fn deref(&self) -> &SearchResult {
-        &self.result
-    }
-}
-
-impl DerefMut for FoundResult {
-    fn deref_mut(&mut self) -> &mut SearchResult {
-        &mut self.result
     }
 }

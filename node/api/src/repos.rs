@@ -176,11 +176,12 @@ impl Archive {
 
 /// A repository, the state of its index, and its archived history.
 #[doc(hidden)]
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema, derive_more::Deref)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct RepositoryReport {
     #[serde(flatten)]
+    #[deref]
     pub repository: Repository,
     /// The git bundle in cold storage; only while the history is archived and the text is still searched.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -205,14 +206,6 @@ impl RepositoryReport {
     /// Returns the archive of the whole repository or of its history.
     pub fn any_archive(&self) -> Option<&Archive> {
         self.archive.as_ref().or(self.history_archive.as_ref())
-    }
-}
-
-impl std::ops::Deref for RepositoryReport {
-    type Target = Repository;
-
-    fn deref(&self) -> &Repository {
-        &self.repository
     }
 }
 

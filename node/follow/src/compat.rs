@@ -2,8 +2,6 @@
 
 #![allow(deprecated)]
 
-use std::fmt;
-
 use aeterna_access::{Caller, any_actor};
 use aeterna_forge::{Address, Page};
 use aeterna_node_api::connections::ConnectRequest;
@@ -25,9 +23,11 @@ pub(crate) fn creator(connection: &Connection) -> Option<&String> {
 }
 
 /// What a repository of documents holds. It is displayed as the address in the repository's URL.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
 pub(crate) enum DocumentAddress<'a> {
+    #[display("{ACCOUNTS}/{connection}")]
     Accounts { connection: Uuid },
+    #[display("{connection}/{forge_id}")]
     Issues { connection: Uuid, forge_id: &'a str },
 }
 
@@ -43,15 +43,6 @@ impl<'a> DocumentAddress<'a> {
 
     pub(crate) fn url(self) -> String {
         StoredUrl::Documents { address: &self.to_string() }.to_string()
-    }
-}
-
-impl fmt::Display for DocumentAddress<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Accounts { connection } => write!(f, "{ACCOUNTS}/{connection}"),
-            Self::Issues { connection, forge_id } => write!(f, "{connection}/{forge_id}"),
-        }
     }
 }
 

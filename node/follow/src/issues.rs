@@ -47,7 +47,8 @@ pub(super) const NAMES: u64 = 0;
 
 /// The source of issues for the repository manager. It is created before [`Forges`], so
 /// [`Self::set`] connects the two later, and lets the manager start its jobs and polls.
-#[derive(Default)]
+#[derive(Default, derive_more::Debug)]
+#[debug("Issues")]
 pub struct Issues(OnceLock<(Weak<Forges>, Handle)>);
 
 /// Progress of reading a repository's issues. A pass is one traversal of the forge's list of changed issues.
@@ -90,12 +91,6 @@ struct IssueSource {
     names_last: Duration,
     /// Whether the issues that were read have participants that were not known before.
     has_new_accounts: AtomicBool,
-}
-
-impl std::fmt::Debug for Issues {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        formatter.write_str("Issues")
-    }
 }
 
 impl Issues {

@@ -22,21 +22,10 @@ use crate::search::{Found, Search};
 use crate::walk::{STANDARD_INPUT, Target, Walk, is_searched};
 use crate::{help, listing, parse, ripgrep};
 
+#[derive(derive_more::From)]
 enum Failure {
     Usage(String),
     Output(io::Error),
-}
-
-impl From<String> for Failure {
-    fn from(reason: String) -> Self {
-        Self::Usage(reason)
-    }
-}
-
-impl From<io::Error> for Failure {
-    fn from(error: io::Error) -> Self {
-        Self::Output(error)
-    }
 }
 
 /// Runs `aeterna grep` with the arguments after its name. Returns 0 if something was found, 1 if nothing was, and 2

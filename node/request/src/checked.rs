@@ -4,7 +4,6 @@
 
 #![expect(clippy::disallowed_methods, reason = "the permission is checked here")]
 
-use std::ops::Deref;
 use std::sync::Arc;
 
 use aeterna_access::{Action, Actor, any_actor};
@@ -28,7 +27,9 @@ use crate::visible::may_find;
 /// A repository that a caller may find, and on which the policies allow the caller the action of the route.
 ///
 /// Each method calls the method of [`Operations`] with the same name, on behalf of that caller.
+#[derive(derive_more::Deref)]
 pub struct CheckedRepository {
+    #[deref]
     repository: Repository,
     caller: Arc<Actor>,
     state: Arc<dyn Server>,
@@ -79,14 +80,6 @@ impl Authorized {
 
 fn not_found(what: &str) -> ManagerError {
     ManagerError::NotFound { what: what.chars().take(200).collect() }
-}
-
-impl Deref for CheckedRepository {
-    type Target = Repository;
-
-    fn deref(&self) -> &Repository {
-        &self.repository
-    }
 }
 
 /// Declares the methods that add only the repository's id. Each can fail with a [`ManagerError`].

@@ -1,7 +1,5 @@
 //! The released form of a request, which the program no longer uses.
 
-use std::ops::{Deref, DerefMut};
-
 use aeterna_index::search::{
     CountMethod, FilePosition, SearchFailure, SearchRequest, new_query, results_per_page,
 };
@@ -9,8 +7,10 @@ use aeterna_node_request::search::{Flag, Output, Request};
 use aeterna_query::Query;
 
 /// A search whose options can be changed. Clones share the parse of the query.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, derive_more::Deref, derive_more::DerefMut)]
 pub struct ParsedRequest {
+    #[deref]
+    #[deref_mut]
     request: SearchRequest,
     parsed: Query,
     /// Whether to search all repositories even if the caller has a default set. Sets that the query names still apply.
@@ -85,20 +85,6 @@ impl ParsedRequest {
             file_order: request.file_order().cloned(),
             ..Self::with_parse(SearchRequest::clone(request), request.query())
         }
-    }
-}
-
-impl Deref for ParsedRequest {
-    type Target = SearchRequest;
-
-    fn deref(&self) -> &SearchRequest {
-        &self.request
-    }
-}
-
-impl DerefMut for ParsedRequest {
-    fn deref_mut(&mut self) -> &mut SearchRequest {
-        &mut self.request
     }
 }
 

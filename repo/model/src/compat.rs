@@ -1,8 +1,6 @@
 //! The meanings that released versions store inside a repository's tenant and URL. They must stay readable by those
 //! versions, so only this module writes and reads them.
 
-use std::fmt;
-
 use aeterna_index::RepositoryId;
 
 use crate::collection::{ISSUES, PULL_REQUESTS};
@@ -50,16 +48,19 @@ pub fn code_of_pull_requests(url: &str) -> Option<RepositoryId> {
 }
 
 /// Where the files of a repository come from. It is displayed as the repository's URL.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
 #[non_exhaustive]
 pub enum StoredUrl<'a> {
     /// A remote or a local path.
     Git(&'a str),
     /// Issues or accounts. The application interprets the address, and users cannot add one.
+    #[display("{}{address}", Self::DOCUMENTS_SCHEME)]
     Documents { address: &'a str },
     /// A folder that is no git repository, by its absolute path.
+    #[display("{FOLDER}{root}")]
     Folder { root: &'a str },
     /// The working trees and clones of a project, by their [common name](Self::working_folders_name).
+    #[display("{WORKING_FOLDERS}{name}")]
     WorkingFolders { name: &'a str },
 }
 
@@ -102,17 +103,6 @@ impl<'a> StoredUrl<'a> {
         let project = project.trim_end_matches(SHA256);
         let project = &project[..project.floor_char_boundary(MAX_PROJECT_BYTES)];
         format!("local/{project}{}", if is_sha256 { SHA256 } else { "" })
-    }
-}
-
-impl fmt::Display for StoredUrl<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Git(url) => f.write_str(url),
-            Self::Documents { address } => write!(f, "{}{address}", Self::DOCUMENTS_SCHEME),
-            Self::Folder { root } => write!(f, "{FOLDER}{root}"),
-            Self::WorkingFolders { name } => write!(f, "{WORKING_FOLDERS}{name}"),
-        }
     }
 }
 

@@ -4,7 +4,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 /// Address of the catalog. Its `Debug` output shows only the kind of database.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, derive_more::Debug)]
+#[debug("DatabaseUrl({})", self.kind())]
 pub struct DatabaseUrl {
     address: String,
     url_file: Option<UrlFile>,
@@ -137,10 +138,4 @@ fn login(url: &str) -> &str {
     let rest = url.split_once("://").map_or("", |(_, rest)| rest);
     let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
     &authority[..authority.rfind('@').map_or(0, |at| at + 1)]
-}
-
-impl std::fmt::Debug for DatabaseUrl {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "DatabaseUrl({})", self.kind())
-    }
 }

@@ -39,13 +39,9 @@ pub(crate) struct Store {
     pub(crate) folder: Option<PathBuf>,
 }
 
+#[derive(derive_more::Debug)]
+#[debug("Multipart")]
 struct Multipart(Arc<dyn MultipartStore>);
-
-impl std::fmt::Debug for Multipart {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Multipart")
-    }
-}
 
 #[derive(Debug)]
 pub(crate) struct Calls {

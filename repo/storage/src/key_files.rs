@@ -24,16 +24,12 @@ type Provider<C> = Arc<dyn CredentialProvider<Credential = C>>;
 type Read<C, const N: usize> = Box<dyn Fn(&[String; N]) -> Result<Provider<C>> + Send + Sync>;
 
 /// The files of one key. If there are several, a missing one counts as empty.
+#[derive(derive_more::Debug)]
+#[debug("KeyFiles({paths:?})")]
 struct KeyFiles<C, const N: usize> {
     paths: [PathBuf; N],
     read: Read<C, N>,
     last: Mutex<Option<([String; N], Provider<C>)>>,
-}
-
-impl<C, const N: usize> std::fmt::Debug for KeyFiles<C, N> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "KeyFiles({:?})", self.paths)
-    }
 }
 
 impl<C: 'static, const N: usize> KeyFiles<C, N> {

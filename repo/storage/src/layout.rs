@@ -17,9 +17,8 @@
 //!
 //! Numbers are padded, so that keys sort like their numbers.
 
-use std::fmt;
-
 use aeterna_index::Shard;
+use derive_more::{Display, From};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -43,7 +42,10 @@ pub(crate) const ARCHIVES: &str = "archives";
 
 /// Position of a manifest in its shard's sequence of manifests. A new owner writes at a higher position, so a writer
 /// that finds a position above its own has lost the shard.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Display,
+)]
+#[display("epoch {epoch} manifest {sequence}")]
 pub struct Position {
     pub epoch: u64,
     /// Increases by one with each manifest of an epoch.
@@ -56,32 +58,14 @@ impl Position {
     }
 }
 
-impl fmt::Display for Position {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "epoch {} manifest {}", self.epoch, self.sequence)
-    }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, Display, From)]
 #[serde(rename_all = "lowercase")]
 pub enum ManifestScope {
+    #[display("{SHARDS}/{_0:04}")]
+    #[from]
     Shard(u32),
+    #[display("{MIRRORS}/{_0}")]
     Mirror(Uuid),
-}
-
-impl fmt::Display for ManifestScope {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Shard(number) => write!(f, "{SHARDS}/{number:04}"),
-            Self::Mirror(id) => write!(f, "{MIRRORS}/{id}"),
-        }
-    }
-}
-
-impl From<u32> for ManifestScope {
-    fn from(shard: u32) -> Self {
-        Self::Shard(shard)
-    }
 }
 
 /// Returns the folder with all archives of a repository.

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
-use std::{fmt, fs, io};
+use std::{fs, io};
 
 use aeterna_index::{RemoteFile, RemoteFiles};
 use aeterna_repo_boxed::boxed;
@@ -31,6 +31,8 @@ const SMALL_FILES_AT_ONCE: usize = 64;
 const FOOTER_BYTES: u64 = 64 << 10;
 
 /// Ends when it is dropped.
+#[derive(derive_more::Debug)]
+#[debug("restore of {}, {}", manifest.place, manifest.position)]
 pub struct SparseRestore {
     manifest: ColdManifest,
     calls: Arc<Calls>,
@@ -194,12 +196,6 @@ impl SparseRestore {
 impl Drop for SparseRestore {
     fn drop(&mut self) {
         self.end();
-    }
-}
-
-impl fmt::Debug for SparseRestore {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "restore of {}, {}", self.manifest.place, self.manifest.position)
     }
 }
 

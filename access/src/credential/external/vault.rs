@@ -57,14 +57,9 @@ pub(super) struct Vault {
     session: Mutex<Option<VaultSession>>,
 }
 
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("Session")]
 struct VaultSession(Arc<VaultClient>);
-
-impl std::fmt::Debug for VaultSession {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        formatter.write_str("Session")
-    }
-}
 
 impl Vault {
     pub(super) fn new(settings: VaultSettings) -> Self {

@@ -4,7 +4,6 @@
 //! node continues to work. After a failed write, redb refuses all access, so the file is closed and reopened. The
 //! failed transaction leaves nothing in the database.
 
-use std::fmt;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -28,6 +27,8 @@ enum FileState {
     Closed,
 }
 
+#[derive(derive_more::Debug)]
+#[debug("File {{ is_full: {is_full:?}, .. }}")]
 pub(super) struct File {
     state: RwLock<FileState>,
     /// Reopens the database. With `None`, a full disk is an error like any other.
@@ -116,12 +117,6 @@ impl File {
     pub fn close(&self) {
         self.cancel_waits();
         *self.state.write() = FileState::Closed;
-    }
-}
-
-impl fmt::Debug for File {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("File").field("is_full", &self.is_full).finish_non_exhaustive()
     }
 }
 

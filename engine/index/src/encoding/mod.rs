@@ -13,7 +13,11 @@ pub(crate) use notebook::{code as notebook_code, has_notebook_name};
 use encoding_rs as whatwg;
 
 /// An encoding of a file, other than plain UTF-8.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(
+    Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, derive_more::Debug, derive_more::Display,
+)]
+#[debug("{}", self.name())]
+#[display("{}", self.name())]
 pub struct Encoding(Kind);
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -230,18 +234,6 @@ impl Encoding {
                 (!has_unmappable && *again == *bytes).then(|| text.into_owned())
             }
         }
-    }
-}
-
-impl std::fmt::Debug for Encoding {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(self.name())
-    }
-}
-
-impl std::fmt::Display for Encoding {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(self.name())
     }
 }
 

@@ -1,6 +1,5 @@
 //! The records of a [history](super::History), sorted by key. Those of a large repository stay in the mapped file.
 
-use std::fmt;
 use std::ops::Range;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Once;
@@ -19,6 +18,8 @@ const FIRST_REACH: usize = 32;
 
 type Record = [u8; RECORD_BYTES];
 
+#[derive(derive_more::Debug)]
+#[debug("Records {{ len: {len:?}, .. }}")]
 pub(super) struct Records {
     stored: Stored,
     len: usize,
@@ -138,12 +139,6 @@ impl Records {
             tracing::error!(%error, "reading the last changes again");
         }
         error
-    }
-}
-
-impl fmt::Debug for Records {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_struct("Records").field("len", &self.len).finish_non_exhaustive()
     }
 }
 

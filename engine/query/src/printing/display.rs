@@ -109,16 +109,6 @@ impl fmt::Display for NameMatch {
     }
 }
 
-impl fmt::Display for Inclusion {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Yes => "yes",
-            Self::No => "no",
-            Self::Only => "only",
-        })
-    }
-}
-
 impl fmt::Display for DateRange {
     /// Writes seconds since 1970, and `*` for an open end.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -130,17 +120,6 @@ impl fmt::Display for DateRange {
             Some(to) => write!(f, "{to}"),
             None => f.write_str("*"),
         }
-    }
-}
-
-impl fmt::Display for ResultType {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::File => "file",
-            Self::Path => "path",
-            Self::Repository => "repo",
-            Self::Symbol => "symbol",
-        })
     }
 }
 

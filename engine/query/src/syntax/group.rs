@@ -18,17 +18,13 @@ pub(crate) enum Raw {
     Term(Term),
 }
 
+#[derive(derive_more::From)]
 pub(crate) enum Failure {
     /// The syntax is invalid, so the query may be meant as literal text.
+    #[from]
     Broken(Broken),
     /// The structure is valid, but exceeds a limit.
     Error(QueryError),
-}
-
-impl From<Broken> for Failure {
-    fn from(broken: Broken) -> Self {
-        Self::Broken(broken)
-    }
 }
 
 /// Builds the tree of operators from the tokens. An empty list gives an empty `And`.

@@ -30,7 +30,11 @@ use table::{Entry, TABLE};
 /// A language in linguist's list.
 ///
 /// The number inside is valid only within one build, so store [`Language::name`] instead.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(
+    Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, derive_more::Debug, derive_more::Display,
+)]
+#[debug("{}", self.name())]
+#[display("{}", self.name())]
 pub struct Language(u16);
 
 /// Linguist's type of a language.
@@ -115,18 +119,6 @@ impl Language {
     #[inline]
     fn entry(self) -> Option<&'static Entry> {
         TABLE.entries.get(usize::from(self.0))
-    }
-}
-
-impl std::fmt::Debug for Language {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(self.name())
-    }
-}
-
-impl std::fmt::Display for Language {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(self.name())
     }
 }
 

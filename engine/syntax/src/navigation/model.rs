@@ -237,6 +237,8 @@ pub(crate) struct Occurrence {
 }
 
 /// The scopes, bindings and names of a file. They depend only on the language and the content, not on the path.
+#[derive(derive_more::Debug)]
+#[debug("ParsedFile {{ size: {}, .. }}", self.size())]
 pub struct ParsedFile {
     pub(crate) rules: &'static Rules,
     pub(crate) names: Vec<Arc<str>>,
@@ -341,10 +343,4 @@ impl ParsedFile {
 fn equal_range(sorted: &[BindingId], key: impl Fn(BindingId) -> u32, wanted: u32) -> &[BindingId] {
     let rest = &sorted[sorted.partition_point(|&id| key(id) < wanted)..];
     &rest[..rest.partition_point(|&id| key(id) == wanted)]
-}
-
-impl std::fmt::Debug for ParsedFile {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("ParsedFile").field("size", &self.size()).finish_non_exhaustive()
-    }
 }

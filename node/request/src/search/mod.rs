@@ -6,7 +6,6 @@ mod limits;
 pub mod position;
 
 use std::collections::HashSet;
-use std::ops::Deref;
 use std::sync::Arc;
 
 use aeterna_index::RepositoryId;
@@ -68,8 +67,9 @@ impl Output {
 }
 
 /// One search. It never changes: methods return another request, which shares the parse of the query and the cancellation.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, derive_more::Deref)]
 pub struct Request {
+    #[deref]
     engine: SearchRequest,
     parsed: Query,
     purpose: Purpose,
@@ -264,13 +264,5 @@ impl From<SearchRequest> for Request {
     fn from(engine: SearchRequest) -> Self {
         let parsed = new_query(&engine.query);
         Self::with_parse(engine, parsed)
-    }
-}
-
-impl Deref for Request {
-    type Target = SearchRequest;
-
-    fn deref(&self) -> &SearchRequest {
-        &self.engine
     }
 }

@@ -48,9 +48,11 @@ macro_rules! settings {
         }
 
         /// Every setting. Those of [`Config`] are reached through `Deref`.
-        #[derive(Clone, Debug)]
+        #[derive(Clone, Debug, derive_more::Deref, derive_more::DerefMut)]
         #[non_exhaustive]
         pub struct NodeConfig {
+            #[deref]
+            #[deref_mut]
             pub base: Config,
             $($(#[doc = $later_doc])+ pub $later_field: $later_type,)+
         }

@@ -19,7 +19,6 @@ mod values;
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::fmt;
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::path::{Path, PathBuf};
 
@@ -47,24 +46,17 @@ const OTHER_VARIABLES: &[&str] = &[
     "AETERNA_SEED",
 ];
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
 pub enum Source {
+    #[display("default")]
     Default,
+    #[display("file {}", _0.display())]
     File(PathBuf),
+    #[display("env {_0}")]
     Environment(&'static str),
     /// The flag as it was typed.
+    #[display("flag {_0}")]
     Flag(String),
-}
-
-impl fmt::Display for Source {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Default => f.write_str("default"),
-            Self::File(path) => write!(f, "file {}", path.display()),
-            Self::Environment(name) => write!(f, "env {name}"),
-            Self::Flag(flag) => write!(f, "flag {flag}"),
-        }
-    }
 }
 
 #[derive(Clone, Debug)]

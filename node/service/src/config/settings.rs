@@ -1,6 +1,5 @@
 //! Every setting, defined once: its field, key, environment variable, bounds, default and description.
 
-use std::ops::{Deref, DerefMut};
 use std::path::PathBuf;
 use std::sync::LazyLock;
 
@@ -501,20 +500,6 @@ impl Setting for Option<ListenAddress> {
 
     fn show(&self) -> String {
         self.map(|address| address.show()).unwrap_or_default()
-    }
-}
-
-impl Deref for NodeConfig {
-    type Target = Config;
-
-    fn deref(&self) -> &Config {
-        &self.base
-    }
-}
-
-impl DerefMut for NodeConfig {
-    fn deref_mut(&mut self) -> &mut Config {
-        &mut self.base
     }
 }
 

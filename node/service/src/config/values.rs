@@ -1,7 +1,6 @@
 //! The types of settings: how each is parsed and printed.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
@@ -179,7 +178,8 @@ impl Setting for DatabaseUrls {
 }
 
 /// URLs of Redis servers. Passwords are masked in all output.
-#[derive(Clone, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq, derive_more::Debug)]
+#[debug("{}", self.show())]
 pub struct RedisUrl(Vec<Url>);
 
 const MAX_REDIS_SERVERS: usize = 100;
@@ -188,12 +188,6 @@ impl RedisUrl {
     /// Returns the URLs with their passwords. Use them only to connect.
     pub fn servers(&self) -> &[Url] {
         &self.0
-    }
-}
-
-impl fmt::Debug for RedisUrl {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.show())
     }
 }
 
@@ -257,14 +251,9 @@ impl Setting for MachineName {
 }
 
 /// An HTTP or HTTPS URL. Its password is masked in all output.
-#[derive(Clone, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq, derive_more::Debug)]
+#[debug("{}", self.show())]
 pub struct OptionalUrl(pub Option<Url>);
-
-impl fmt::Debug for OptionalUrl {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.show())
-    }
-}
 
 impl Setting for OptionalUrl {
     fn parse(text: &str, _: Bounds) -> Result<Self, String> {
@@ -299,18 +288,13 @@ impl Setting for Ratio {
 }
 
 /// A secret, which is masked in all output.
-#[derive(Clone, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq, derive_more::Debug)]
+#[debug("{}", self.show())]
 pub struct OptionalSecret(Option<String>);
 
 impl OptionalSecret {
     pub fn reveal(&self) -> Option<&str> {
         self.0.as_deref()
-    }
-}
-
-impl fmt::Debug for OptionalSecret {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.show())
     }
 }
 

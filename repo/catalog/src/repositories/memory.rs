@@ -75,18 +75,13 @@ impl Entries {
     }
 }
 
-#[derive(Default)]
+#[derive(Default, derive_more::Debug)]
+#[debug("Memory {{ .. }}")]
 pub(crate) struct Memory {
     /// Nothing is kept unless the catalog is monitored.
     is_on: AtomicBool,
     entries: Mutex<Entries>,
     pub(crate) has_changes: Notify,
-}
-
-impl std::fmt::Debug for Memory {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Memory").finish_non_exhaustive()
-    }
 }
 
 impl Memory {

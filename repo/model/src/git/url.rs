@@ -4,9 +4,9 @@
 //! option, and shows a password in a URL to everyone who can list processes.
 
 use std::ffi::OsString;
+use std::io;
 use std::os::unix::ffi::OsStringExt;
 use std::path::{Path, PathBuf};
-use std::{fmt, io};
 
 use aeterna_access::network::is_loopback;
 use url::Url;
@@ -17,11 +17,12 @@ use super::{GitConfig, GitError};
 
 const MAX_LENGTH: usize = 4096;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
 pub enum RemoteUrl {
     /// `https://`, or `http://` if the configuration allows it, without user, query and fragment.
     Http(Url),
     Ssh(SshUrl),
+    #[display("{}", _0.display())]
     Local(PathBuf),
 }
 
@@ -60,7 +61,7 @@ impl RemoteUrl {
     /// Parses a URL that is stored in the catalog.
     ///
     /// Earlier versions wrote the path of `host:path` unencoded into `ssh://host/~/path`, where `%`
-    /// therefore stands for itself. [`fmt::Display`] no longer writes such URLs.
+    /// therefore stands for itself. [`std::fmt::Display`] no longer writes such URLs.
     pub fn parse_stored(text: &str, config: &GitConfig) -> Result<Self, GitError> {
         if let Some((authority, path)) = text.split_once("/~")
             && let Some(authority) = authority.strip_prefix("ssh://")
@@ -164,16 +165,6 @@ impl RemoteUrl {
             [] => "local/repository".to_owned(),
             [one] => format!("local/{one}"),
             several => several.join("/"),
-        }
-    }
-}
-
-impl fmt::Display for RemoteUrl {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Http(url) => f.write_str(url.as_str()),
-            Self::Ssh(ssh) => ssh.fmt(f),
-            Self::Local(path) => path.display().fmt(f),
         }
     }
 }

@@ -26,24 +26,15 @@ const MAX_TIME: Duration = Duration::from_secs(10);
 const MAX_BYTES: u64 = 64 << 20;
 
 /// The namesakes that a new repository may be related to.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, derive_more::Debug)]
 #[non_exhaustive]
 pub enum Relatives<'a> {
     Any,
     /// Those that the caller may find. The others do not affect the shard, which would reveal them.
+    #[debug("Among")]
     Among(&'a (dyn Fn(&Repository) -> bool + Sync)),
     /// Its forge says that the repository is no fork, so it is unrelated to others of which a forge says so.
     Forks,
-}
-
-impl std::fmt::Debug for Relatives<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(match self {
-            Self::Any => "Any",
-            Self::Among(_) => "Among",
-            Self::Forks => "Forks",
-        })
-    }
 }
 
 /// The shard that a new repository should get.

@@ -15,6 +15,8 @@ use crate::ManagerError;
 use crate::manager::visibility::tables::Recorded;
 use crate::repository::State;
 
+#[derive(derive_more::Debug)]
+#[debug("RepoManager {{ base_path: {:?} }}", inner.config.base_path)]
 pub struct RepoManager {
     pub(crate) inner: Arc<Inner>,
     pub(crate) state_counts: QueryCache<Vec<(State, u64)>>,
@@ -26,12 +28,6 @@ pub struct RepoManager {
 impl Drop for RepoManager {
     fn drop(&mut self) {
         self.inner.stop();
-    }
-}
-
-impl std::fmt::Debug for RepoManager {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("RepoManager").field("base_path", &self.inner.config.base_path).finish()
     }
 }
 

@@ -1,7 +1,5 @@
 //! Describes what an answer may lack.
 
-use std::fmt;
-
 use aeterna_named_enum::named_enum;
 
 use super::cause::GapCause;
@@ -72,12 +70,14 @@ impl GapReason {
 }
 
 /// One of the things that a [`Gap`] lists. It is displayed as the API lists it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
 #[non_exhaustive]
 pub enum GapItem {
     /// A shard, by its number.
+    #[display("shard {_0}")]
     Shard(u32),
     /// Files whose text, definitions or last change the index lacks.
+    #[display("{count}: {cause}")]
     Files {
         /// Number of files.
         count: u64,
@@ -85,6 +85,7 @@ pub enum GapItem {
         cause: String,
     },
     /// Files that a structural search could not parse.
+    #[display("{count} {cause}")]
     Unparsed {
         /// Number of files.
         count: u64,
@@ -93,17 +94,6 @@ pub enum GapItem {
     },
     /// A repository, revision or changed file, named for people.
     Name(String),
-}
-
-impl fmt::Display for GapItem {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Shard(number) => write!(f, "shard {number}"),
-            Self::Files { count, cause } => write!(f, "{count}: {cause}"),
-            Self::Unparsed { count, cause } => write!(f, "{count} {cause}"),
-            Self::Name(name) => f.write_str(name),
-        }
-    }
 }
 
 /// Something that is missing from an answer.

@@ -1,9 +1,9 @@
 //! A running search, from which the caller pulls results.
 
+use std::mem;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
-use std::{fmt, mem};
 
 use aeterna_query::Query;
 
@@ -106,7 +106,9 @@ impl Searcher {
 ///     Ok(paths)
 /// }
 /// ```
+#[derive(derive_more::Debug)]
 #[must_use = "a search does nothing until it is iterated"]
+#[debug("SearchRun {{ .. }}")]
 pub struct SearchRun<'a> {
     pub(crate) task: Task<'a>,
     /// Always of the text of the task's request.
@@ -380,11 +382,5 @@ impl Iterator for SearchRun<'_> {
         self.has_results |= matches!(event, Some(Ok(SearchEvent::Results(_))));
         self.idle_since = Instant::now();
         event
-    }
-}
-
-impl fmt::Debug for SearchRun<'_> {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_struct("SearchRun").finish_non_exhaustive()
     }
 }

@@ -100,8 +100,10 @@ impl Verified {
 }
 
 /// Reason why verification ended early: a limit, or an index that cannot be read.
+#[derive(derive_more::From)]
 pub(crate) enum Interrupted {
     Budget,
+    #[from]
     Index(IndexError),
 }
 
@@ -111,12 +113,6 @@ pub(crate) fn unless_stopped<T>(result: Result<T, Interrupted>) -> Result<Option
         Ok(value) => Ok(Some(value)),
         Err(Interrupted::Budget) => Ok(None),
         Err(Interrupted::Index(error)) => Err(error),
-    }
-}
-
-impl From<IndexError> for Interrupted {
-    fn from(error: IndexError) -> Self {
-        Self::Index(error)
     }
 }
 

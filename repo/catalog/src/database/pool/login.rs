@@ -24,6 +24,8 @@ const HOST_PATIENCE: Duration = Duration::from_secs(2);
 const MOVED: &str = "the login is refused, and `database_url_file` now names another host or database; restart the \
      node to use it";
 
+#[derive(derive_more::Debug)]
+#[debug("Login {{ .. }}")]
 pub(crate) struct Login {
     address: DatabaseUrl,
     servers: Mutex<Vec<PgConnectOptions>>,
@@ -31,12 +33,6 @@ pub(crate) struct Login {
     primary: AtomicUsize,
     /// Whether the last login began with a wrong password.
     was_refused: AtomicBool,
-}
-
-impl std::fmt::Debug for Login {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Login").finish_non_exhaustive()
-    }
 }
 
 impl Login {

@@ -86,17 +86,12 @@ impl Links {
 }
 
 /// The forges whose permissions apply, and who has a link on each. It says nothing about repositories.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, derive_more::Debug)]
+#[debug("ForgeLinks {{ forges: {forges:?}, .. }}")]
 pub struct ForgeLinks {
     pub(super) links: Arc<Links>,
     /// Tenant, name and kind of each forge.
     pub(super) forges: Arc<BTreeSet<(String, String, String)>>,
-}
-
-impl std::fmt::Debug for ForgeLinks {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("ForgeLinks").field("forges", &self.forges).finish_non_exhaustive()
-    }
 }
 
 impl ForgeLinks {

@@ -124,7 +124,8 @@ pub(crate) fn digest(connection: Uuid, text: &str) -> Uuid {
 }
 
 /// Finds the lists and accounts that are in use. A list's id is its digest, so no entry is ever out of date.
-#[derive(Default)]
+#[derive(Default, derive_more::Debug)]
+#[debug("ListPool {{ .. }}")]
 pub(crate) struct ListPool(Mutex<Entries>);
 
 #[derive(Default)]
@@ -134,12 +135,6 @@ struct Entries {
     people: HashMap<(Uuid, String, Option<String>), Weak<Person>>,
     /// Unused entries are removed whenever the number of lists has doubled.
     clean_at: usize,
-}
-
-impl std::fmt::Debug for ListPool {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("ListPool").finish_non_exhaustive()
-    }
 }
 
 impl ListPool {

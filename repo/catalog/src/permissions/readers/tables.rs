@@ -113,7 +113,8 @@ impl Touched {
 }
 
 /// The state of [`Catalog::follow_readers`](crate::Catalog::follow_readers).
-#[derive(Default)]
+#[derive(Default, derive_more::Debug)]
+#[debug("ReaderTables {{ position: {position:?}, .. }}")]
 pub struct ReaderTables {
     position: Option<Position>,
     loaded_at: Option<Instant>,
@@ -135,12 +136,6 @@ pub struct ReaderTables {
     unlisted: Vec<(RepositoryId, Unlisted)>,
     /// Whether the database lacks restrictions that the readers already obey.
     pub(super) has_legacy_restrictions: bool,
-}
-
-impl std::fmt::Debug for ReaderTables {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("ReaderTables").field("position", &self.position).finish_non_exhaustive()
-    }
 }
 
 impl ReaderTables {

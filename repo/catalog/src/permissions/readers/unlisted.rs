@@ -1,7 +1,6 @@
 //! Finds the repositories that nobody may find, because the forge that decides about their URL does not list it.
 
 use std::collections::{HashMap, HashSet};
-use std::fmt;
 
 use aeterna_index::RepositoryId;
 use aeterna_repo_model::git::place;
@@ -13,32 +12,25 @@ use super::tables::ReaderTables;
 use crate::permissions::restrictions::places::{RestrictedPlaces, family, folder_of, is_below};
 
 /// Why a repository is hidden. The text names no other repository, because the person who adds the URL reads it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
 pub enum Unlisted {
     /// It was added since the last poll of this connection, and may be private.
+    #[display(
+        "only the administrator token finds it until the next poll of its forge tells whether it is private; \
+         `aeterna connect list` shows the state of the polls"
+    )]
     AwaitsPoll(Uuid),
+    #[display(
+        "only the administrator token finds it, because its forge does not list this URL, and has not served it \
+         without a credential; add it by its current URL, or let the connection's credential list it"
+    )]
     NeedsCredential,
     /// Its URL and the target of its redirect belong to different restricted repositories.
+    #[display(
+        "only the administrator token finds it, because its URL belonged to one private repository and now \
+         redirects to another; remove it, and add it by its current URL"
+    )]
     Ambiguous,
-}
-
-impl fmt::Display for Unlisted {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::AwaitsPoll(_) => {
-                "only the administrator token finds it until the next poll of its forge tells whether it is private; \
-                 `aeterna connect list` shows the state of the polls"
-            }
-            Self::NeedsCredential => {
-                "only the administrator token finds it, because its forge does not list this URL, and has not served it \
-                 without a credential; add it by its current URL, or let the connection's credential list it"
-            }
-            Self::Ambiguous => {
-                "only the administrator token finds it, because its URL belonged to one private repository and now \
-                 redirects to another; remove it, and add it by its current URL"
-            }
-        })
-    }
 }
 
 impl RepositoryRow {
