@@ -4,9 +4,7 @@ use std::fmt;
 
 use crate::interpreter::dates::DateRange;
 use crate::patterns::names::NameMatch;
-use crate::tree::{
-    Case, Filter, Inclusion, Matcher, Node, Pattern, ResultType, Scope, Select, Visibility,
-};
+use crate::tree::{Case, Filter, Matcher, Node, Pattern, Scope, Select, Visibility};
 
 impl fmt::Display for Node {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
