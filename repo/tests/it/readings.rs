@@ -154,6 +154,24 @@ async fn a_long_poll_keeps_only_the_lists_that_it_has_read() {
 }
 
 #[tokio::test]
+async fn the_lease_of_a_killed_poll_does_not_delay_an_expiry() {
+    let databases = Databases::new().await;
+    for (url, catalog) in databases.urls.iter().zip(databases.open().await) {
+        let mut node = Node::new(catalog.clone()).await;
+        run(url, OVERDUE).await;
+        catalog.set_readers_ttl(node.connection, 5_000).await.unwrap();
+        node.begin_poll().await;
+        node.store(reading(node.time().await, people(0..1))).await;
+        assert!(node.finds("p0").await);
+
+        // The last renewal was ten seconds ago, so the lease has twenty left.
+        let until = OffsetDateTime::now_utc() + Duration::seconds(20);
+        catalog.renew_connection(node.connection, until).await.unwrap();
+        assert!(node.is_told("p0").await);
+    }
+}
+
+#[tokio::test]
 async fn the_expired_lists_of_people_who_search_become_the_most_urgent() {
     let databases = Databases::new().await;
     for (url, catalog) in databases.urls.iter().zip(databases.open().await) {
