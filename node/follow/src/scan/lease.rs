@@ -3,10 +3,10 @@
 use std::fmt::Display;
 use std::time::Duration;
 
+pub(super) use aeterna_repo::catalog::readings::POLL_LEASE as LEASE;
 use tokio::time::{Instant, sleep, timeout_at};
 use tokio_util::sync::CancellationToken;
 
-pub(super) const LEASE: Duration = Duration::from_secs(30);
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Runs `work` and renews the lease beside it. If the lease expires, another node may be storing newer results, so the

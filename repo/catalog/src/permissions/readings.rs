@@ -23,6 +23,7 @@ use uuid::Uuid;
 
 pub use self::doubts::Doubt;
 pub(crate) use self::doubts::Holder;
+pub use self::expiry::POLL_LEASE;
 pub use self::responses::StoredResponse;
 pub use self::state::{ReadingTimes, StoredReading, StoredReadings};
 pub(crate) use self::store::{ListRow, Write};

@@ -4,6 +4,8 @@
 //! has read, because a first reading can take hours. Before a poll can end this state, the expiry is stored as a
 //! [`Doubt`] of everything. Each list therefore returns only with its next reading, also on nodes of 0.5.0.
 
+use std::time::Duration;
+
 use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
@@ -13,13 +15,19 @@ use crate::database::text::json;
 use crate::permissions::restrictions::ACTION;
 use crate::{Catalog, CatalogError, now};
 
+/// The time for which a poll reserves its connection with each renewal. `valid_from!` has it in milliseconds.
+pub const POLL_LEASE: Duration = Duration::from_secs(30);
+const _: () = assert!(POLL_LEASE.as_millis() == 30_000);
+
 /// Expands to the time from which the readings of connection `o` count: 0 for all, `i64::MAX` for none. `$1` is the current
-/// time. `readers_at` is the end of the last successful poll, unless an earlier release has moved it on.
+/// time. `readers_at` is the end of the last successful poll, unless an earlier release has moved it on. The lease of a
+/// killed poll can outlast `readers_last`, so the poll must also have renewed it within that time.
 macro_rules! valid_from {
     () => {
         "(CASE WHEN NOT ((o.by_forge OR o.restricts) AND o.readers_last IS NOT NULL AND o.created_at < $1 - o.readers_last \
            AND COALESCE(o.listed_at, 0) < $1 - o.readers_last AND COALESCE(o.readers_at, 0) < $1 - o.readers_last) THEN 0 \
-         WHEN o.held_until > $1 AND o.poll_began IS NOT NULL THEN o.poll_began ELSE 9223372036854775807 END)"
+         WHEN o.held_until > $1 AND o.held_until - 30000 > $1 - o.readers_last AND o.poll_began IS NOT NULL \
+         THEN o.poll_began ELSE 9223372036854775807 END)"
     };
 }
 pub(crate) use valid_from;
