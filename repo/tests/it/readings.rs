@@ -158,6 +158,7 @@ async fn the_lease_of_a_killed_poll_does_not_delay_an_expiry() {
     let databases = Databases::new().await;
     for (url, catalog) in databases.urls.iter().zip(databases.open().await) {
         let mut node = Node::new(catalog.clone()).await;
+        node.end_poll(None).await;
         run(url, OVERDUE).await;
         catalog.set_readers_ttl(node.connection, 5_000).await.unwrap();
         node.begin_poll().await;
