@@ -57,7 +57,7 @@ pub(super) fn changes(released: &Workspace, current: &Workspace) -> Vec<String> 
     problems
 }
 
-/// Identifies a type by its public path, or else by its name if that is unique.
+/// Identifies a type by its public path, or else by its name if that is unique among the remaining types.
 fn moves<'a>(released: &'a Workspace, current: &'a Workspace) -> Moves<'a> {
     let mut moves = Moves::new();
     let mut exports = Vec::from_iter(released.exports.iter().filter(|(name, _)| name.is_type()));
@@ -71,7 +71,8 @@ fn moves<'a>(released: &'a Workspace, current: &'a Workspace) -> Moves<'a> {
         let types = one.definitions().filter(|name| name.is_type() && other.item(name).is_none());
         Vec::from_iter(types.map(|name| (shortened(&name.path), name)))
     };
-    let added = only_in(current, released);
+    let mut added = only_in(current, released);
+    added.retain(|(_, name)| !moves.values().any(|known| known == name));
     for (name, before) in only_in(released, current) {
         let mut namesakes = added.iter().filter(|(other, _)| *other == name);
         if let (Some((_, now)), None) = (namesakes.next(), namesakes.next()) {

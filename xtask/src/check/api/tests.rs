@@ -202,6 +202,13 @@ fn a_namesake_is_another_type() {
 }
 
 #[test]
+fn a_removed_private_type_is_not_its_moved_namesake() {
+    let released =
+        "mod a { pub struct Id; } pub use a::Id; mod b { #[derive(Default)] struct Id; }";
+    assert_eq!(changed(released, "mod c { pub struct Id; } pub use c::Id;"), [""; 0]);
+}
+
+#[test]
 fn exports_of_dependencies_must_stay() {
     assert_eq!(changed("pub use std::time::Instant;", ""), ["shop::Instant is missing"]);
 }
