@@ -291,26 +291,27 @@ fn slow_readers_block_no_search_and_share_a_memory_limit() {
     assert!(read.len() > whole.body.len());
 }
 
-/// Returns the ids and user times of a server's threads, in the order of their creation. System time is left out, because
-/// sending a large answer can take the kernel as long as encoding it takes the server.
-fn user_times(server: &Server) -> Vec<(OsString, Duration)> {
+/// Returns the ids and processor times of a server's threads, in the order of their creation. Only the sum of user time
+/// and system time is exact; the kernel divides it by sampling.
+fn thread_times(server: &Server) -> Vec<(OsString, Duration)> {
     let facts = std::fs::read(server.data().join("server.json")).unwrap();
     let facts: Value = serde_json::from_slice(&facts).unwrap();
     let threads = std::fs::read_dir(format!("/proc/{}/task", facts["pid"])).unwrap();
     let time_of = |thread: std::fs::DirEntry| {
         let statistics = std::fs::read_to_string(thread.path().join("stat")).ok()?;
-        // `utime` is the twelfth field after the name, in hundredths of a second.
-        let ticks: u64 = statistics.rsplit_once(") ")?.1.split(' ').nth(11)?.parse().unwrap();
+        // `utime` and `stime` are the twelfth and thirteenth field after the name, in hundredths of a second.
+        let fields = statistics.rsplit_once(") ")?.1.split(' ').skip(11).take(2);
+        let ticks: u64 = fields.map(|field| field.parse::<u64>().unwrap()).sum();
         Some((thread.file_name(), Duration::from_millis(ticks * 10)))
     };
     threads.flatten().filter_map(time_of).collect()
 }
 
-/// Returns the user time that each thread of a server spends during `work`.
-fn user_times_during(server: &Server, work: impl FnOnce()) -> Vec<Duration> {
-    let before: HashMap<_, _> = user_times(server).into_iter().collect();
+/// Returns the processor time that each thread of a server spends during `work`.
+fn thread_times_during(server: &Server, work: impl FnOnce()) -> Vec<Duration> {
+    let before: HashMap<_, _> = thread_times(server).into_iter().collect();
     work();
-    let after = user_times(server).into_iter();
+    let after = thread_times(server).into_iter();
     after.map(|(thread, time)| time - before.get(&thread).copied().unwrap_or_default()).collect()
 }
 
@@ -320,7 +321,7 @@ fn others_are_answered_while_a_large_file_is_written_as_json() {
     let git = Git::with_files("large", &[("zeros.bin", &vec![0; 12 << 20])]);
     let server = Server::start();
     server.add_whole(&git.url());
-    let used = user_times_during(&server, || {
+    let used = thread_times_during(&server, || {
         // One answer takes too few ticks to compare.
         for _ in 0..3 {
             let read = server.get("/api/v1/repos/owner%2Flarge/file?path=zeros.bin");
@@ -330,7 +331,8 @@ fn others_are_answered_while_a_large_file_is_written_as_json() {
     // The threads for connections, one for two processors, are created right after the main thread.
     let first = 1 + std::thread::available_parallelism().unwrap().get().div_ceil(2);
     let (blocked, whole): (Duration, Duration) = (used[..first].iter().sum(), used.iter().sum());
-    assert!(blocked < whole / 2, "{blocked:?} of {whole:?}");
+    // Sending takes a quarter of the time, and up to half under load. With the encoding, it would take nine tenths.
+    assert!(blocked < whole * 3 / 4, "{blocked:?} of {whole:?}");
 }
 
 /// Creates a repository in which the pattern of [`long_search`] starts to match often, but never matches fully.
@@ -357,7 +359,7 @@ fn a_long_search_in_one_file_times_out_and_blocks_no_other() {
     let git = log_repository();
     let server = Server::start();
     server.add_whole(&git.url());
-    let used = user_times_during(&server, || {
+    let used = thread_times_during(&server, || {
         let answer = server.search(&long_search(0, 1), "").json();
         assert_eq!(answer["complete"], false);
         assert_eq!(answer["skipped"][0]["reason"], "shardTimeout", "{answer}");
