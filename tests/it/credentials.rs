@@ -261,8 +261,56 @@ fn a_token_of_vault_that_was_replaced_in_its_file_is_used_at_once() {
         server.cli(&[&["credential", "add", "git.example.com"][..], &secret].concat()).stderr
     };
     assert!(add().contains("HTTP 403"), "{}", add());
+    std::fs::write(&file, format!("# for CI\n{token}\n")).unwrap();
+    assert!(add().contains("token contains a line break") && !add().contains(&token), "{}", add());
     std::fs::write(&file, format!("{token}\n")).unwrap();
     assert!(add().contains("no such secret"), "{}", add());
+}
+
+#[test]
+fn a_server_signs_in_to_vault_with_a_role() {
+    let [_, token, vault, _] = server(VAULT);
+    let post = |path: &str, body: Value| {
+        let request = Request::new("POST", &format!("/v1/{path}")).header("X-Vault-Token", &token);
+        let request = request.body("application/json", body.to_string().as_bytes());
+        let reply = request.send(vault.to_socket_addrs().unwrap().next().unwrap());
+        assert!(reply.status < 300, "{}", reply.text());
+    };
+    let name = format!("role-{}", std::process::id());
+    let role = format!("auth/teams/{name}/role/reader");
+    let policy = format!(r#"path "secret/data/{name}/*" {{ capabilities = ["read"] }}"#);
+    post(&format!("secret/data/{name}/git hub#1"), json!({"data": {"password": SECRETS[0]}}));
+    post(&format!("sys/policies/acl/{name}"), json!({"policy": policy}));
+    post(&format!("sys/auth/teams/{name}"), json!({"type": "approle"}));
+    post(&role, json!({"token_policies": name, "role_id": "the-role"}));
+    post(&format!("{role}/custom-secret-id"), json!({"secret_id": "the-secret-id"}));
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("secret-id");
+    std::fs::write(&file, "another-secret-id\n").unwrap();
+    let variables = [
+        ("VAULT_ADDR", format!("http://{vault}/")),
+        ("AETERNA_VAULT_ROLE_ID", "the-role".to_owned()),
+        ("AETERNA_VAULT_SECRET_ID_FILE", file.to_str().unwrap().to_owned()),
+        ("AETERNA_VAULT_AUTH_MOUNT", format!("teams/{name}")),
+    ];
+    let environment = variables.map(|(name, value)| (name.to_owned(), value)).to_vec();
+    let server = Server::start_with(&ServerOptions { environment, ..ServerOptions::default() });
+    let add = |path: &str| {
+        server.cli(&[
+            "credential",
+            "add",
+            "git.example.com",
+            "--vault",
+            path,
+            "--field",
+            "password",
+        ])
+    };
+    let path = format!("secret/{name}/git hub#1");
+    assert!(add(&path).stderr.contains("sign-in failed: HTTP 400"), "{:?}", add(&path));
+    std::fs::write(&file, "the-secret-id\n").unwrap();
+    assert!(add("secret/of/others").stderr.contains("HTTP 403"));
+    succeeded(&add(&path));
 }
 
 #[test]

@@ -1,17 +1,13 @@
 //! Secrets in HashiCorp Vault, and in OpenBao, which has the same API.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use rustify::endpoint::Endpoint;
-use rustify::enums::{RequestMethod, RequestType, ResponseType};
-use serde::Deserialize;
-use serde_json::{Map, Value};
+use reqwest::header::HeaderValue;
+use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use url::Url;
-use vaultrs::client::{Client, VaultClient, VaultClientSettingsBuilder};
-use vaultrs::error::ClientError;
 
 use super::Failure;
 use crate::http_client::{self, Route, Trust};
@@ -19,6 +15,8 @@ use crate::network::root_cause;
 use crate::token::Secret;
 
 const DEADLINE: Duration = Duration::from_secs(10);
+/// Vault stores secrets of up to 1 MiB by default.
+const MAX_RESPONSE_BYTES: usize = 8 << 20;
 
 #[derive(Clone, Debug)]
 pub struct VaultSettings {
@@ -54,12 +52,8 @@ pub enum VaultLogin {
 #[derive(Debug)]
 pub(super) struct Vault {
     settings: VaultSettings,
-    session: Mutex<Option<VaultSession>>,
+    session: Mutex<Option<Arc<Session>>>,
 }
-
-#[derive(Clone, derive_more::Debug)]
-#[debug("Session")]
-struct VaultSession(Arc<VaultClient>);
 
 impl Vault {
     pub(super) fn new(settings: VaultSettings) -> Self {
@@ -72,171 +66,176 @@ impl Vault {
         if !path.contains('/') {
             return Err("expected a mount and a path, such as secret/ci/github".to_owned().into());
         }
-        let client = self.session(None).await?;
-        let read = match read_at(&client, path).await {
+        let session = self.session(None).await?;
+        let secret = match session.read(path).await {
             // The token was revoked, or expired while this server was stopped.
-            Err(ClientError::APIError { code: 401 | 403, .. }) => {
-                let client = self.session(Some(&client)).await?;
-                read_at(&client, path).await
+            Err(Error::Refused { status: 401 | 403, .. }) => {
+                self.session(Some(&session)).await?.read(path).await?
             }
-            read => read,
+            read => read?,
         };
-        Ok(super::field_of(&read.map_err(|error| failure(&error))?, field)?)
+        Ok(super::field_of(secret.as_object().ok_or(Error::NotVault)?, field)?)
     }
 
-    /// Returns a client that has signed in. Signs in again if the current session is the one in `refused`.
-    async fn session(&self, refused: Option<&VaultSession>) -> Result<VaultSession, Failure> {
+    /// Returns the current session. Signs in again if that is the one in `refused`.
+    async fn session(&self, refused: Option<&Arc<Session>>) -> Result<Arc<Session>, Failure> {
         let mut session = self.session.lock().await;
         let is_refused =
-            |known: &VaultSession| refused.is_some_and(|refused| Arc::ptr_eq(&known.0, &refused.0));
+            |known: &Arc<Session>| refused.is_some_and(|refused| Arc::ptr_eq(known, refused));
         if let Some(known) = session.as_ref().filter(|known| !is_refused(known)) {
             return Ok(known.clone());
         }
-        let signed_in = VaultSession(Arc::new(self.sign_in().await?));
-        *session = Some(signed_in.clone());
-        Ok(signed_in)
-    }
-
-    async fn sign_in(&self) -> Result<VaultClient, Failure> {
-        let mut client = self.client()?;
-        let read = |path: &PathBuf| {
-            let text = aeterna_files::text::read(path);
-            text.map_err(|error| format!("cannot read {}: {error}", path.display()))
-        };
-        let signed_in = match &self.settings.login {
-            VaultLogin::Token(token) => {
-                client.set_token(token.expose());
-                return Ok(client);
-            }
-            VaultLogin::TokenFile(path) => {
-                client.set_token(read(path)?.trim());
-                return Ok(client);
-            }
-            VaultLogin::AppRole { mount, role_id, secret_id_file } => {
-                let secret_id = read(secret_id_file)?;
-                vaultrs::auth::approle::login(&client, mount, role_id, secret_id.trim()).await
-            }
-            VaultLogin::Kubernetes { mount, role, token_file } => {
-                let token = read(token_file)?;
-                vaultrs::auth::kubernetes::login(&client, mount, role, token.trim()).await
-            }
-        };
-        let signed_in = signed_in.map_err(|error| Failure {
-            reason: format!("sign-in failed: {}", reason(&error)),
-            ..failure(&error)
-        })?;
-        client.set_token(&signed_in.client_token);
-        Ok(client)
-    }
-
-    fn client(&self) -> Result<VaultClient, String> {
-        let VaultSettings { address, namespace, certificates, .. } = &self.settings;
-        let settings = VaultClientSettingsBuilder::default()
-            .address(address)
-            .namespace(namespace.clone())
-            .ca_certs(Vec::new())
-            .identity(None)
-            .timeout(Some(DEADLINE))
-            .token("")
-            .verify(true)
-            .build();
-        let settings = settings.map_err(|error| error.to_string())?;
-        let mut client = VaultClient::new(settings).map_err(|error| reason(&error))?;
-        let tls = crate::trusted::client_config_with(certificates.as_deref())?;
-        let http = http_client::builder(Route::Environment, Trust::Config(&tls), None)?;
-        // A standby server redirects to the active one.
-        let http = http.timeout(DEADLINE).redirect(reqwest::redirect::Policy::default()).build();
-        client.http.http = http.map_err(|error| root_cause(&error).to_string())?;
-        Ok(client)
+        Ok(session.insert(Arc::new(Session::open(&self.settings).await?)).clone())
     }
 
     /// Renews the token once half of its lifetime has passed.
     pub(super) async fn renew(&self) -> Result<(), String> {
         let session = self.session(None).await.map_err(|failure| failure.reason)?;
-        let renewed = async {
-            let token = session.0.lookup().await?;
-            if token.renewable == Some(true) && token.ttl < token.creation_ttl / 2 {
-                session.0.renew(None).await?;
-                tracing::debug!("renewed the Vault token");
-            }
-            Ok(())
-        };
-        renewed.await.map_err(|error: ClientError| reason(&error))
+        session.renew().await.map_err(|error| error.to_string())
     }
 }
 
-async fn read_at(client: &VaultSession, path: &str) -> Result<Map<String, Value>, ClientError> {
-    let client = &*client.0;
-    let (first, rest) = path.split_once('/').unwrap_or((path, ""));
-    let found = match vaultrs::api::exec_with_result(client, MountRequest(path.to_owned())).await {
-        // Some servers do not reveal mounts, or not to every token. Most mounts have one path segment.
-        Err(ClientError::APIError { .. }) => None,
-        found => Some(found?),
-    };
-    let Some(Mount { path: mount, options }) = found else {
-        return vaultrs::kv2::read(client, first, rest).await;
-    };
-    let mount = mount.trim_matches('/');
-    let secret = path.strip_prefix(mount).unwrap_or_default().trim_matches('/');
-    // Mounts of KV version 1 have no options.
-    match options.unwrap_or_default().version.as_deref() {
-        Some("2") => vaultrs::kv2::read(client, mount, secret).await,
-        _ => vaultrs::kv1::get(client, mount, secret).await,
-    }
-}
-
-/// Request for the mount that contains a path, as the command lines of Vault and OpenBao send it.
 #[derive(Debug)]
-struct MountRequest(String);
-
-#[derive(Debug, Deserialize)]
-struct Mount {
-    path: String,
-    options: Option<MountOptions>,
+struct Session {
+    http: reqwest::Client,
+    address: Url,
+    namespace: Option<String>,
+    /// Marked as sensitive, which hides it from `Debug`. It is missing only during the sign-in.
+    token: Option<HeaderValue>,
 }
 
-#[derive(Debug, Default, Deserialize)]
-struct MountOptions {
-    #[serde(default)]
-    version: Option<String>,
-}
-
-impl Endpoint for MountRequest {
-    type Response = Mount;
-    const REQUEST_BODY_TYPE: RequestType = RequestType::JSON;
-    const RESPONSE_BODY_TYPE: ResponseType = ResponseType::JSON;
-
-    fn path(&self) -> String {
-        format!("sys/internal/ui/mounts/{}", self.0)
-    }
-
-    fn method(&self) -> RequestMethod {
-        RequestMethod::GET
-    }
-}
-
-fn failure(error: &ClientError) -> Failure {
-    use rustify::errors::ClientError::{RequestError, ResponseError, ServerResponseError};
-    let is_outage = match error {
-        ClientError::APIError { code, .. }
-        | ClientError::RestClientError { source: ServerResponseError { code, .. } } => {
-            super::is_outage(*code)
-        }
-        ClientError::RestClientError { source: RequestError { .. } | ResponseError { .. } } => true,
-        _ => false,
-    };
-    Failure { reason: reason(error), is_outage }
-}
-
-/// Returns the first error message in Vault's response, or else the error's root cause.
-fn reason(error: &ClientError) -> String {
-    if let ClientError::APIError { code, errors } = error {
-        let first = errors.first().map(|text| text.trim().chars().take(200).collect::<String>());
-        return match (code, first) {
-            (404, None) => "there is no such secret".to_owned(),
-            (code, None) => format!("HTTP {code}"),
-            (code, Some(text)) => format!("HTTP {code}, {text}"),
+impl Session {
+    async fn open(settings: &VaultSettings) -> Result<Self, Failure> {
+        let VaultSettings { address, namespace, certificates, login } = settings.clone();
+        let tls = crate::trusted::client_config_with(certificates.as_deref())?;
+        let http = http_client::builder(Route::Environment, Trust::Config(&tls), None)?;
+        // A standby server redirects to the active one.
+        let http = http.timeout(DEADLINE).redirect(reqwest::redirect::Policy::default()).build();
+        let http = http.map_err(|error| root_cause(&error).to_string())?;
+        let session = Self { http, address, namespace, token: None };
+        let token = match login {
+            VaultLogin::Token(token) => token,
+            VaultLogin::TokenFile(path) => read_file(&path)?,
+            VaultLogin::AppRole { mount, role_id, secret_id_file } => {
+                let secret_id = read_file(&secret_id_file)?;
+                let proof = json!({"role_id": role_id, "secret_id": secret_id.expose()});
+                session.sign_in(&mount, proof).await?
+            }
+            VaultLogin::Kubernetes { mount, role, token_file } => {
+                let proof = json!({"role": role, "jwt": read_file(&token_file)?.expose()});
+                session.sign_in(&mount, proof).await?
+            }
         };
+        let mut token = HeaderValue::from_str(token.expose().trim()).map_err(|_| {
+            "the Vault token contains a line break or a control character; give only the token"
+                .to_owned()
+        })?;
+        token.set_sensitive(true);
+        Ok(Self { token: Some(token), ..session })
     }
-    root_cause(error).to_string()
+
+    async fn sign_in(&self, mount: &str, proof: Value) -> Result<Secret, Failure> {
+        let answer = self.send(&format!("auth/{mount}/login"), Some(proof)).await;
+        let token = answer.and_then(|answer| {
+            answer["auth"]["client_token"].as_str().map(Secret::new).ok_or(Error::NotVault)
+        });
+        token
+            .map_err(|error| Failure { reason: format!("sign-in failed: {error}"), ..error.into() })
+    }
+
+    async fn renew(&self) -> Result<(), Error> {
+        let token = &self.send("auth/token/lookup-self", None).await?["data"];
+        let seconds = |field: &str| token[field].as_u64().ok_or(Error::NotVault);
+        if token["renewable"] == true && seconds("ttl")? < seconds("creation_ttl")? / 2 {
+            self.send("auth/token/renew-self", Some(json!({}))).await?;
+            tracing::debug!("renewed the Vault token");
+        }
+        Ok(())
+    }
+
+    /// Finds the mount as the command lines of Vault and OpenBao do, and returns the fields of the secret.
+    async fn read(&self, path: &str) -> Result<Value, Error> {
+        let found = match self.send(&format!("sys/internal/ui/mounts/{path}"), None).await {
+            // Some servers do not reveal mounts, or not to every token.
+            Err(error @ Error::Refused { .. }) if !error.is_outage() => Value::Null,
+            found => found?,
+        };
+        let mount = match found["data"]["path"].as_str() {
+            Some(mount) if found["data"]["options"]["version"] == "2" => mount.trim_matches('/'),
+            Some(_) => return Ok(self.send(path, None).await?["data"].clone()),
+            // Most mounts have one path segment, and version 2 of the KV engine.
+            None => path.split('/').next().unwrap_or(path),
+        };
+        let secret = path.strip_prefix(mount).unwrap_or_default().trim_matches('/');
+        Ok(self.send(&format!("{mount}/data/{secret}"), None).await?["data"]["data"].clone())
+    }
+
+    /// Sends a `POST` with the body, or else a `GET`. The answer is untyped, because serde's errors would quote it.
+    async fn send(&self, path: &str, body: Option<Value>) -> Result<Value, Error> {
+        let mut url = self.address.clone();
+        url.set_path(&format!("v1{}", self.address.path()));
+        url.path_segments_mut()
+            .map_err(|()| Error::NotVault)?
+            .pop_if_empty()
+            .extend(path.split('/'));
+        let request = match body {
+            Some(body) => self.http.post(url).json(&body),
+            None => self.http.get(url),
+        };
+        let mut request = request.header("X-Vault-Request", "true");
+        if let Some(token) = self.token.as_ref().filter(|token| !token.is_empty()) {
+            request = request.header("X-Vault-Token", token);
+        }
+        if let Some(namespace) = &self.namespace {
+            request = request.header("X-Vault-Namespace", namespace);
+        }
+        let response = request.send().await?;
+        let status = response.status();
+        let body = http_client::read_body(response, MAX_RESPONSE_BYTES).await?;
+        let answer = serde_json::from_slice::<Value>(&body.ok_or(Error::TooLarge)?).ok();
+        if status.is_success() {
+            return answer.ok_or(Error::NotVault);
+        }
+        let status = status.as_u16();
+        let reason = match answer.as_ref().map(|answer| answer["errors"][0].as_str()) {
+            Some(Some(text)) => format!("HTTP {status}, {:.200}", text.trim()),
+            Some(None) if status == 404 => "there is no such secret".to_owned(),
+            _ => format!("HTTP {status}"),
+        };
+        Err(Error::Refused { status, reason })
+    }
+}
+
+fn read_file(path: &Path) -> Result<Secret, String> {
+    let text = aeterna_files::text::read(path);
+    let text = text.map_err(|error| format!("cannot read {}: {error}", path.display()))?;
+    Ok(Secret::new(text.trim()))
+}
+
+#[derive(Debug, thiserror::Error)]
+enum Error {
+    #[error("{reason}")]
+    Refused { status: u16, reason: String },
+    #[error("{}", root_cause(.0))]
+    Request(#[from] reqwest::Error),
+    #[error("the answer is not one of Vault's API; check `vault.address` (VAULT_ADDR)")]
+    NotVault,
+    #[error("the answer has more than {MAX_RESPONSE_BYTES} bytes; store a smaller secret")]
+    TooLarge,
+}
+
+impl Error {
+    fn is_outage(&self) -> bool {
+        match self {
+            Self::Refused { status, .. } => super::is_outage(*status),
+            Self::Request(error) => !error.is_builder(),
+            Self::NotVault | Self::TooLarge => false,
+        }
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        Self { reason: error.to_string(), is_outage: error.is_outage() }
+    }
 }
