@@ -375,10 +375,16 @@ impl History {
             }
         }
         let owned = map.shards().iter().map(|shard| match &shard.owner {
-            Some(owner) => format!("{owner}@{}", shard.epoch),
+            Some(owner) => {
+                let replicas = shard.replicas.iter().map(|name| format!("+{name}"));
+                let next = shard.moving_to.iter().map(|name| format!(">{name}"));
+                format!("{owner}@{}{}", shard.epoch, String::from_iter(replicas.chain(next)))
+            }
             None => "-".to_owned(),
         });
-        let owned: Vec<_> = owned.collect();
+        let leaving = map.members().iter().filter(|(_, member)| member.leaving);
+        let leaving = leaving.map(|(name, _)| format!("({name} leaves)"));
+        let owned: Vec<_> = owned.chain(leaving).collect();
         self.log(&format!("shard map {version}: {}", owned.join(" ")));
     }
 

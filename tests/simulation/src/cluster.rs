@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Once};
 use std::time::Duration;
 
-use aeterna_cluster::consensus::{RaftNode, Status};
+use aeterna_cluster::consensus::{Electorate, RaftNode, Role, Status};
 use aeterna_cluster::name::{NodeName, ShardId};
 use aeterna_cluster::shard_map::{Shard, ShardMap};
 use aeterna_testkit::Random;
@@ -68,6 +68,8 @@ pub struct NodeSlot {
     /// The incarnation of the Raft group on the node's disk.
     group: u32,
     pub term: u64,
+    /// The node's role, term and voters, as last logged.
+    standing: Option<(Role, u64, Electorate)>,
     /// The shard maps last seen in the node's router and in its Raft log.
     maps: Option<[Arc<ShardMap>; 2]>,
 }
@@ -138,6 +140,7 @@ impl Cluster {
                 ending: None,
                 group: 0,
                 term: 0,
+                standing: None,
                 maps: None,
             }
         });
@@ -328,6 +331,11 @@ impl Cluster {
             slot.maps = Some(maps);
             let status = process.consensus.status();
             slot.term = status.term;
+            let standing = (status.role, status.term, status.electorate.clone());
+            if slot.standing.replace(standing.clone()).as_ref() != Some(&standing) {
+                self.checker
+                    .log(|| format!("{name} with {:?} entries: {standing:?}", status.last_log));
+            }
             if status.is_leader() {
                 self.checker.observe_leader(status.term, status.raft_id.0);
             }
