@@ -378,8 +378,10 @@ pub(in crate::supervisor) fn checks_balance(situation: &Situation) -> bool {
     }
     let mut owned: BTreeMap<&NodeName, usize> = BTreeMap::new();
     for shard in map.shards() {
-        let is_away = |name: &NodeName| returns::is_restarting(situation, name);
-        if shard.replicas.len() >= rules.copies.max(1) || shard.replicas.iter().any(is_away) {
+        let mut holders = shard.owner.iter().chain(&shard.replicas);
+        if shard.replicas.len() >= rules.copies.max(1)
+            || holders.any(|name| returns::is_restarting(situation, name))
+        {
             return false;
         }
         let Some(owner) = shard.owner.as_ref().filter(|_| shard.moving_to.is_none()) else {

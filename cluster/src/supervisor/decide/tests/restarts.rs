@@ -202,3 +202,20 @@ fn a_node_that_returns_late_gets_the_shards_on_its_disk() {
         assert_eq!(disks.report(1).disk_bytes.len(), on_disk, "{nodes}, {copies}");
     }
 }
+
+#[test]
+fn nothing_is_rebalanced_between_the_gossip_of_a_stop_and_its_mark_in_the_map() {
+    for (shards, copies) in [(3, 1), (3, 2), (4, 2), (24, 1), (24, 2)] {
+        for number in 0..5 {
+            let mut disks = Disks::new(5, shards, copies);
+            let before = disks.placement();
+            disks.peer(number).draining = true;
+            disks.run(secs(11));
+            assert_eq!(
+                disks.placement(),
+                before,
+                "{shards} shards, {copies} copies, node {number}"
+            );
+        }
+    }
+}
