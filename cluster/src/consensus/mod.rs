@@ -24,12 +24,12 @@ mod recover;
 mod status;
 mod store;
 mod types;
+mod watcher;
 pub(crate) mod wire;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::time::Duration;
 
 use openraft::error::{
     ChangeMembershipError, CheckIsLeaderError, ClientWriteError, ForwardToLeader, RaftError,
@@ -55,6 +55,7 @@ use crate::shard_map::{Command, Outcome, ShardMap};
 use network::Network;
 use store::{Identity, PublishedMap, StateMachine, Store};
 use types::{Raft, Request};
+use watcher::StatusWatcher;
 
 #[doc(hidden)]
 pub use crate::compat::consensus::*;
@@ -162,6 +163,7 @@ impl Consensus {
             removed: removed.clone(),
             abstains: abstains.clone(),
             silence: config.election.1 * 3 + config.rpc_timeout,
+            overdue: (config.election.1 + config.heartbeat) * 2,
             status: status.clone(),
         };
         let watcher = tokio::spawn(watcher.run());
@@ -334,55 +336,6 @@ impl Drop for Consensus {
             let _ = raft.shutdown().await;
             store.close().await;
         });
-    }
-}
-
-struct StatusWatcher {
-    raft: Raft,
-    store: Store,
-    removed: watch::Sender<bool>,
-    abstains: watch::Sender<bool>,
-    /// How long a leader that abstains sends no heartbeats: enough for the others to elect a successor.
-    silence: Duration,
-    status: watch::Sender<Status>,
-}
-
-impl StatusWatcher {
-    /// openraft has no transfer of the leadership, so a leader that abstains falls silent. A few heartbeats now and then
-    /// tell one that cannot be called of its successor. They must end even if no answer arrives.
-    fn breaks_silence(&self, unconfirmed_millis: u64) -> bool {
-        let silence = self.silence.as_millis().max(1);
-        (silence..silence + silence / 4).contains(&(u128::from(unconfirmed_millis) % (silence * 3)))
-    }
-
-    async fn run(self) {
-        let mut metrics = self.raft.metrics();
-        let mut removed = self.removed.subscribe();
-        let mut abstention = self.abstains.subscribe();
-        loop {
-            let is_removed = *removed.borrow_and_update();
-            let abstains = *abstention.borrow_and_update();
-            // The group does not inform a removed member, which would start elections forever unless they are disabled
-            // here.
-            self.raft.runtime_config().elect(!is_removed && !abstains);
-            let status = Status::new(&metrics.borrow_and_update(), &self.store, is_removed);
-            let may_beat =
-                status.quorum_ack_millis.is_none_or(|millis| self.breaks_silence(millis));
-            self.raft.runtime_config().heartbeat(!abstains || may_beat);
-            self.status.send_if_modified(|shown| {
-                let changed = *shown != status;
-                *shown = status;
-                changed
-            });
-            let changed = tokio::select! {
-                changed = metrics.changed() => changed,
-                changed = removed.changed() => changed,
-                changed = abstention.changed() => changed,
-            };
-            if changed.is_err() {
-                return;
-            }
-        }
     }
 }
 

@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::time::Duration;
 
-use aeterna_cluster::consensus::ProposeError;
+use aeterna_cluster::consensus::{ProposeError, Role};
+use tokio::time::Instant;
 
 use super::group::{Group, capacity, join, node, with_timeout};
 
@@ -165,4 +167,24 @@ async fn a_follower_names_the_leader() {
     assert_eq!(refused, Err(ProposeError::NotLeader { leader: Some(node(leader)) }));
     let unsure = group.node(other).confirm_leadership().await;
     assert_eq!(unsure, Err(ProposeError::NotLeader { leader: Some(node(leader)) }));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_voter_that_once_lagged_behind_stands_for_election_in_time() {
+    let group = Group::of(3).await;
+    let leader = group.leader().await;
+    let (lagging, others) = ((leader + 1) % 3, [leader, (leader + 2) % 3]);
+    group.cut_from(&others, &[lagging]);
+    group.propose(join(0, 1)).await;
+    // The second election begins after the first has shown it a longer log.
+    let term = group.node(leader).status().term;
+    group.status(lagging, |status| status.term > term + 1).await;
+    group.heal();
+    group.wait_for_map(lagging, |map| capacity(map, 0) == Some(1)).await;
+
+    group.cut(&others, &[lagging]);
+    let cut_at = Instant::now();
+    group.status(lagging, |status| status.role == Role::Candidate).await;
+    // The clock is simulated. The lease and the election timeout last up to a second each.
+    assert!(cut_at.elapsed() < Duration::from_millis(2_500), "{:?}", cut_at.elapsed());
 }
