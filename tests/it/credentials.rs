@@ -279,7 +279,7 @@ fn a_server_signs_in_to_vault_with_a_role() {
     let name = format!("role-{}", std::process::id());
     let role = format!("auth/teams/{name}/role/reader");
     let policy = format!(r#"path "secret/data/{name}/*" {{ capabilities = ["read"] }}"#);
-    post(&format!("secret/data/{name}/git hub#1"), json!({"data": {"password": SECRETS[0]}}));
+    post(&format!("secret/data/{name}/git%20hub%231"), json!({"data": {"password": SECRETS[0]}}));
     post(&format!("sys/policies/acl/{name}"), json!({"policy": policy}));
     post(&format!("sys/auth/teams/{name}"), json!({"type": "approle"}));
     post(&role, json!({"token_policies": name, "role_id": "the-role"}));
