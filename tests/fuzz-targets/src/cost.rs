@@ -1,14 +1,15 @@
 //! Caps the memory and the processor time that a reader may use for each byte of its input.
 //!
 //! Fuzzers make short inputs, and a reader's growth only shows on long ones. So each text between `«` and `»` is
-//! repeated until the input has about 256 KiB, with its number in place of `¤`.
+//! repeated until the input has about `EXPANDED_BYTES`, with its number in place of `¤`.
 #![allow(unsafe_code, reason = "counts allocations, and reads a thread's clock")]
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::time::Duration;
 
-const EXPANDED_BYTES: usize = 256 << 10;
+/// The fuzzer's instrumentation slows a reader down by up to 300 times, so inputs only become long in this crate's tests.
+const EXPANDED_BYTES: usize = if cfg!(test) { 256 << 10 } else { 1 << 10 };
 /// The allowance for any input, which includes the tables that are built on first use.
 const BASE_BYTES: usize = 16 << 20;
 const BASE_TIME: Duration = Duration::from_secs(2);

@@ -45,16 +45,17 @@ fn padded<const N: usize>(bytes: &[u8]) -> [u8; N] {
 #[cfg(test)]
 mod tests {
     use std::fs;
-    use std::path::Path;
+    use std::path::{Path, PathBuf};
 
     use super::*;
 
-    /// Runs a target on each file of its corpus.
+    /// Runs a target on each file of its corpus. After fuzzing, xtask names the corpora that the fuzzer has found.
     fn replay(target: &str, run: fn(&[u8])) {
         let package = std::env::var("CARGO_MANIFEST_DIR").unwrap();
-        let corpus = Path::new(&package).join("../fuzz/corpus").join(target);
+        let corpora = std::env::var_os("AETERNA_TEST_FUZZ_CORPORA")
+            .map_or_else(|| Path::new(&package).join("../fuzz/corpus"), PathBuf::from);
         let files: Vec<_> =
-            fs::read_dir(corpus).unwrap().map(|file| file.unwrap().path()).collect();
+            fs::read_dir(corpora.join(target)).unwrap().map(|file| file.unwrap().path()).collect();
         assert!(!files.is_empty(), "{target} has no corpus");
         for file in files {
             println!("{}", file.display());

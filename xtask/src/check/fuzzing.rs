@@ -6,7 +6,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result};
 
-use crate::{children, paths, tools};
+use crate::{build, children, paths, tools};
 
 /// A third party's wheel, because neither Debian 12 nor conda-forge has cargo-fuzz.
 const CARGO_FUZZ: tools::PypiTool = tools::PypiTool {
@@ -19,6 +19,8 @@ const CARGO_FUZZ: tools::PypiTool = tools::PypiTool {
 const INPUT_DEADLINE_SECONDS: u32 = 20;
 /// A target that uses more memory, in MiB, counts as a failure.
 const MEMORY_LIMIT: u32 = 2048;
+/// Variable with the folder whose inputs the targets' tests replay, in place of `tests/fuzz/corpus/`.
+const FOUND_CORPORA: &str = "AETERNA_TEST_FUZZ_CORPORA";
 
 /// Folders with code that the targets run.
 const FUZZED: [&str; 9] = [
@@ -36,7 +38,7 @@ const FUZZED: [&str; 9] = [
 const PASSED: &str = "passed";
 
 /// Runs every target of `tests/fuzz/` for `seconds`, and fails if one finds a problem. Inputs that reach new code are kept in
-/// the target folder as the start of the next run.
+/// the target folder as the start of the next run, and are replayed at their full length, without instrumentation.
 ///
 /// With `skip_unchanged`, nothing is run if the sources have passed before.
 pub(super) fn check(root: &Path, seconds: u32, skip_unchanged: bool) -> Result<()> {
@@ -83,6 +85,13 @@ pub(super) fn check(root: &Path, seconds: u32, skip_unchanged: bool) -> Result<(
         })?;
         section.done();
     }
+    let section = children::section("fuzz: the found inputs at their full length");
+    let mut replay = build::cargo(root);
+    replay.args(["xtask", "test", "--package", "aeterna-fuzz-targets", "--lib", "the_corpus_of"]);
+    children::run(replay.env(FOUND_CORPORA, target.join("corpus"))).context(
+        "a found input fails: keep the last file that the test names in tests/fuzz/corpus",
+    )?;
+    section.done();
     if let Some(sources) = sources {
         fs::write(&passed, sources)?;
     }
