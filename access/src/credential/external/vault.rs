@@ -147,7 +147,9 @@ impl Session {
         let token = &self.send("auth/token/lookup-self", None).await?["data"];
         let seconds = |field: &str| token[field].as_u64().ok_or(Error::NotVault);
         if token["renewable"] == true && seconds("ttl")? < seconds("creation_ttl")? / 2 {
-            self.send("auth/token/renew-self", Some(json!({}))).await?;
+            // Without an increment, Vault repeats that of the last renewal, which another program may have chosen.
+            let lifetime = json!({"increment": token["creation_ttl"]});
+            self.send("auth/token/renew-self", Some(lifetime)).await?;
             tracing::debug!("renewed the Vault token");
         }
         Ok(())
@@ -198,7 +200,11 @@ impl Session {
         }
         let status = status.as_u16();
         let reason = match answer.as_ref().map(|answer| answer["errors"][0].as_str()) {
-            Some(Some(text)) => format!("HTTP {status}, {:.200}", text.trim()),
+            Some(Some(text)) => {
+                // Some errors are a list below a heading such as "1 error occurred:".
+                let first = text.split("\t* ").nth(1).unwrap_or(text).trim();
+                format!("HTTP {status}, {:.200}", first.replace(char::is_control, " "))
+            }
             Some(None) if status == 404 => "there is no such secret".to_owned(),
             _ => format!("HTTP {status}"),
         };
@@ -237,5 +243,86 @@ impl Error {
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
         Self { reason: error.to_string(), is_outage: error.is_outage() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use aeterna_testkit::server::{Response, Server};
+    use aeterna_testkit::services;
+    use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
+
+    use super::*;
+
+    /// Returns a client of the tests' server, which signs in with `login`, or else with the root token.
+    fn vault(login: Option<VaultLogin>) -> Vault {
+        let mut address = Url::parse(&services::require(services::VAULT)).unwrap();
+        let login = login.unwrap_or(VaultLogin::Token(Secret::new(address.password().unwrap())));
+        address.set_password(None).and(address.set_username("")).unwrap();
+        Vault::new(VaultSettings { address, namespace: None, certificates: None, login })
+    }
+
+    async fn send(vault: &Vault, path: &str, body: Option<Value>) -> Value {
+        let session = vault.session(None).await.map_err(|failure| failure.reason).unwrap();
+        match session.send(path, body).await {
+            // Most changes are answered without a body.
+            Err(Error::NotVault) => Value::Null,
+            answer => answer.unwrap(),
+        }
+    }
+
+    #[tokio::test]
+    async fn a_token_is_renewed_in_the_second_half_of_its_lifetime() {
+        let wanted = json!({"ttl": 10_000, "policies": ["default"]});
+        let created = send(&vault(None), "auth/token/create", Some(wanted)).await;
+        let token = Secret::new(created["auth"]["client_token"].as_str().unwrap());
+        let vault = vault(Some(VaultLogin::Token(token)));
+        for (left, is_renewed) in [(7_000, false), (4_000, true)] {
+            send(&vault, "auth/token/renew-self", Some(json!({"increment": left}))).await;
+            vault.renew().await.unwrap();
+            let token = send(&vault, "auth/token/lookup-self", None).await;
+            assert_eq!(token["data"]["ttl"].as_u64().unwrap() > left, is_renewed, "{token}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_pod_signs_in_with_its_service_account() {
+        const ACCOUNT: &str = "system:serviceaccount:search:aeterna";
+        // Vault asks the API server of Kubernetes to review the token.
+        let review =
+            json!({"status": {"authenticated": true, "user": {"username": ACCOUNT, "uid": "1"}}});
+        let answer = move |_| Some(Response::new(201, review.to_string()));
+        let kubernetes = Server::start(Ipv4Addr::LOCALHOST.into(), answer).unwrap();
+        let (root, name) = (vault(None), format!("pods-{}", std::process::id()));
+        let policy = format!(r#"path "secret/data/{name}" {{ capabilities = ["read"] }}"#);
+        let authority =
+            rcgen::generate_simple_self_signed(["kubernetes".to_owned()]).unwrap().cert.pem();
+        let config = json!({"kubernetes_host": format!("http://{}", kubernetes.address),
+            "kubernetes_ca_cert": authority, "disable_local_ca_jwt": true});
+        let role = json!({"bound_service_account_names": "aeterna", "bound_service_account_namespaces": "search",
+            "token_policies": name});
+        for (path, body) in [
+            (format!("secret/data/{name}"), json!({"data": {"password": "the-password"}})),
+            (format!("sys/policies/acl/{name}"), json!({"policy": policy})),
+            (format!("sys/auth/{name}"), json!({"type": "kubernetes"})),
+            (format!("auth/{name}/config"), config),
+            (format!("auth/{name}/role/reader"), role),
+        ] {
+            send(&root, &path, Some(body)).await;
+        }
+        let claims = json!({"sub": ACCOUNT,
+            "kubernetes.io": {"namespace": "search", "serviceaccount": {"name": "aeterna", "uid": "1"}}});
+        let parts = [r#"{"alg":"RS256"}"#, &claims.to_string(), "signature"];
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, parts.map(|part| BASE64_URL_SAFE_NO_PAD.encode(part)).join("."))
+            .unwrap();
+        let (mount, role, token_file) = (name.clone(), "reader".to_owned(), file.path().to_owned());
+        let pod = vault(Some(VaultLogin::Kubernetes { mount, role, token_file }));
+        let read =
+            async |path: &str| pod.read(path, "password").await.map_err(|failure| failure.reason);
+        assert_eq!(read(&format!("secret/{name}")).await.unwrap().expose(), "the-password");
+        assert_eq!(read("secret/of-others").await.unwrap_err(), "HTTP 403, permission denied");
     }
 }
