@@ -196,6 +196,29 @@ async fn a_change_of_state_that_waits_for_an_archiving_records_no_transition() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn without_a_fence_a_change_of_state_waits_for_an_archiving_too() {
+    let server = postgres().await;
+    let catalog = Catalog::open(&server, CONNECTIONS, 5).await.unwrap();
+    let id = inserted(&catalog, &new("a/b", "u")).await.repository.id;
+    let mut other = PgConnection::connect(server.expose()).await.unwrap();
+    let indexed = "UPDATE codesearch_repositories SET state = 'ready', indexed_at = 1";
+    other.execute(indexed).await.unwrap();
+    // The archiving has read the stage when it waits for the row of the job.
+    other.execute("BEGIN; UPDATE codesearch_jobs SET request = request").await.unwrap();
+    let fetch = async {
+        waiting(&server, 1).await;
+        catalog.set_state(id, State::Cloning).await.unwrap();
+        let transitions = catalog.transitions(id, 5).await.unwrap();
+        assert_eq!(Vec::from_iter(transitions.iter().map(|one| one.to.as_str())), ["archiving"]);
+    };
+    let release = async {
+        waiting(&server, 2).await;
+        other.execute("COMMIT").await.unwrap();
+    };
+    tokio::join!(catalog.request_archive(id, None, ""), fetch, release).0.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_next_owner_does_not_wait_for_a_transaction_whose_node_went_silent() {
     let server = postgres().await;
     let way = DatabaseProxy::to(&server).await;

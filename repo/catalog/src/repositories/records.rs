@@ -300,7 +300,9 @@ impl Catalog {
         why: &str,
     ) -> Result<(), CatalogError> {
         let action = "changing a state";
-        if matches!(to, State::Cloning | State::Indexing)
+        // Only the fence tells a single statement that the stage has changed while it waited.
+        if self.fence.is_some()
+            && matches!(to, State::Cloning | State::Indexing)
             && self.try_move(action, id, to, why).await?
         {
             return Ok(());

@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use super::rows::unreadable;
 use crate::database::sql::{Decoded, Row, Sql, Transaction, Values, row};
-use crate::{Catalog, CatalogError, now};
+use crate::{Catalog, CatalogError, Pool, now};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transition {
@@ -69,8 +69,14 @@ pub(crate) fn archive_condition(stage: Stage) -> String {
 
 impl Transaction<'_> {
     /// Reads the columns that determine a repository's stage. Returns `None` if the repository does not
-    /// exist or was removed.
+    /// exist or was removed. No other transaction that calls this can change the stage until this one ends.
     pub(crate) async fn staged(&mut self, id: Uuid) -> Result<Option<StageColumns>, CatalogError> {
+        // A fence has locked the shard's row, and SQLite has only one writer. The lock needs its own statement, so that
+        // the next one sees the changes that it has waited for.
+        if self.catalog.fence.is_none() && matches!(self.catalog.pool, Pool::Postgres(_)) {
+            let sql = "SELECT 1 FROM codesearch_repositories WHERE id = $1 FOR NO KEY UPDATE";
+            self.execute("locking a repository", sql, &[&id]).await?;
+        }
         let sql = "SELECT r.state, a.phase, r.indexed_at IS NOT NULL AS is_indexed FROM codesearch_repositories r \
              LEFT JOIN codesearch_archives a ON a.repository_id = r.id \
              WHERE r.id = $1 AND r.removed_at IS NULL";
