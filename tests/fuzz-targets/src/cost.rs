@@ -8,13 +8,14 @@ use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::time::Duration;
 
-/// The fuzzer's instrumentation slows a reader down by up to 300 times, so inputs only become long in this crate's tests.
+/// The fuzzer's instrumentation slows a reader down by up to 300 times. So only this crate's tests make inputs long, and
+/// cap the time.
 const EXPANDED_BYTES: usize = if cfg!(test) { 256 << 10 } else { 1 << 10 };
 /// The allowance for any input, which includes the tables that are built on first use.
 const BASE_BYTES: usize = 16 << 20;
 const BASE_TIME: Duration = Duration::from_secs(2);
-/// This allows for code that is instrumented and not optimised. Processor time does not count waiting for a busy machine.
-const TIME_PER_BYTE: Duration = Duration::from_micros(40);
+/// This allows for code that is not optimised. Processor time does not count waiting for a busy machine.
+const TIME_PER_BYTE: Duration = Duration::from_micros(20);
 
 thread_local! {
     /// The bytes that this thread has allocated and not freed, and their maximum.
@@ -69,9 +70,9 @@ pub(crate) fn capped<T>(input: &[u8], growth: usize, read: impl FnOnce() -> T) -
     let cost = format!("{} bytes took {memory} bytes of memory and {time:?}", input.len());
     if cfg!(test) {
         println!("{cost}");
+        assert!(time <= BASE_TIME + TIME_PER_BYTE * input.len() as u32, "too much time: {cost}");
     }
     assert!(memory <= BASE_BYTES + growth * input.len(), "too much memory: {cost}");
-    assert!(time <= BASE_TIME + TIME_PER_BYTE * input.len() as u32, "too much time: {cost}");
     result
 }
 

@@ -49,13 +49,13 @@ mod tests {
 
     use super::*;
 
-    /// Runs a target on each file of its corpus. After fuzzing, xtask names the corpora that the fuzzer has found.
+    /// Runs a target on each file of its corpus. After fuzzing, xtask adds the inputs that the fuzzer has found.
     fn replay(target: &str, run: fn(&[u8])) {
         let package = std::env::var("CARGO_MANIFEST_DIR").unwrap();
-        let corpora = std::env::var_os("AETERNA_TEST_FUZZ_CORPORA")
-            .map_or_else(|| Path::new(&package).join("../fuzz/corpus"), PathBuf::from);
-        let files: Vec<_> =
-            fs::read_dir(corpora.join(target)).unwrap().map(|file| file.unwrap().path()).collect();
+        let mut corpora = vec![Path::new(&package).join("../fuzz/corpus")];
+        corpora.extend(std::env::var_os("AETERNA_TEST_FUZZ_CORPORA").map(PathBuf::from));
+        let files = corpora.iter().flat_map(|folder| fs::read_dir(folder.join(target)).unwrap());
+        let files = Vec::from_iter(files.map(|file| file.unwrap().path()));
         assert!(!files.is_empty(), "{target} has no corpus");
         for file in files {
             println!("{}", file.display());

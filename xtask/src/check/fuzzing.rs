@@ -15,11 +15,11 @@ const CARGO_FUZZ: tools::PypiTool = tools::PypiTool {
     version: "0.13.2",
     by_hand: "cargo install cargo-fuzz --locked",
 };
-/// An input that takes longer counts as a failure.
-const INPUT_DEADLINE_SECONDS: u32 = 20;
+/// An input that takes longer counts as a failure. Without instrumentation, this can be less than a second.
+const INPUT_DEADLINE_SECONDS: u32 = 120;
 /// A target that uses more memory, in MiB, counts as a failure.
 const MEMORY_LIMIT: u32 = 2048;
-/// Variable with the folder whose inputs the targets' tests replay, in place of `tests/fuzz/corpus/`.
+/// Variable with the folder whose inputs the targets' tests replay, besides those in `tests/fuzz/corpus/`.
 const FOUND_CORPORA: &str = "AETERNA_TEST_FUZZ_CORPORA";
 
 /// Folders with code that the targets run.
