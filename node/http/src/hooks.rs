@@ -57,6 +57,24 @@ struct Received {
     _room: Option<OwnedSemaphorePermit>,
 }
 
+impl Received {
+    /// Verifying and parsing a large message takes a while, so it gets a thread.
+    async fn parse<T: Send + 'static>(
+        self,
+        read: impl FnOnce(&[u8]) -> T + Send + 'static,
+    ) -> Result<T, Problem> {
+        let read = move || {
+            // The closure must own the permit, too: it runs on if the sender disconnects.
+            let Self { _room, body } = self;
+            read(&body)
+        };
+        tokio::task::spawn_blocking(read).await.map_err(|error| {
+            tracing::error!(%error, "cannot parse a webhook message");
+            Problem::internal()
+        })
+    }
+}
+
 impl MessageBudget {
     /// Receives a body. The budget is charged as bytes arrive, so a large `Content-Length` alone cannot block other
     /// senders.
@@ -127,23 +145,12 @@ pub async fn take(
     let request =
         webhook::Request { event: &event, proof: &proof, content_type: &content_type, body: &[] };
     let received = messages.receive(body, request.is_form()).await?;
-    let read = move || {
-        // The closure must own the permit, too: it runs on if the sender disconnects.
-        let Received { _room, body } = received;
-        let request = webhook::Request {
-            event: &event,
-            proof: &proof,
-            content_type: &content_type,
-            body: &body,
-        };
+    let read = received.parse(move |body| {
+        let request =
+            webhook::Request { event: &event, proof: &proof, content_type: &content_type, body };
         read(request, (kind, id), &secrets, &delivery)
-    };
-    // Verifying and parsing a large message takes a while.
-    let read = tokio::task::spawn_blocking(read).await.map_err(|error| {
-        tracing::error!(%error, "cannot parse a webhook message");
-        Problem::internal()
-    })?;
-    let (message, change, delivery) = read.map_err(problem_of)?;
+    });
+    let (message, change, delivery) = read.await?.map_err(problem_of)?;
     let since = Instant::now();
     if let Some(delivery) = &delivery
         && !reserve(&state, delivery, since).await?
@@ -230,4 +237,29 @@ fn problem_of(error: RequestError) -> Problem {
         RequestError::NotRead => (StatusCode::BAD_REQUEST, "webhook-not-read"),
     };
     Problem::new(status, code, error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::sync::oneshot;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_message_is_charged_until_it_is_parsed_even_if_its_sender_leaves() {
+        let budget = MessageBudget::default();
+        let received = budget.receive(Body::from("12345"), false).await.unwrap();
+        let ((start, started), (finish, finished)) = (oneshot::channel(), oneshot::channel());
+        let request = tokio::spawn(received.parse(move |_| {
+            start.send(()).unwrap();
+            finished.blocking_recv().unwrap();
+        }));
+        started.await.unwrap();
+        request.abort();
+        assert!(request.await.is_err());
+        assert_eq!(budget.0.available_permits(), MAX_MESSAGES - 5);
+        finish.send(()).unwrap();
+        let all = budget.0.acquire_many(u32::try_from(MAX_MESSAGES).unwrap());
+        assert!(tokio::time::timeout(Duration::from_secs(60), all).await.is_ok());
+    }
 }
