@@ -80,11 +80,11 @@ enum Task {
     Test(test::Options),
     /// Install the programs that the tests need; `test` does so by itself
     Install,
-    /// Run the slow checks: fuzzing, packages, long simulation and chaos, upgrade, drill, rustdoc, the API
+    /// Run the slow checks: fuzzing, packages, long simulation and chaos, upgrade, drill, rustdoc
     Soak(soak::Options),
     /// Simulate a cluster and its faults in one thread, once for each seed
     Simulate(simulate::Options),
-    /// Check format, lints, documentation, licences, links, scripts, the API, fuzzing
+    /// Check format, lints, documentation, licences, links, scripts, fuzzing
     Check(check::Options),
     /// Format the code
     Fix,

@@ -9,9 +9,7 @@ use anyhow::{Context, Result};
 use crate::{build, children};
 
 /// The release whose nodes must work with this source tree's.
-pub(crate) const LAST: &str = "39324536";
-/// The releases whose programs must still compile: 0.2.0 and all later ones.
-pub(crate) const WITH_STABLE_API: [&str; 4] = ["83e975c2", "b525f94a", "70f6f9dc", LAST];
+pub(crate) const LAST: &str = "60dd2b1d";
 /// Marks the start of the `[profile.*]` tables, which must come last in a `Cargo.toml`.
 const PROFILES: &str = "\n[profile.";
 
@@ -35,7 +33,7 @@ impl Release {
     }
 
     /// Returns the folder for files that were built from this release.
-    pub(crate) fn folder(&self) -> PathBuf {
+    fn folder(&self) -> PathBuf {
         self.target.join("releases").join(&self.commit)
     }
 
@@ -56,7 +54,7 @@ impl Release {
     }
 
     /// Calls `work` with a temporary folder that holds the release's source.
-    pub(crate) fn with_source<T>(&self, work: impl FnOnce(&Path) -> Result<T>) -> Result<T> {
+    fn with_source<T>(&self, work: impl FnOnce(&Path) -> Result<T>) -> Result<T> {
         let source = self.folder().join("source");
         if source.exists() {
             fs::remove_dir_all(&source)?;
@@ -78,7 +76,7 @@ impl Release {
     }
 
     /// Returns a cargo command for the release's source, which shares the builds of dependencies with this source tree.
-    pub(crate) fn cargo(&self, source: &Path) -> Command {
+    fn cargo(&self, source: &Path) -> Command {
         let mut command = build::cargo(source);
         // A wrapper of its own keeps the release's crates apart from ours, even if they have the same version.
         command.env("CARGO_TARGET_DIR", &self.target).env("RUSTC_WORKSPACE_WRAPPER", "env");

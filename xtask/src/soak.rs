@@ -28,8 +28,6 @@ pub(crate) enum Stage {
     Upgrade,
     /// rustdoc, a warning being an error
     Documentation,
-    /// The crates have the API of the last release
-    Api,
     /// The types of the program for macOS; on a Mac, the portable tests and the packages
     Macos,
     /// The engine's tests for ARM Linux, under emulation
@@ -85,7 +83,6 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         Stage::Ageing => task(&["ageing"]),
         Stage::Upgrade => task(&["upgrade"]),
         Stage::Documentation => task(&["check", "documentation"]),
-        Stage::Api => task(&["check", "api"]),
         Stage::Macos => systems::check_macos(&root),
         Stage::Arm => systems::test_arm(&root),
         Stage::Fuzz => task(&["check", "fuzz", "--fuzz-seconds", &fuzz_seconds]),

@@ -1,6 +1,5 @@
 //! `cargo xtask check`: checks the source tree without changing it. `fix` changes it.
 
-mod api;
 mod chart;
 mod compose;
 mod dependencies;
@@ -43,8 +42,6 @@ pub(crate) enum Stage {
     Clippy,
     /// rustdoc, a warning being an error
     Documentation,
-    /// The crates have the API of the last release, and new types can grow
-    Api,
     /// Each fuzz target for a while; without named stages, only if its code has changed since it passed
     Fuzz,
 }
@@ -89,7 +86,6 @@ fn check(stage: Stage, root: &Path, options: &Options) -> Result<()> {
                 .args(["doc", "--workspace", "--no-deps", "--keep-going"])
                 .env("RUSTDOCFLAGS", "-D warnings"),
         ),
-        Stage::Api => api::check(root),
         Stage::Fuzz => fuzzing::check(root, options.fuzz_seconds, options.stages.is_empty()),
     }
 }

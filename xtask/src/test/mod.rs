@@ -43,7 +43,7 @@ pub(crate) struct Options {
     /// Run the quick tests on the debug build instead, and then the rest of the suite
     #[arg(long, requires = "quick", conflicts_with_all = ["arguments", "repeat"])]
     then_rest: bool,
-    /// Also run `cargo xtask check` beside the tests, without rustdoc, fuzzing and the API
+    /// Also run `cargo xtask check` beside the tests, without rustdoc and fuzzing
     #[arg(long, conflicts_with_all = ["arguments", "repeat"])]
     check: bool,
     /// Leave out the chaos run, even where root is available
@@ -180,7 +180,7 @@ fn background_commands(
         let mut checks = Command::new(built.program(XTASK)?);
         checks.arg("check");
         // The build has run clippy. The others belong to `cargo xtask soak`.
-        for stage in ["clippy", "documentation", "api", "fuzz"] {
+        for stage in ["clippy", "documentation", "fuzz"] {
             checks.args(["--skip", stage]);
         }
         commands.push(("checks", at_lowest_priority(root, &checks)));

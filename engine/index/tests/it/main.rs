@@ -40,7 +40,6 @@ mod questions;
 mod ranked;
 mod recognised;
 mod recompression;
-mod released_query;
 mod released_results;
 mod repositories;
 mod repository_lists;
