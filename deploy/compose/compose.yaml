@@ -4,7 +4,7 @@ name: aeterna
 services:
   aeterna:
     # Built by `cargo xtask image`.
-    image: aeterna:0.6.0
+    image: aeterna:0.7.0
     pull_policy: never
     restart: unless-stopped
     environment:

@@ -12,7 +12,6 @@ use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::Purpose;
 use aeterna_node_search::Search;
 use aeterna_node_search::execute as search;
-use aeterna_node_search::gather::refusal_by_earlier_release;
 use aeterna_node_search::saved::resolve_sets;
 use aeterna_node_search::state::ServerState;
 use aeterna_query::tree::{Count, Filter, Node, ResultType};
@@ -105,9 +104,7 @@ pub async fn check_query(
     let query = new_query(query);
     let (shared, has_history) = (query.clone(), state.config.history_max_commits > 0);
     let check = move || PreparedQuery::compile(&shared).map(|query| refusal(&query, has_history));
-    // The owner of a shard skips an alert whose query it cannot read.
-    let earlier = || refusal_by_earlier_release(state.cluster.as_ref()?, &query);
-    if let Some(reason) = blocking::run(check).await??.map(str::to_owned).or_else(earlier) {
+    if let Some(reason) = blocking::run(check).await?? {
         let detail = format!("this query cannot be an alert: {reason}");
         return Err(Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail));
     }

@@ -9,12 +9,12 @@ use std::time::{Duration, Instant};
 use aeterna_cluster::name::NodeName;
 use aeterna_index::search::{RankKey, SearchFailure};
 use aeterna_node_request::search::Flag;
+use aeterna_node_service::cluster::Release;
 use tokio::time::timeout;
 
 use super::load::PendingCall;
 use super::part::{self, KEEPALIVE_INTERVAL, PartStream};
 use super::plan::{self, Assignment};
-use super::releases::can_answer;
 use super::shards::unserved_warnings;
 use super::{Begin, GatherFailure, Gathering, NodeFailure, NodeMessage, remote};
 
@@ -147,7 +147,7 @@ impl Gathering<'_> {
             let busy = GatherFailure::Busy { node: assignment.node.clone(), left };
             return PartStream::failed(NodeFailure::Refused(busy));
         }
-        if !can_answer(self.cluster.release_of(&assignment.node), &request.query()) {
+        if self.cluster.release_of(&assignment.node) == Release::Unsupported {
             return PartStream::failed(NodeFailure::Outdated);
         }
         self.cluster.hedging().record_call();

@@ -14,7 +14,6 @@ mod inbox;
 mod load;
 mod part;
 mod plan;
-mod releases;
 mod remote;
 pub(crate) mod scope;
 mod serve;
@@ -49,8 +48,6 @@ pub(crate) use self::cover::Routes;
 pub(crate) use self::error::GatherFailure;
 pub use self::part::{PartStream, ShardEpochs};
 use self::plan::Plan;
-#[doc(hidden)]
-pub use self::releases::refusal_by_earlier_release;
 pub(crate) use self::scope::{NameLookups, shards_of};
 #[doc(hidden)]
 pub use self::serve::PartService;

@@ -10,7 +10,7 @@ use aeterna_cluster::shard_map::MAX_SHARDS;
 use aeterna_node_request::Server;
 use aeterna_node_request::access::isolated;
 use aeterna_node_request::problem::Problem;
-use aeterna_node_service::cluster::Cluster;
+use aeterna_node_service::cluster::{Cluster, Release};
 use aeterna_node_service::telemetry::traces;
 use aeterna_proto as proto;
 use futures_util::{StreamExt, stream};
@@ -20,7 +20,6 @@ use tonic::codegen::{BoxFuture, BoxStream};
 use tonic::{Request, Response, Status};
 
 use super::part::{self, AdmittedPart, ShardEpochs};
-use super::releases::can_answer;
 use super::wire;
 use crate::run::unsupported;
 use crate::state::ServerState;
@@ -82,7 +81,7 @@ impl PartService {
         let request =
             wire::decode_request(&state.config, &by, &metadata, extensions.get(), message)?;
         // That node would add its own part, and call the answer complete.
-        if !can_answer(self.cluster.release_of(&key.0), &request.query()) {
+        if self.cluster.release_of(&key.0) == Release::Unsupported {
             let detail = format!("{} needs an upgrade to answer this query", key.0);
             return Err(wire::refusal_status(unsupported(detail)));
         }

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 use super::Cluster;
 
 /// The major and minor version of the previous release.
-const PREVIOUS: (u32, u32) = (0, 5);
+const PREVIOUS: (u32, u32) = (0, 6);
 
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
