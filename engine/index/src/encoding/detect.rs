@@ -3,7 +3,7 @@
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use encoding_rs as whatwg;
 
-use super::{Encoding, Kind, UTF8_BOM, nul};
+use super::{Encoding, Kind, UTF8_BOM, line_ends, nul};
 
 /// Number of leading bytes that are checked for a NUL, as in git (`buffer_is_binary`, xdiff-interface.c).
 const BINARY_PROBE: usize = 8_000;
@@ -24,9 +24,23 @@ pub(crate) enum Form {
     Binary,
 }
 
-/// Classifies a file. If its encoding is not UTF-8, the decoded text replaces `content`. `declared` is the encoding
-/// that the repository specifies.
+/// Classifies a file. If its encoding is not UTF-8, or its lines end with a carriage return alone, the decoded text
+/// replaces `content`. `declared` is the encoding that the repository specifies.
 pub(crate) fn read(content: &mut Vec<u8>, declared: Option<Encoding>) -> Form {
+    let form = read_characters(content, declared);
+    let encoding = match form {
+        Form::Binary | Form::Bytes | Form::Encoded(Encoding::NOTEBOOK) => return form,
+        Form::Encoded(encoding) => encoding,
+        Form::Utf8 => Encoding::new(Kind::Utf8),
+    };
+    if !line_ends::has_cr_line_ends(content) {
+        return form;
+    }
+    line_ends::replace_cr(content);
+    Form::Encoded(encoding.with_cr_line_ends())
+}
+
+fn read_characters(content: &mut Vec<u8>, declared: Option<Encoding>) -> Form {
     if declared == Some(Encoding::NOTEBOOK)
         && let Some(text) = Encoding::NOTEBOOK.decode(content)
     {
@@ -42,7 +56,7 @@ pub(crate) fn read(content: &mut Vec<u8>, declared: Option<Encoding>) -> Form {
         && let Some(text) = utf16(&content[2..], big_endian, |c| c != '\0')
     {
         *content = text.into_bytes();
-        return Form::Encoded(Encoding(Kind::Utf16 { big_endian, has_bom: true }));
+        return Form::Encoded(Encoding::new(Kind::Utf16 { big_endian, has_bom: true }));
     }
     let has_nul = memchr::memchr(0, &content[..content.len().min(BINARY_PROBE)]).is_some();
     let found = if has_nul {
@@ -67,7 +81,7 @@ pub(crate) fn read(content: &mut Vec<u8>, declared: Option<Encoding>) -> Form {
         }
     } else if content.starts_with(UTF8_BOM) {
         content.drain(..UTF8_BOM.len());
-        return Form::Encoded(Encoding(Kind::Utf8WithBom));
+        return Form::Encoded(Encoding::new(Kind::Utf8WithBom));
     } else if std::str::from_utf8(content).is_ok() {
         return Form::Utf8;
     } else {
@@ -95,7 +109,7 @@ pub(super) fn utf16(
 
 /// Decodes bytes that contain a NUL as UTF-16, if they clearly are UTF-16.
 fn utf16_without_bom(content: &[u8], declared: Option<Encoding>) -> Option<(String, Encoding)> {
-    let declared = declared.filter(|declared| matches!(declared.0, Kind::Utf16 { .. }));
+    let declared = declared.filter(|declared| matches!(declared.kind, Kind::Utf16 { .. }));
     if let Some(declared) = declared
         && let Some(text) = declared.decode(content)
     {
@@ -109,7 +123,7 @@ fn utf16_without_bom(content: &[u8], declared: Option<Encoding>) -> Option<(Stri
     let zeros = |index: usize| pairs.iter().filter(|pair| pair[index] == 0).count();
     let big_endian = zeros(0) > zeros(1);
     let text = utf16(content, big_endian, is_text_character)?;
-    let encoding = Encoding(Kind::Utf16 { big_endian, has_bom: false });
+    let encoding = Encoding::new(Kind::Utf16 { big_endian, has_bom: false });
     is_one_script(&text).then_some((text, encoding))
 }
 
@@ -294,7 +308,7 @@ mod tests {
             let has_bom = found(format!("\u{feff}{text}").as_bytes());
             assert_eq!(
                 has_bom,
-                (Form::Encoded(Encoding(Kind::Utf8WithBom)), text.as_bytes().to_vec())
+                (Form::Encoded(Encoding::new(Kind::Utf8WithBom)), text.as_bytes().to_vec())
             );
         }
         // One damaged byte must not change how the others are read.

@@ -2,12 +2,15 @@
 //!
 //! The index stores and searches UTF-8. Indexing decodes a file in another encoding only if encoding the text again
 //! gives the same bytes. Positions in the file and its exact bytes can therefore be computed from the text.
+//! The exception is a file whose lines end with a carriage return alone: its text has line feeds at the same offsets.
 
 mod detect;
+mod line_ends;
 pub(crate) mod notebook;
 mod nul;
 
 pub(crate) use detect::{Form, read};
+pub use line_ends::has_cr_line_ends;
 pub(crate) use notebook::{code as notebook_code, has_notebook_name};
 
 use encoding_rs as whatwg;
@@ -18,10 +21,16 @@ use encoding_rs as whatwg;
 )]
 #[debug("{}", self.name())]
 #[display("{}", self.name())]
-pub struct Encoding(Kind);
+pub struct Encoding {
+    kind: Kind,
+    /// Whether carriage returns of the file are line feeds in the text.
+    has_cr_line_ends: bool,
+}
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 enum Kind {
+    /// UTF-8 of which only the line ends are converted.
+    Utf8,
     /// UTF-8 with a byte-order mark.
     Utf8WithBom,
     Utf16 {
@@ -73,6 +82,8 @@ static LEGACY: [&whatwg::Encoding; 34] = [
 ];
 /// The number that segments store for the first encoding in [`LEGACY`]. 0 stands for no encoding.
 const FIRST_LEGACY: u8 = 16;
+/// The bit of a stored number that stands for converted line ends. Versions up to 0.6.0 take such a text for the file.
+const CR_LINE_ENDS: u8 = 0x80;
 /// Names that iconv supports, and which therefore occur in `.gitattributes` and commits, but which the WHATWG does not
 /// define.
 const ALIASES: [(&str, &whatwg::Encoding); 9] = [
@@ -107,12 +118,13 @@ pub fn decode_in(part: &[u8], label: Option<&[u8]>, whole: &[u8]) -> String {
     encoding.decode_without_bom_handling(part).0.into_owned()
 }
 
-/// Returns whether bytes are UTF-8 without a byte-order mark.
+/// Returns whether bytes are UTF-8 without a byte-order mark, and keep their line ends.
 pub(crate) fn is_plain(bytes: &[u8]) -> bool {
-    !bytes.starts_with(UTF8_BOM) && std::str::from_utf8(bytes).is_ok()
+    !bytes.starts_with(UTF8_BOM) && std::str::from_utf8(bytes).is_ok() && !has_cr_line_ends(bytes)
 }
 
-/// Decodes a file that is not in UTF-8, and returns its encoding. Returns `None` for UTF-8 and for binary data.
+/// Decodes a file that is not in UTF-8 or [has other line ends](has_cr_line_ends), and returns its encoding. Returns
+/// `None` for other UTF-8 and for binary data.
 /// `declared` is the encoding from [`PathAttributes`](crate::PathAttributes).
 #[must_use]
 pub fn decode(bytes: &[u8], declared: Option<Encoding>) -> Option<(String, Encoding)> {
@@ -121,8 +133,8 @@ pub fn decode(bytes: &[u8], declared: Option<Encoding>) -> Option<(String, Encod
     }
     let mut content = bytes.to_vec();
     match read(&mut content, declared) {
-        Form::Encoded(encoding) if encoding != Encoding(Kind::Utf8WithBom) => {
-            Some((String::from_utf8(content).ok()?, encoding))
+        Form::Encoded(encoding) if encoding != Encoding::new(Kind::Utf8WithBom) => {
+            Some((String::from_utf8_lossy(&content).into_owned(), encoding))
         }
         _ => None,
     }
@@ -130,7 +142,20 @@ pub fn decode(bytes: &[u8], declared: Option<Encoding>) -> Option<(String, Encod
 
 impl Encoding {
     /// Encoding of Jupyter notebooks. Their text cannot be mapped back to bytes of the file.
-    pub(crate) const NOTEBOOK: Self = Self(Kind::Notebook);
+    pub(crate) const NOTEBOOK: Self = Self::new(Kind::Notebook);
+
+    const fn new(kind: Kind) -> Self {
+        Self { kind, has_cr_line_ends: false }
+    }
+
+    const fn with_cr_line_ends(self) -> Self {
+        Self { has_cr_line_ends: true, ..self }
+    }
+
+    /// Returns whether encoding the text gives the bytes of the file.
+    pub(crate) fn is_reversible(self) -> bool {
+        self != Self::NOTEBOOK && !self.has_cr_line_ends
+    }
 
     /// Finds an encoding by its name in `.gitattributes`. Returns `None` for an unknown one, and for UTF-8, which needs
     /// no name.
@@ -145,7 +170,7 @@ impl Encoding {
     }
 
     fn from_whatwg(encoding: &whatwg::Encoding) -> Option<Self> {
-        let utf16 = |big_endian| Some(Self(Kind::Utf16 { big_endian, has_bom: false }));
+        let utf16 = |big_endian| Some(Self::new(Kind::Utf16 { big_endian, has_bom: false }));
         if encoding == whatwg::UTF_16LE {
             return utf16(false);
         }
@@ -153,30 +178,36 @@ impl Encoding {
             return utf16(true);
         }
         let index = LEGACY.iter().position(|known| *known == encoding)?;
-        Some(Self(Kind::Legacy(index as u8)))
+        Some(Self::new(Kind::Legacy(index as u8)))
     }
 
     /// Returns the number that segments store for this encoding, which is never 0.
     pub(crate) fn number(self) -> u8 {
-        match self.0 {
+        let number = match self.kind {
+            Kind::Utf8 => 0,
             Kind::Utf8WithBom => 1,
             Kind::Utf16 { big_endian, has_bom } => 2 + u8::from(big_endian) + 2 * u8::from(has_bom),
             Kind::Notebook => 6,
             Kind::Legacy(index) => FIRST_LEGACY + index,
-        }
+        };
+        if self.has_cr_line_ends { number | CR_LINE_ENDS } else { number }
     }
 
     pub(crate) fn from_number(number: u8) -> Option<Self> {
         match number {
-            1 => Some(Self(Kind::Utf8WithBom)),
+            1 => Some(Self::new(Kind::Utf8WithBom)),
             2..=5 => {
                 let bits = number - 2;
-                Some(Self(Kind::Utf16 { big_endian: bits & 1 != 0, has_bom: bits & 2 != 0 }))
+                Some(Self::new(Kind::Utf16 { big_endian: bits & 1 != 0, has_bom: bits & 2 != 0 }))
             }
             6 => Some(Self::NOTEBOOK),
+            CR_LINE_ENDS => Some(Self::new(Kind::Utf8).with_cr_line_ends()),
+            _ if number > CR_LINE_ENDS => {
+                Self::from_number(number - CR_LINE_ENDS).map(Self::with_cr_line_ends)
+            }
             _ => {
                 let index = number.checked_sub(FIRST_LEGACY)?;
-                (usize::from(index) < LEGACY.len()).then_some(Self(Kind::Legacy(index)))
+                (usize::from(index) < LEGACY.len()).then_some(Self::new(Kind::Legacy(index)))
             }
         }
     }
@@ -184,8 +215,8 @@ impl Encoding {
     /// Returns the name, such as `windows-1252`. UTF-8 with a byte-order mark is called `UTF-8`.
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self.0 {
-            Kind::Utf8WithBom | Kind::Notebook => "UTF-8",
+        match self.kind {
+            Kind::Utf8 | Kind::Utf8WithBom | Kind::Notebook => "UTF-8",
             Kind::Utf16 { big_endian: false, .. } => "UTF-16LE",
             Kind::Utf16 { big_endian: true, .. } => "UTF-16BE",
             Kind::Legacy(index) => LEGACY[usize::from(index)].name(),
@@ -193,23 +224,23 @@ impl Encoding {
     }
 
     pub(crate) fn mark_bytes(self) -> usize {
-        match self.0 {
+        match self.kind {
             Kind::Utf8WithBom => UTF8_BOM.len(),
             Kind::Utf16 { has_bom: true, .. } => 2,
-            Kind::Utf16 { has_bom: false, .. } | Kind::Notebook | Kind::Legacy(_) => 0,
+            Kind::Utf8 | Kind::Utf16 { has_bom: false, .. } | Kind::Notebook | Kind::Legacy(_) => 0,
         }
     }
 
-    /// Returns whether this is UTF-8 with a byte-order mark.
+    /// Returns whether the file has the characters of the text in the same bytes.
     pub(crate) fn is_utf8(self) -> bool {
-        self.0 == Kind::Utf8WithBom
+        matches!(self.kind, Kind::Utf8 | Kind::Utf8WithBom)
     }
 
-    /// Converts a part of the decoded text back to the file's encoding.
+    /// Converts a part of the decoded text back to the file's encoding. Line ends stay as they are in the text.
     #[must_use]
     pub fn encode(self, text: &str) -> Vec<u8> {
-        match self.0 {
-            Kind::Utf8WithBom | Kind::Notebook => text.as_bytes().to_vec(),
+        match self.kind {
+            Kind::Utf8 | Kind::Utf8WithBom | Kind::Notebook => text.as_bytes().to_vec(),
             Kind::Utf16 { big_endian: false, .. } => {
                 text.encode_utf16().flat_map(u16::to_le_bytes).collect()
             }
@@ -223,8 +254,8 @@ impl Encoding {
     /// Decodes a file without its byte-order mark. Returns `None` if the bytes are invalid, or if encoding the text
     /// again would give other bytes.
     fn decode(self, bytes: &[u8]) -> Option<String> {
-        match self.0 {
-            Kind::Utf8WithBom => None,
+        match self.kind {
+            Kind::Utf8 | Kind::Utf8WithBom => None,
             Kind::Notebook => notebook::text(str::from_utf8(bytes).ok()?),
             Kind::Utf16 { big_endian, .. } => detect::utf16(bytes, big_endian, |c| c != '\0'),
             Kind::Legacy(index) => {
@@ -248,7 +279,7 @@ mod tests {
             assert_eq!(encoding.number(), number);
             Some(encoding)
         });
-        assert_eq!(known.count(), 6 + LEGACY.len());
+        assert_eq!(known.count(), 1 + 2 * (6 + LEGACY.len()));
         let number = |label: &[u8]| Encoding::from_label(label).map(Encoding::number);
         let wanted = [("UTF-16LE", 2), ("utf-16be", 3), ("cp1252", 16), ("sjis", 26), ("uhc", 31)];
         for (label, expected) in wanted {

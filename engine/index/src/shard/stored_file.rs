@@ -3,12 +3,12 @@
 use super::Snapshot;
 use crate::IndexError;
 use crate::document::{ContentId, RepositoryId, RevisionName};
-use crate::encoding::Encoding;
 use crate::segment::View;
 
 impl Snapshot {
     /// Returns the id and the bytes of a file in the commit of an indexed revision. Returns `None` if the index lacks
-    /// that commit or file, or cannot give its bytes: it omits some contents, and keeps only the cells of notebooks.
+    /// that commit or file, or cannot give its bytes: it omits some contents, converts some line ends, and keeps only
+    /// the cells of notebooks.
     ///
     /// The bytes are encoded again from the stored text. A caller that knows how ids are made can compare the two.
     ///
@@ -75,7 +75,7 @@ impl Snapshot {
 
 fn read(view: &View<'_>, blob: u32) -> Result<Option<(ContentId, Vec<u8>)>, IndexError> {
     let (id, encoding) = view.text_id(blob)?;
-    if view.blobs.get(blob).omitted != 0 || encoding == Some(Encoding::NOTEBOOK) {
+    if view.blobs.get(blob).omitted != 0 || encoding.is_some_and(|one| !one.is_reversible()) {
         return Ok(None);
     }
     let mut text = Vec::new();

@@ -173,7 +173,30 @@ fn line_ends_of_all_kinds() {
         ],
         &["/one.two/", "/three\\n/", "/^one two/"],
     );
-    finds(b"a\rb", &["/^b/", "/a$/"], &["/a.b/"]);
+    finds(b"a\rb", &["/^b/", "/a$/", r"/a\nb/"], &["/a.b/"]);
+    finds(b"a\rb\n", &["/^b/", "/a$/", r"/a\rb/"], &["/a.b/"]);
+}
+
+#[test]
+fn a_carriage_return_alone_ends_lines_in_every_encoding() {
+    let text = "# Größe des Puffers\rclass Till:\r    def total(self):\r        return 1\r";
+    let files = [
+        ("utf8.py", text.as_bytes().to_vec()),
+        ("marked.py", format!("\u{feff}{text}\n").into_bytes()),
+        ("wide.py", utf16(text, u16::to_le_bytes)),
+        ("latin.py", Encoding::from_label(b"latin1").unwrap().encode(text)),
+    ];
+    let folder = tempfile::tempdir().unwrap();
+    let (set, source) = (open(folder.path()), Memory::default());
+    let files: Vec<(&str, &[u8])> = files.iter().map(|(path, bytes)| (*path, &bytes[..])).collect();
+    index(&set, &source, &info(1, "a/b"), &files);
+    settle(&set);
+    for query in ["total", "sym:total"] {
+        let results = all(&set, query).results;
+        let starts = results.iter().map(|result| result.chunks[0].ranges[0].start);
+        let places: Vec<_> = starts.map(|start| (start.line, start.column)).collect();
+        assert_eq!(places, [(3, 9); 4], "{query}");
+    }
 }
 
 #[test]

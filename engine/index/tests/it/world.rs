@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use aeterna_index::encoding;
+use aeterna_index::encoding::{self, Encoding};
 use aeterna_index::languages::{self, Language};
 use aeterna_index::{
     ContentId, FileEntry, FileKind, ForgeTexts, NoProgress, RepositoryId, RepositoryInfo,
@@ -52,6 +52,29 @@ pub struct Doc {
     pub generated: bool,
 }
 
+/// Replaces carriage returns by line feeds, if they end most lines of a text in UTF-8.
+fn with_line_feeds(text: &[u8]) -> Vec<u8> {
+    let is_alone = |at: &usize| text[*at] == b'\r' && text.get(at + 1) != Some(&b'\n');
+    let alone: Vec<usize> = (0..text.len()).filter(is_alone).collect();
+    let mut text = text.to_vec();
+    let is_utf8 = text.starts_with(b"\xef\xbb\xbf") || str::from_utf8(&text).is_ok();
+    if is_utf8 && alone.len() > text.split(|byte| *byte == b'\n').count() - 1 {
+        alone.into_iter().for_each(|at| text[at] = b'\n');
+    }
+    text
+}
+
+fn decoded(bytes: &[u8]) -> Option<(String, Encoding)> {
+    encoding::decode(bytes, None).filter(|(_, encoding)| encoding.name() != "UTF-8")
+}
+
+/// Returns the bytes that chunks are cut from: those of the file, with the line ends of its text.
+fn shown_bytes(file: &[u8]) -> Vec<u8> {
+    let Some((text, encoding)) = decoded(file) else { return with_line_feeds(file) };
+    let body = encoding.encode(&text);
+    [&file[..file.len() - body.len()], &body].concat()
+}
+
 /// Returns the text that the index should have for a file's bytes.
 pub fn text_of(bytes: &[u8]) -> Option<Vec<u8>> {
     let pairs = || bytes[2..].chunks_exact(2);
@@ -65,21 +88,22 @@ pub fn text_of(bytes: &[u8]) -> Option<Vec<u8>> {
         _ => None,
     };
     match text.filter(|text| !text.contains('\0')) {
-        Some(text) => Some(text.into_bytes()),
-        None => match (encoding::decode(bytes, None), bytes.strip_prefix(b"\xef\xbb\xbf")) {
+        Some(text) => Some(with_line_feeds(text.as_bytes())),
+        None => match (decoded(bytes), bytes.strip_prefix(b"\xef\xbb\xbf")) {
             (Some((text, _)), _) => Some(text.into_bytes()),
             _ if bytes.iter().take(8_000).any(|byte| *byte == 0) => None,
-            (None, Some(text)) => Some(text.to_vec()),
-            (None, None) => Some(bytes.to_vec()),
+            (None, Some(_)) => Some(with_line_feeds(bytes).split_off(3)),
+            (None, None) => Some(with_line_feeds(bytes)),
         },
     }
 }
 
 fn places_of(file: &[u8], text: &[u8]) -> Option<Vec<(usize, usize)>> {
-    if file == text {
+    let converted = with_line_feeds(file);
+    if converted == text {
         return None;
     }
-    if file.strip_prefix(b"\xef\xbb\xbf") == Some(text) {
+    if converted.strip_prefix(b"\xef\xbb\xbf") == Some(text) {
         return Some((0..=text.len()).map(|at| (at, at + 3)).collect());
     }
     let (_, encoding) = encoding::decode(file, None).unwrap();
@@ -175,7 +199,7 @@ impl World {
             branches,
             text,
             places,
-            file,
+            file: shown_bytes(&file),
         }
     }
 

@@ -30,7 +30,7 @@ pub struct File {
     pub size_bytes: u64,
     /// The content; undecodable bytes are replaced by U+FFFD.
     pub content: String,
-    /// The exact bytes in base64, if they are not UTF-8.
+    /// The exact bytes in base64, if they are not UTF-8 or their lines end with CR alone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub content_base64: Option<String>,
     /// The content's encoding, such as `windows-1252`, if it was decoded.

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use aeterna_index::encoding::decode;
+use aeterna_index::encoding::{decode, has_cr_line_ends};
 use gix::diff::blob::{Algorithm, Hunk};
 use gix::objs::tree::EntryKind;
 
@@ -78,6 +78,7 @@ pub(crate) fn text(
     if !has_nul
         && let Ok(text) = std::str::from_utf8(bytes)
         && !text.starts_with('\u{feff}')
+        && !has_cr_line_ends(bytes)
     {
         return Ok(Ok(text.to_owned()));
     }
