@@ -7,9 +7,10 @@ use std::path::{Path, PathBuf};
 use aeterna_index::RepositoryId;
 use uuid::Uuid;
 
-use crate::git::{GitError, remove_folder};
+use crate::git::{GitError, Mirror, remove_folder};
 
 const TEMPORARY_PREFIX: &str = "tmp-";
+const FORGOTTEN_PREFIX: &str = "forgotten-";
 /// Every mirror has some of these entries, even one that is partly written or partly removed.
 const GIT_ENTRIES: [&str; 5] = ["objects", "packed-refs", "HEAD", "config", "refs"];
 /// Entries that mark the temporary folder of an unfinished job.
@@ -48,6 +49,21 @@ pub(crate) fn id_of(name: &str) -> Option<RepositoryId> {
 /// Returns the id in the name of a temporary folder.
 pub(crate) fn temporary_id_of(name: &str) -> Option<RepositoryId> {
     id_of(name.strip_prefix(TEMPORARY_PREFIX)?.split('.').next()?)
+}
+
+/// Tells a mirror from the remains of an interrupted deletion.
+pub(crate) fn is_mirror(home: &Path) -> Result<bool, GitError> {
+    match Mirror::open(home) {
+        Err(GitError::Mirror { .. }) => Ok(false),
+        opened => Ok(opened?.is_some()),
+    }
+}
+
+/// Gives a mirror a name that [`classify`] does not recognise, so that only a person deletes it. Returns the new path.
+pub(crate) fn set_aside(home: &Path, id: RepositoryId) -> Result<PathBuf, GitError> {
+    let kept = home.with_file_name(format!("{FORGOTTEN_PREFIX}{id}"));
+    fs::rename(home, &kept).map_err(GitError::io("cannot rename", home))?;
+    Ok(kept)
 }
 
 /// Deletes a mirror without needing free space. Whatever a crash leaves is recognised here, but does not open as a mirror.

@@ -3,6 +3,7 @@
 use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::Path;
+use std::process::Command;
 
 use crate::harness::{Git, Ran, Server, ServerOptions, aeterna, run};
 
@@ -146,6 +147,47 @@ fn a_server_with_another_database_removes_nothing() {
     fs::remove_dir_all(git.path()).unwrap();
     let server = Server::start_in(data.path(), &ServerOptions::default());
     assert_eq!(server.paths("needle"), ["owner/shop:a.txt"]);
+}
+
+#[test]
+fn a_mirror_that_an_earlier_database_lacks_is_kept() {
+    let (data, first, second) = (tempfile::tempdir().unwrap(), text(), text());
+    let backup = tempfile::tempdir().unwrap();
+    let copy_database = |from: &Path, to: &Path| {
+        for name in ["catalog.db", "catalog.db-wal", "catalog.db-shm"] {
+            if to.join(name).exists() {
+                fs::remove_file(to.join(name)).unwrap();
+            }
+            if from.join(name).exists() {
+                fs::copy(from.join(name), to.join(name)).unwrap();
+            }
+        }
+    };
+    let mirrors = data.path().join("mirrors");
+    let options = ServerOptions::set(&[&format!("base_path={}", mirrors.display())]);
+    let mut server = Server::start_in(data.path(), &options);
+    server.add(&first.url());
+    assert_eq!(server.stop(), 0);
+    copy_database(data.path(), backup.path());
+    let mut server = Server::start_in(data.path(), &options);
+    let added =
+        run(&mut server.command(&["repo", "add", &second.url(), "--name", "a/b", "--wait"]));
+    assert_eq!(added.code, 0, "{added:?}");
+    let id = server.get("/api/v1/repos/a%2Fb").json()["id"].as_str().unwrap().to_owned();
+    assert_eq!(server.stop(), 0);
+
+    copy_database(backup.path(), data.path());
+    for _ in 0..2 {
+        let mut server = Server::start_in(data.path(), &options);
+        assert_eq!(server.paths("needle"), ["owner/shop:a.txt"]);
+        assert_eq!(server.stop(), 0);
+    }
+    let mut git = Command::new("git");
+    git.current_dir(backup.path()).args(["clone", "--mirror"]);
+    assert_eq!(run(git.arg(mirrors.join(format!("forgotten-{id}"))).arg("copy")).code, 0);
+    let mut git = Command::new("git");
+    git.current_dir(backup.path().join("copy")).args(["log", "--all", "--patch"]);
+    assert!(run(&mut git).stdout.contains("needle"));
 }
 
 #[test]

@@ -2,7 +2,6 @@
 //! were removed or archived while the node did not follow them.
 
 use std::collections::HashSet;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -14,8 +13,8 @@ use super::inventory::names_in;
 use super::{marks, recorded_commits};
 use crate::catalog::CatalogError;
 use crate::cold_storage::ColdStorage;
-use crate::git::{GitError, Mirror, remove_folder};
-use crate::leftovers::{self, ManagedFolder};
+use crate::git::{GitError, remove_folder};
+use crate::leftovers::{self, ManagedFolder, is_mirror};
 use crate::manager::state::inner::Inner;
 use crate::repository::{Repository, State};
 use crate::shards::Exchange;
@@ -49,13 +48,6 @@ async fn use_of(inner: &Inner, id: RepositoryId) -> Result<Use, ManagerError> {
         }
         None if is_mirror(&home)? => Ok(Use::Unknown),
         None => Ok(Use::None),
-    }
-}
-
-fn is_mirror(home: &Path) -> Result<bool, GitError> {
-    match Mirror::open(home) {
-        Err(GitError::Mirror { .. }) => Ok(false),
-        opened => Ok(opened?.is_some()),
     }
 }
 

@@ -3,7 +3,7 @@
 //! The catalog determines which repositories exist. The index determines which of their commits are indexed.
 
 use std::collections::HashSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use aeterna_index::{IndexError, RepositoryId, Shard};
@@ -23,7 +23,7 @@ pub(crate) async fn reconcile(inner: &Inner) -> Result<(), ManagerError> {
     if inner.cluster.is_none() {
         check_catalog(inner).await?;
     }
-    clean_disk(&inner.catalog, &inner.config).await?;
+    clean_disk(inner).await?;
     changes::repair_families(inner).await;
     // In a cluster, each shard is reconciled at its takeover instead.
     if inner.cluster.is_none() { all(inner).await } else { Ok(()) }
@@ -117,7 +117,7 @@ fn mirrored(folders: &[(PathBuf, ManagedFolder)]) -> Vec<RepositoryId> {
     folders.iter().filter_map(|(_, own)| id(own)).collect()
 }
 
-async fn clean_disk(catalog: &Catalog, config: &ManagerConfig) -> Result<(), ManagerError> {
+async fn clean_disk(Inner { catalog, config, cluster, .. }: &Inner) -> Result<(), ManagerError> {
     let folders = own_folders(config)?;
     let mirrored = mirrored(&folders);
     let known = catalog.known(&mirrored).await?;
@@ -130,13 +130,30 @@ async fn clean_disk(catalog: &Catalog, config: &ManagerConfig) -> Result<(), Man
         ManagedFolder::Mirror(id) => !are_others && !known.contains_key(id),
         ManagedFolder::Temporary => true,
     };
-    for (path, _) in folders.iter().filter(|(_, own)| is_leftover(own)) {
-        tracing::info!(folder = %path.display(), "removing a leftover");
-        if let Err(error) = git::remove_folder(path) {
+    for (path, own) in folders.iter().filter(|(_, own)| is_leftover(own)) {
+        if let Err(error) = clear_leftover(path, *own, cluster.is_some()) {
             tracing::warn!(%error, "cannot remove a leftover folder; will retry at the next start");
         }
     }
     Ok(())
+}
+
+/// A removal deletes the mirror before the row. So a whole mirror without a row means that the database has lost the
+/// row, and on a single server that mirror may be the repository's last copy. A cluster has another in cold storage.
+fn clear_leftover(path: &Path, own: ManagedFolder, in_cluster: bool) -> Result<(), git::GitError> {
+    if let ManagedFolder::Mirror(id) = own
+        && !in_cluster
+        && leftovers::is_mirror(path)?
+    {
+        let kept = leftovers::set_aside(path, id)?;
+        tracing::warn!(
+            folder = %kept.display(),
+            "keeping a git mirror that the database has forgotten; recover or delete it (`aeterna docs recovery`)"
+        );
+        return Ok(());
+    }
+    tracing::info!(folder = %path.display(), "removing a leftover");
+    git::remove_folder(path)
 }
 
 /// Applies the records of the catalog or of one shard, page by page, and plans their work.
