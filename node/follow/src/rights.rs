@@ -158,7 +158,7 @@ impl Forges {
         }
     }
 
-    /// Fetches `id`, which is the repository `code` or its issues, if the connection may sync `code`.
+    /// Fetches `id`, which is the repository `code` or its issues, if the policies let the connection's owner sync `code`.
     pub(super) async fn sync_for(
         &self,
         connection: Uuid,
@@ -167,8 +167,7 @@ impl Forges {
     ) -> Result<(), ManagerError> {
         let rights = self.rights_of(connection).await?;
         let Some(repository) = self.current(code).await? else { return Ok(()) };
-        self.load_readers(&rights, code).await?;
-        match rights.may(Action::SyncRepository, &repository) {
+        match rights.policies_allow(Action::SyncRepository, attributes_of(&repository)) {
             true => self.sync(id).await,
             false => Ok(()),
         }

@@ -60,16 +60,32 @@ impl Applier {
                 owner.principal
             ),
             Rights::All | Rights::Ended(_) => {
-                "left alone, because the connection has no owner".to_owned()
+                "left alone, because the connection has no owner or configuration entry".to_owned()
             }
         };
         Applied::Deferred { reason, refused }
     }
 
-    /// Returns whether the owner may add a repository, and would find it.
+    /// Returns whether the connection applies its forge's permissions to a URL. Following the forge there shows the
+    /// repository only to its readers, so the owner need not be one of them.
+    fn guards(&self, url: &str) -> bool {
+        self.connection.by_forge && self.serves_url(url)
+    }
+
+    /// Returns whether the forge's description may be applied to a repository that the forge hides from the owner.
+    fn may_follow(&self, pending: &PendingRepository, repository: &Repository) -> bool {
+        pending.is_own
+            && self.guards(&repository.url)
+            && self.guards(&pending.connected.url)
+            && self.rights.may_add()
+            && self.rights.policies_allow(Action::RemoveRepository, attributes_of(repository))
+    }
+
+    /// Returns whether the owner may add a repository, and the policies would let them find it.
     fn may_add(&self, pending: &PendingRepository) -> bool {
         let listed = &pending.connected;
         let is_reader = match (&self.reader, &listed.readers) {
+            (_, Some(_)) if self.guards(&listed.url) => true,
             (Some(owner), Some(readers)) => {
                 // An unreadable list has no readers.
                 let readers: Vec<String> = serde_json::from_str(readers).unwrap_or_default();
@@ -92,9 +108,12 @@ impl Applier {
     }
 
     fn serves(&self, repository: &Repository) -> bool {
+        self.serves_url(&repository.url)
+    }
+
+    fn serves_url(&self, url: &str) -> bool {
         let origin = |url: &str| Url::parse(url).ok().map(|url| url.origin());
-        !self.is_list()
-            && origin(&repository.url).is_some_and(|own| origin(&self.connection.url) == Some(own))
+        !self.is_list() && origin(url).is_some_and(|own| origin(&self.connection.url) == Some(own))
     }
 }
 
@@ -145,6 +164,8 @@ impl Forges {
         self.load_readers(&applier.rights, id).await?;
         if is_wanted && applier.rights.may_change(&repository) {
             self.give_branches(pending, id, &applier.branches).await?;
+            self.describe(applier, pending, &repository, pending.is_own).await
+        } else if is_wanted && applier.may_follow(pending, &repository) {
             self.describe(applier, pending, &repository, pending.is_own).await
         } else if !is_wanted && applier.may_remove(pending, &repository) {
             let is_followed = self.manager.catalog().is_wanted_elsewhere(id, pending).await?;
