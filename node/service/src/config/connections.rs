@@ -1,10 +1,13 @@
 //! `[[connections]]`: forges that are connected at the start.
 
+use aeterna_forge::Kind;
 use aeterna_node_api::connections::{ConnectionChange, FilterChange, Permissions};
+use aeterna_query::NameMatch;
+use aeterna_repo::check_exclusions;
 use aeterna_repo::manager::check_connection_branches;
 use serde::{Deserialize, Serialize};
 
-use super::lists::parse_array;
+use super::tables::{Position, TableError, parse_tables};
 use super::values::{Bounds, Setting};
 
 /// A forge to connect. The fields are those of the API, in snake case.
@@ -36,7 +39,7 @@ pub struct ConfiguredConnection {
     pull_requests: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     max_megabytes: Option<u64>,
-    /// If missing, an existing connection keeps its setting, so that access never widens by omission.
+    /// If missing, a new connection applies the forge's permissions, and an existing one keeps its setting.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     permissions: Option<Permissions>,
 }
@@ -74,33 +77,48 @@ impl ConfiguredConnection {
         change
     }
 
-    #[deprecated(note = "use `change`, which also has the branches")]
-    #[allow(deprecated)]
-    pub fn request(&self) -> aeterna_node_api::connections::ConnectRequest {
-        use aeterna_node_api::connections::ConnectRequest;
-        let ConnectionChange {
-            url, kind, filter, exclude_paths, permissions, show_private, ..
-        } = self.change();
-        ConnectRequest { url, kind, filter, exclude_paths, permissions, show_private }
+    /// `table` is the index of this entry.
+    fn check(&self, table: usize) -> Result<(), TableError> {
+        if let Some(Err(error)) = self.kind.as_deref().map(str::parse::<Kind>) {
+            return Err(TableError::at_key(table, "kind", error));
+        }
+        for (key, globs) in [("include", &self.include), ("exclude", &self.exclude)] {
+            for glob in globs {
+                if NameMatch::Glob(glob.clone()).for_repositories().is_err() {
+                    let reason = format!("{glob:?} is not a valid glob");
+                    return Err(TableError::at_key(table, key, reason));
+                }
+            }
+        }
+        check_exclusions(&self.exclude_paths)
+            .map_err(|error| TableError::at_key(table, "exclude_paths", error))?;
+        check_connection_branches(&self.branches)
+            .map_err(|error| TableError::at_key(table, "branches", error))
     }
 }
 
 #[derive(Clone, Debug, Default)]
 pub struct Connections(pub Vec<ConfiguredConnection>);
 
+impl Connections {
+    fn read(text: &str) -> Result<Self, TableError> {
+        let all = parse_tables::<ConfiguredConnection>(text)?;
+        for (table, one) in all.iter().enumerate() {
+            one.check(table)?;
+        }
+        Ok(Self(all))
+    }
+}
+
 impl Setting for Connections {
     const BARE: bool = true;
 
     fn parse(text: &str, _: Bounds) -> Result<Self, String> {
-        let all = parse_array::<ConfiguredConnection>(text).map_err(|error| {
-            format!("expected `[[connections]]` tables, each with a `url`: {}", error.message())
-        })?;
-        for one in &all {
-            check_connection_branches(&one.branches).map_err(|error| {
-                format!("`branches` of {}: {error}", aeterna_access::without_secrets(&one.url))
-            })?;
-        }
-        Ok(Self(all))
+        Self::read(text).map_err(|error| error.to_string())
+    }
+
+    fn mistake(text: &str) -> Option<Position> {
+        Self::read(text).err()?.position
     }
 
     fn show(&self) -> String {
@@ -130,6 +148,6 @@ mod tests {
         let error = Connections::parse(r#"[{url = "a", forks = false}]"#, None).unwrap_err();
         assert!(error.contains("forks"), "{error}");
         let error = Connections::parse(r#"[{url = "a", branches = ["v["]}]"#, None).unwrap_err();
-        assert!(error.contains("`branches` of a") && error.contains("not closed"), "{error}");
+        assert!(error.contains("`branches` in table 1") && error.contains("not closed"), "{error}");
     }
 }

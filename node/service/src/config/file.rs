@@ -6,6 +6,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::ConfigError;
+use super::tables::Position;
 
 const MAX_BYTES: u64 = 1 << 20;
 
@@ -18,6 +19,14 @@ pub struct Entry {
     pub bare: bool,
     /// Line number, from 1.
     pub line: usize,
+    /// For an array of tables, the line of each table and of each of its keys.
+    positions: Vec<(Position, usize)>,
+}
+
+impl Entry {
+    pub fn line_at(&self, position: &Position) -> Option<usize> {
+        self.positions.iter().find(|(known, _)| known == position).map(|(_, line)| *line)
+    }
 }
 
 pub fn read(path: &Path) -> Result<Vec<Entry>, ConfigError> {
@@ -49,13 +58,28 @@ fn collect(text: &str, prefix: &str, table: &DeTable, into: &mut Vec<Entry>) -> 
         if let DeValue::Table(inner) = value.get_ref() {
             collect(text, &format!("{key}."), inner, into)?;
         } else {
-            into.push(entry(key, value, line)?);
+            into.push(entry(text, key, value, line)?);
         }
     }
     Ok(())
 }
 
-fn entry(key: String, value: &Spanned<DeValue>, line: usize) -> Result<Entry, String> {
+fn positions(text: &str, value: &DeValue) -> Vec<(Position, usize)> {
+    let mut found = Vec::new();
+    let DeValue::Array(tables) = value else { return found };
+    for (table, one) in tables.iter().enumerate() {
+        let DeValue::Table(fields) = one.get_ref() else { continue };
+        found.push((Position { table, key: None }, line_of(text, one.span().start)));
+        for (name, _) in fields {
+            let key = Some(name.get_ref().to_string());
+            found.push((Position { table, key }, line_of(text, name.span().start)));
+        }
+    }
+    found
+}
+
+fn entry(text: &str, key: String, value: &Spanned<DeValue>, line: usize) -> Result<Entry, String> {
+    let positions = positions(text, value.get_ref());
     let (value, bare) = match value.get_ref() {
         DeValue::String(text) => (text.to_string(), false),
         DeValue::Integer(number) => {
@@ -65,7 +89,7 @@ fn entry(key: String, value: &Spanned<DeValue>, line: usize) -> Result<Entry, St
         }
         other => (inline(other), true),
     };
-    Ok(Entry { key, value, bare, line })
+    Ok(Entry { key, value, bare, line, positions })
 }
 
 /// Formats a value as TOML on one line.

@@ -1,6 +1,7 @@
 //! The description of one setting, and the macro that makes types and descriptions from the list of settings.
 
 use super::Config;
+use super::tables::Position;
 use super::values::Bounds;
 
 /// Metadata of one setting, for the loader and `config show`.
@@ -14,6 +15,8 @@ pub struct Key<T = Config> {
     pub bounds: Bounds,
     /// Parses a value and stores it in the configuration.
     pub set: fn(&mut T, &str) -> Result<(), String>,
+    /// Finds the mistake in an array of tables that `set` refuses.
+    pub mistake: fn(&str) -> Option<Position>,
     /// Formats the value, with secrets masked.
     pub show: fn(&T) -> String,
 }
@@ -30,6 +33,7 @@ macro_rules! key {
                 config.$field = <$type as Setting>::parse(text, $bounds)?;
                 Ok(())
             },
+            mistake: <$type as Setting>::mistake,
             show: |config| config.$field.show(),
         }
     };

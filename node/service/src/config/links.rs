@@ -6,7 +6,7 @@ use aeterna_repo::catalog::forge_name;
 use serde::{Deserialize, Serialize};
 use url::Url;
 
-use super::lists::parse_array;
+use super::tables::{Position, TableError, parse_tables};
 use super::values::{Bounds, Setting};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,21 +56,30 @@ impl LinkSettings {
 #[derive(Clone, Debug, Default)]
 pub struct Links(pub Vec<LinkSettings>);
 
+impl Links {
+    fn read(text: &str) -> Result<Self, TableError> {
+        let all = parse_tables::<LinkSettings>(text)?;
+        let mut forges = HashSet::new();
+        for (table, one) in all.iter().enumerate() {
+            one.check().map_err(|reason| TableError::in_table(table, reason))?;
+            if !forges.insert(one.forge()) {
+                let reason = format!("{} has two tables; merge them", one.forge());
+                return Err(TableError::at_key(table, "url", reason));
+            }
+        }
+        Ok(Self(all))
+    }
+}
+
 impl Setting for Links {
     const BARE: bool = true;
 
     fn parse(text: &str, _: Bounds) -> Result<Self, String> {
-        let all = parse_array::<LinkSettings>(text).map_err(|error| {
-            format!("expected `[[forges.links]]` tables, each with a `url`: {}", error.message())
-        })?;
-        let mut forges = HashSet::new();
-        for one in &all {
-            one.check()?;
-            if !forges.insert(one.forge()) {
-                return Err(format!("{} has two tables; merge them", one.forge()));
-            }
-        }
-        Ok(Self(all))
+        Self::read(text).map_err(|error| error.to_string())
+    }
+
+    fn mistake(text: &str) -> Option<Position> {
+        Self::read(text).err()?.position
     }
 
     fn show(&self) -> String {

@@ -29,9 +29,14 @@ struct Array<T> {
     value: Vec<T>,
 }
 
-/// Parses a TOML array, which is not a document by itself.
+/// Wraps a TOML array, which is not a document by itself.
+pub fn as_document(text: &str) -> String {
+    format!("value = {text}")
+}
+
+/// The span of an error refers to [`as_document`].
 pub fn parse_array<T: DeserializeOwned>(text: &str) -> Result<Vec<T>, toml::de::Error> {
-    toml::from_str::<Array<T>>(&format!("value = {text}")).map(|array| array.value)
+    toml::from_str::<Array<T>>(&as_document(text)).map(|array| array.value)
 }
 
 /// Returns the entries of a text with commas.

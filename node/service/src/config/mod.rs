@@ -15,6 +15,7 @@ pub mod reference;
 mod settings;
 mod show;
 mod suggest;
+mod tables;
 mod values;
 
 use std::collections::BTreeMap;
@@ -224,6 +225,8 @@ impl Loaded<NodeConfig> {
                 };
                 return Err(bad_value(&place, key, format!("expected {expected}")));
             }
+            let line = (key.mistake)(&entry.value).and_then(|at| entry.line_at(&at));
+            let place = line.map_or(place, |line| format!("{}:{line}", path.display()));
             self.set(key, &entry.value, &place, Source::File(path.to_owned()))?;
         }
         Ok(())

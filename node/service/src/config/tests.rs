@@ -46,6 +46,33 @@ fn an_unknown_key_is_named_with_file_line_and_nearest() {
 }
 
 #[test]
+fn a_mistake_in_an_array_of_tables_is_named_with_its_key_and_line() {
+    for (name, second, line, words) in [
+        (
+            "connections",
+            "permissions = 'Forge'",
+            8,
+            ["`permissions` in table 2", "`policies` or `forge`"],
+        ),
+        ("connections", "kind = 'GitHub'", 8, ["`kind` in table 2", "github, gitlab"]),
+        ("connections", "no_forks = 'yes'", 8, ["`no_forks` in table 2", "boolean"]),
+        ("connections", "topics = ['a', 1]", 8, ["`topics` in table 2", "string"]),
+        ("connections", "branches = ['v[']", 8, ["`branches` in table 2", "not closed"]),
+        ("connections", "forks = false", 8, ["`forks` in table 2", "`no_forks`"]),
+        ("forges.links", "claim = true", 8, ["`claim` in table 2", "string"]),
+        ("forges.links", "client_id = 'x'", 5, ["table 2", "need each other"]),
+    ] {
+        let first = if name == "connections" { "issues = true" } else { "claim = 'login'" };
+        let (_folder, path) = written(&format!(
+            "[[{name}]]\nurl = 'https://a.test'\n{first}\n\n[[{name}]]\nurl = 'https://b.test'\n\n{second}\n"
+        ));
+        let error = load_from(Some(&path), &[], &[]).unwrap_err().to_string();
+        assert!(error.starts_with(&format!("{}:{line}:", path.display())), "{error}");
+        assert!(words.iter().all(|word| error.contains(word)), "{error}");
+    }
+}
+
+#[test]
 fn a_bad_value_is_named_and_not_repeated() {
     let (_folder, path) = written("database_url = \"mysql://u:hunter2@h/d\"\n");
     let error = load_from(Some(&path), &[], &[]).unwrap_err().to_string();

@@ -9,6 +9,7 @@ use aeterna_repo::{DatabaseUrl, mask_password};
 use url::Url;
 
 use super::lists::entries;
+use super::tables::Position;
 
 /// Inclusive bounds of a number.
 pub type Bounds = Option<(u64, u64)>;
@@ -19,6 +20,11 @@ pub trait Setting: Sized {
 
     /// Parses a value. The error describes the expected form.
     fn parse(text: &str, bounds: Bounds) -> Result<Self, String>;
+
+    /// Finds the mistake in an array of tables that [`Setting::parse`] refuses.
+    fn mistake(_text: &str) -> Option<Position> {
+        None
+    }
 
     /// Formats the value so that [`Setting::parse`] reads it, with secrets masked.
     fn show(&self) -> String;
