@@ -279,6 +279,9 @@ class Github(Forge):
                 return Listing(sorted(repository.readers() if is_all else repository.collaborators), self.person)
             case ["issues"]:
                 return self.issues(repository.tickets, request, self.read)
+            case ["issues", "comments"]:
+                # Nobody edits a comment here, and the program ignores the others.
+                return Listing([])
             case ["issues", number]:
                 return self.read(repository.tickets[int(number) - 1])
             case ["issues", number, "comments"]:

@@ -2,6 +2,7 @@
 //! each forge documents.
 
 mod budget;
+mod comments;
 mod detection;
 mod limits;
 pub mod scripted;

@@ -290,7 +290,7 @@ fn issues_are_found_by_text_and_metadata() {
     assert_eq!(found["results"][0]["page"]["title"], "Panic; in the parser");
     assert_eq!(found["results"][0]["page"]["url"], "https://git.example/acme/app/issues/7");
 
-    // The forge's lists do not show edited comments, so only a webhook reports them.
+    // A webhook reports an edited comment, which the list of changed issues does not show.
     let hook = Hook::of(&server, &forge);
     // The number of issues stays the same.
     forge.host.set_answer(list, Some(json!([pull, pull])));

@@ -31,13 +31,15 @@ pub(super) const FEW_REPOSITORIES: u64 = 25;
 pub(super) const PAGE: u64 = 100;
 /// Failures in a row after which the usual polls take over from a list.
 const MAX_FAILURES: u32 = 6;
-/// Requests of one check of issues: the repository, its labels and milestones, and the changes and length of each list.
-const ISSUE_REQUESTS: u64 = 7;
+/// Requests of one check of issues: the repository, its labels and milestones, the changes and length of each list, and
+/// two for comments.
+const ISSUE_REQUESTS: u64 = 9;
 const PULL_REQUEST_REQUESTS: u64 = 1;
 /// git gets the server's capabilities, and lists the refs.
 const GIT_REQUESTS: u64 = 2;
-/// Where unchanged responses are free, a check pays for the length of the list, and for its first query after a change.
-const ALWAYS_COUNTED: u64 = 2;
+/// Where unchanged responses are free, a check pays for the length of the list, and for its first queries for issues and
+/// for comments after a change.
+const ALWAYS_COUNTED: u64 = 3;
 
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]

@@ -1,8 +1,9 @@
 //! Reads issues and pull requests from forges, as documents for the index.
 //!
 //! Forges list the issues that changed after a given time, by the forge's clock. These lists do not
-//! show deleted issues; see [`inventory`].
+//! show deleted issues, nor edited or deleted comments; see [`inventory`] and [`comments`].
 
+mod comments;
 mod inventory;
 mod polls;
 
@@ -26,6 +27,7 @@ use time::{Duration, OffsetDateTime};
 use tokio::runtime::Handle;
 use uuid::Uuid;
 
+use self::comments::Comments;
 use self::inventory::Inventory;
 use super::accounts::Accounts;
 use super::client::fetch_error;
@@ -44,6 +46,8 @@ pub(super) const AT_ONCE: usize = 4;
 const NAMES_EVERY: Duration = Duration::hours(1);
 /// Pseudo key in the list of changed issues, which means that labels or milestones have changed.
 pub(super) const NAMES: u64 = 0;
+/// Pseudo key which means that a person has asked for a sync. Nodes of 0.6.0 take it for an issue that does not exist.
+const REREAD: u64 = (1 << 31) - 1;
 
 /// The source of issues for the repository manager. It is created before [`Forges`], so
 /// [`Self::set`] connects the two later, and lets the manager start its jobs and polls.
@@ -78,6 +82,7 @@ struct Cursor {
     names_at: i64,
     /// Progress of the search for deleted issues.
     inventory: Inventory,
+    comments: Comments,
 }
 
 struct IssueSource {
@@ -165,6 +170,11 @@ impl Documents for IssueSource {
 }
 
 impl Cursor {
+    /// Returns whether a job has more to read than the list of changed issues.
+    fn has_work(&self) -> bool {
+        self.inventory.is_in_progress() || self.comments.next_due(now()).is_some()
+    }
+
     fn has_names_older_than(&self, age: Duration) -> bool {
         let asked = OffsetDateTime::from_unix_timestamp(self.names_at);
         asked.is_ok_and(|asked| OffsetDateTime::now_utc() - asked > age)
@@ -227,6 +237,14 @@ impl IssueSource {
         mut cursor: Cursor,
         into: &mut dyn DocumentSink,
     ) -> Result<bool, ManagerError> {
+        let has_begun = cursor.since.is_some() || cursor.unfinished.is_some();
+        if has_begun && !cursor.comments.is_complete {
+            // An earlier release may have indexed comments that have changed since.
+            let known = self.known_keys(into)?;
+            cursor.comments.doubt(known.into_iter().map(|(_, _, key)| key));
+            cursor.inventory.want();
+        }
+        cursor.comments.is_complete = true;
         match self.read_reported(&mut cursor, into).await {
             // The forge may have a rate limit. Index what was read so far, and continue later.
             Err(_) if !cursor.notified.is_empty() && !into.is_stopped() => {
@@ -242,22 +260,23 @@ impl IssueSource {
         };
         let mut is_current = false;
         loop {
-            let read = match is_current {
-                false => {
-                    let is_last = self.read_page(&mut cursor, last, into).await;
-                    is_last.map(|is_last| is_current = is_last)
-                }
-                true => self.take_inventory(&mut cursor, now(), into).await,
+            let read = if !is_current {
+                let is_last = self.read_page(&mut cursor, last, into).await;
+                is_last.map(|is_last| is_current = is_last)
+            } else if let Some(key) = cursor.comments.next_due(now()) {
+                self.read_due(key, &mut cursor, into).await
+            } else {
+                self.take_inventory(&mut cursor, now(), into).await
             };
             match read {
-                Ok(()) if is_current && !cursor.inventory.is_in_progress() => return Ok(true),
+                Ok(()) if is_current && !cursor.has_work() => return Ok(true),
                 Ok(()) if started.elapsed() < MAX_READ_TIME => {}
                 Ok(()) => return Ok(false),
                 Err(error) if is_current && error.retry_after().is_some() => {
                     return into.reached(to_stored(&cursor)).map(|()| false);
                 }
                 Err(error @ ManagerError::Git(GitError::Fetch { .. })) if is_current => {
-                    tracing::info!(%error, "the search for deleted issues is postponed");
+                    tracing::info!(%error, "the search for deleted issues and comments is postponed");
                     return into.reached(to_stored(&cursor)).map(|()| true);
                 }
                 Err(_) if has_advanced(&cursor) && !into.is_stopped() => return Ok(false),
@@ -266,8 +285,7 @@ impl IssueSource {
         }
     }
 
-    /// Reads the issues that webhooks have reported. This is needed because the forge's lists of
-    /// changes omit an issue whose comment was edited or deleted.
+    /// Reads the issues that webhooks have reported, which the forge's list of changes may omit.
     async fn read_reported(
         &self,
         cursor: &mut Cursor,
@@ -283,14 +301,11 @@ impl IssueSource {
             }
             if key == NAMES {
                 cursor.names_at = 0;
-            } else if let Some(ticket) = self.one(key).await? {
-                let comments = self.comments(&ticket).await?;
-                into.put(document(&ticket, &comments));
-                self.record_accounts(&logins(&ticket, &comments), now()).await?;
+            } else if key == REREAD {
+                cursor.comments.doubt_all(now());
+                cursor.inventory.want();
             } else {
-                // The issue was deleted or transferred, or has become confidential.
-                self.remove(key, into)?;
-                cursor.seen.remove(&key);
+                self.read_again(key, cursor, into).await?;
             }
             cursor.notified.insert(key, message);
         }
@@ -425,7 +440,10 @@ impl IssueSource {
             taking_part.extend(logins(ticket, &comments));
             let document = document(ticket, &comments);
             let state = (ticket.updated_at.unix_timestamp(), digest(&document));
-            if cursor.seen.get(&ticket.key) != Some(&state) {
+            let may_differ =
+                self.record_comments(&mut cursor.comments, ticket, &comments, &document)?;
+            let is_seen = cursor.seen.get(&ticket.key) == Some(&state);
+            if !is_seen || may_differ && ticket.comments > 0 {
                 into.put(document);
             }
             read.insert(ticket.key, state.0);
@@ -466,7 +484,7 @@ impl IssueSource {
         }
     }
 
-    /// Completes a pass: checks for deleted issues, and sets the start of the next pass.
+    /// Completes a pass: checks for deleted issues and changed comments, and sets the start of the next pass.
     async fn finish(
         &self,
         cursor: &mut Cursor,
@@ -480,7 +498,8 @@ impl IssueSource {
             Some(total) => inventory::known(into)?.len() as u64 > total,
             None => cursor.inventory.is_due(now(), 0),
         };
-        if has_gone {
+        self.follow_comments(cursor).await?;
+        if has_gone || cursor.inventory.is_ready(now()) {
             cursor.inventory.begin();
         }
         if cursor.since.is_none() {

@@ -182,7 +182,7 @@ pub async fn show(call: Call, _: NoParameters) -> Result<Json<ConnectionReport>,
     Ok(Json(report))
 }
 
-/// Lists the forge's repositories again immediately.
+/// Lists the forge's repositories again immediately. The comments of their issues are read again too.
 #[utoipa::path(post, path = "/api/v1/connections/{id}/sync", tag = "repositories", operation_id = "sync_connection",
     params(("id" = String, Path, description = "Id of the connection")), responses(
     (status = 202, description = "The forge's repositories will be listed shortly"),
@@ -191,6 +191,7 @@ pub async fn show(call: Call, _: NoParameters) -> Result<Json<ConnectionReport>,
 pub async fn sync(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
     let found = find(&call).await?;
     call.forges.request_scan(found.id, true).await?;
+    call.forges.sync_comments_of_connection(found.id).await?;
     Ok(StatusCode::ACCEPTED)
 }
 

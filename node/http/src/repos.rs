@@ -275,7 +275,7 @@ pub async fn remove(call: Call, _: NoParameters) -> Result<StatusCode, Problem> 
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Fetches a repository and indexes what changed.
+/// Fetches a repository and indexes what changed. The comments of its issues are read again too.
 #[utoipa::path(post, path = "/api/v1/repos/{id}/sync", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
     (status = 202, body = RepositoryReport),
@@ -286,6 +286,7 @@ pub async fn sync(call: Call, _: NoParameters) -> Queued {
     call.count_usage("repoSync");
     let repository = call.repository().await?;
     repository.sync().await?;
+    call.forges.sync_comments(repository.id).await?;
     queued(&call, &repository).await
 }
 

@@ -277,6 +277,7 @@ impl Forge for Gitea {
             http: &self.http,
             size: SIZE,
             has_pages_of_comments: false,
+            can_count_comments: true,
             has_shared_labels: true,
         }))
     }

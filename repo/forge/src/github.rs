@@ -304,6 +304,7 @@ impl Forge for Github {
             http: &self.http,
             size: SIZE,
             has_pages_of_comments: true,
+            can_count_comments: false,
             has_shared_labels: false,
         }))
     }

@@ -8,13 +8,19 @@ use super::error::ForgeError;
 use super::gitlab::shown_to;
 use super::http::Http;
 use super::repository::{ListedRepository, Visibility};
-use super::tickets::{Comment, Label, Milestone, Names, Ticket, TicketPage, Tickets, names_of};
+use super::tickets::{
+    Comment, CommentCounts, EditedComment, Label, Milestone, Names, Ticket, TicketPage, Tickets,
+    names_of,
+};
 
 const SIZE: (&str, &str) = ("per_page", "100");
 /// Offset added to a merge request's number to form its key, so that keys do not collide with those of issues.
 const MERGE_REQUESTS: u64 = 1 << 40;
 /// Prefix of page tokens for merge requests, which are listed after the issues.
 const OF_MERGES: &str = "merge_requests ";
+/// An edit of a note changes the time of its issue, unless that has changed within the last minute (`ThrottledTouch`). The
+/// second minute allows for differences between clocks.
+const SILENT_EDIT_SECONDS: u32 = 120;
 
 pub(crate) fn merge_request(number: u64) -> u64 {
     number.saturating_add(MERGE_REQUESTS)
@@ -233,6 +239,27 @@ impl Tickets for GitlabTickets<'_> {
             body: note.body,
         };
         Ok(found.map(comment).collect())
+    }
+
+    async fn edited_comments(
+        &self,
+        _repository: &ListedRepository,
+        _since: &str,
+    ) -> Result<Vec<EditedComment>, ForgeError> {
+        Ok(Vec::new())
+    }
+
+    fn silent_edit_seconds(&self) -> u32 {
+        SILENT_EDIT_SECONDS
+    }
+
+    async fn comment_counts(
+        &self,
+        repository: &ListedRepository,
+    ) -> Result<CommentCounts, ForgeError> {
+        let mut newest = self.page(repository, None, None).await?.tickets;
+        newest.extend(self.page(repository, None, Some(OF_MERGES)).await?.tickets);
+        Ok(CommentCounts::Newest(newest))
     }
 
     async fn names(&self, repository: &ListedRepository) -> Result<Option<Names>, ForgeError> {

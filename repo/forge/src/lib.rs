@@ -87,7 +87,7 @@ pub use pull_requests::PullRequest;
 pub use repository::{
     DetailsPage, IdentifiedReaders, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
 };
-pub use tickets::{Comment, Names, Ticket, TicketPage, Tickets};
+pub use tickets::{Comment, CommentCounts, EditedComment, Names, Ticket, TicketPage, Tickets};
 
 #[doc(hidden)]
 pub use crate::compat::root::*;

@@ -26,7 +26,7 @@ pub struct Ticket {
     pub milestone: Option<String>,
     pub link: String,
     pub created_at: OffsetDateTime,
-    /// Time of the last change, including comments.
+    /// Time of the last change, including new comments.
     pub updated_at: OffsetDateTime,
     pub comments: u64,
 }
@@ -36,6 +36,23 @@ pub struct Comment {
     pub author: String,
     pub created_at: OffsetDateTime,
     pub body: String,
+}
+
+/// One version of a comment that has changed since it was written.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct EditedComment {
+    /// Key of its issue or pull request.
+    pub key: u64,
+    pub updated_at: String,
+    pub body: String,
+}
+
+/// What a forge reveals of a repository's numbers of comments in a request or two.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CommentCounts {
+    Total(u64),
+    /// The newest issues and pull requests, each of which has its number of comments.
+    Newest(Vec<Ticket>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -76,6 +93,23 @@ pub trait Tickets: Send + Sync {
         repository: &ListedRepository,
         ticket: &Ticket,
     ) -> Result<Vec<Comment>, ForgeError>;
+
+    /// Returns the comments that were edited after `since`, a time in RFC 3339, unless [`Self::page`] lists their issues.
+    async fn edited_comments(
+        &self,
+        repository: &ListedRepository,
+        since: &str,
+    ) -> Result<Vec<EditedComment>, ForgeError>;
+
+    /// Returns for how long after an issue's last change no list shows an edit of its comments.
+    fn silent_edit_seconds(&self) -> u32 {
+        0
+    }
+
+    async fn comment_counts(
+        &self,
+        repository: &ListedRepository,
+    ) -> Result<CommentCounts, ForgeError>;
 
     /// Returns the labels and milestones that a repository's issues can have; `None` if the forge does not list them.
     async fn names(&self, repository: &ListedRepository) -> Result<Option<Names>, ForgeError>;
@@ -160,6 +194,33 @@ struct ApiComment {
     created_at: OffsetDateTime,
 }
 
+/// An entry of the list of all comments in a repository.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ListedComment {
+    issue_url: String,
+    /// Gitea sends this in place of `issue_url` for a pull request.
+    pull_request_url: String,
+    body: Option<String>,
+    created_at: String,
+    updated_at: String,
+}
+
+impl ListedComment {
+    fn into_edit(self) -> Option<EditedComment> {
+        if self.updated_at == self.created_at {
+            return None;
+        }
+        let number = |url: &str| url.rsplit('/').next()?.parse::<u64>().ok();
+        let key = number(&self.issue_url).or_else(|| number(&self.pull_request_url))?;
+        Some(EditedComment {
+            key,
+            updated_at: self.updated_at,
+            body: self.body.unwrap_or_default(),
+        })
+    }
+}
+
 fn login(user: Option<User>) -> String {
     user.map(|user| user.login).unwrap_or_default()
 }
@@ -198,6 +259,8 @@ pub(crate) struct Issues<'a> {
     pub(crate) size: (&'a str, &'a str),
     /// Whether comments are paginated.
     pub(crate) has_pages_of_comments: bool,
+    /// Whether each poll may ask for the number of comments. That request is never conditional, so GitHub would count it.
+    pub(crate) can_count_comments: bool,
     /// Whether organisations have labels for all of their repositories.
     pub(crate) has_shared_labels: bool,
 }
@@ -280,6 +343,32 @@ impl Tickets for Issues<'_> {
             body: note.body.unwrap_or_default(),
         };
         Ok(found.unwrap_or_default().into_iter().map(comment).collect())
+    }
+
+    async fn edited_comments(
+        &self,
+        repository: &ListedRepository,
+        since: &str,
+    ) -> Result<Vec<EditedComment>, ForgeError> {
+        let (owner, name) = repository.name.split_once('/').unwrap_or_default();
+        let path = ["repos", owner, name, "issues", "comments"];
+        let found: Option<Vec<ListedComment>> =
+            self.http.all(&path, &[self.size, ("since", since)]).await?;
+        Ok(found.into_iter().flatten().filter_map(ListedComment::into_edit).collect())
+    }
+
+    async fn comment_counts(
+        &self,
+        repository: &ListedRepository,
+    ) -> Result<CommentCounts, ForgeError> {
+        let (owner, name) = repository.name.split_once('/').unwrap_or_default();
+        let path = ["repos", owner, name, "issues", "comments"];
+        if self.can_count_comments
+            && let Some(total) = self.http.count(&path, &[(self.size.0, "1")]).await?
+        {
+            return Ok(CommentCounts::Total(total));
+        }
+        Ok(CommentCounts::Newest(self.page(repository, None, None).await?.tickets))
     }
 
     async fn names(&self, repository: &ListedRepository) -> Result<Option<Names>, ForgeError> {

@@ -3,6 +3,8 @@
 //!
 //! If a forge reports the number of its issues, the comparison runs when the index has more issues
 //! than that. Otherwise it runs after each change or once an hour, and less often for long lists.
+//!
+//! The list also has the number of each issue's [comments](super::comments), which are read again if it differs.
 
 use std::collections::BTreeMap;
 
@@ -31,6 +33,8 @@ pub(super) struct Inventory {
     at: i64,
     pages: u32,
     reading: Option<Reading>,
+    /// Whether another reading must begin as soon as one is due.
+    is_wanted: bool,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -75,9 +79,26 @@ impl Inventory {
         now - self.at >= wait.max(at_least)
     }
 
+    pub(super) fn want(&mut self) {
+        self.is_wanted = true;
+    }
+
+    /// Returns whether a reading is in progress, or waits until it is due.
+    pub(super) fn is_wanted(&self) -> bool {
+        self.is_wanted || self.is_in_progress()
+    }
+
+    /// Returns whether a reading that waits is due.
+    pub(super) fn is_ready(&self, now: i64) -> bool {
+        self.is_wanted && self.is_due(now, 0)
+    }
+
     /// Starts to read the list, unless that is in progress.
     pub(super) fn begin(&mut self) {
-        self.reading.get_or_insert_default();
+        if self.reading.is_none() {
+            self.reading = Some(Reading::default());
+            self.is_wanted = false;
+        }
     }
 }
 
@@ -107,44 +128,62 @@ impl IssueSource {
             let tickets = self.tickets()?;
             let page = tickets.page(&self.repository, None, reading.next.as_deref()).await;
             let page = page.map_err(|error| self.failed(&error))?;
-            page.tickets.iter().for_each(|ticket| reading.there.insert(ticket.key));
+            for ticket in &page.tickets {
+                if into.is_stopped() {
+                    return Err(ManagerError::ShuttingDown);
+                }
+                if cursor.comments.differ_from(ticket) {
+                    self.read_comments(ticket, &mut cursor.comments, into).await?;
+                }
+                reading.there.insert(ticket.key);
+            }
             reading.pages += 1;
             reading.is_complete = page.next.is_none();
             reading.next = page.next;
             return into.reached(to_stored(cursor));
         }
-        let missing = self.missing(&reading.there, into)?;
+        let mut missing = self.known_keys(into)?;
+        missing.retain(|(_, _, key)| !reading.there.contains(*key));
         for (branch, folder, key) in missing.iter().take(MAX_CONFIRMED) {
             if into.is_stopped() {
                 return Err(ManagerError::ShuttingDown);
             }
             match self.one(*key).await? {
-                Some(_) => reading.there.insert(*key),
+                Some(ticket) => {
+                    if cursor.comments.differ_from(&ticket) {
+                        self.read_comments(&ticket, &mut cursor.comments, into).await?;
+                    }
+                    reading.there.insert(*key);
+                }
                 None => {
                     into.put(Document::gone(branch, folder.clone()));
                     cursor.seen.remove(key);
+                    cursor.comments.remove(*key);
                 }
             }
         }
         if missing.len() <= MAX_CONFIRMED {
-            cursor.inventory = Inventory { at: now, pages: reading.pages, reading: None };
+            cursor.inventory.pages = reading.pages;
+            cursor.inventory.at = now;
+            cursor.inventory.reading = None;
+            cursor.comments.confirm();
         }
         into.reached(to_stored(cursor))
     }
 
-    fn missing(
+    /// Returns the branch, the folder and the key of each indexed issue and pull request.
+    pub(super) fn known_keys(
         &self,
-        listed: &Keys,
         into: &mut dyn DocumentSink,
     ) -> Result<Vec<(&'static str, String, u64)>, ManagerError> {
         let (known, tickets) = (known(into)?, self.tickets()?);
         let number_of = |folder: &str| folder.rsplit('/').next()?.parse::<u64>().ok();
-        let missing = known.into_iter().filter_map(|(branch, folder)| {
+        let keys = known.into_iter().filter_map(|(branch, folder)| {
             let is_pull = branch == TicketKind::PullRequest.branch();
             let key = tickets.key(is_pull, number_of(&folder)?);
-            (!listed.contains(key)).then_some((branch, folder, key))
+            Some((branch, folder, key))
         });
-        Ok(missing.collect())
+        Ok(keys.collect())
     }
 }
 
@@ -166,7 +205,7 @@ mod tests {
     #[test]
     fn long_lists_are_read_less_often() {
         let after = |pages, seconds, at_least| {
-            Inventory { at: 1_000, pages, reading: None }.is_due(1_000 + seconds, at_least)
+            Inventory { at: 1_000, pages, ..Inventory::default() }.is_due(1_000 + seconds, at_least)
         };
         assert!(
             after(10, 0, 0)

@@ -8,8 +8,11 @@ use super::{Cursor, IssueSource, NAMES, NAMES_EVERY, now};
 
 impl IssueSource {
     pub(super) async fn is_other_than(&self, cursor: &Cursor) -> Result<bool, ManagerError> {
-        let is_unfinished = cursor.unfinished.is_some() || cursor.inventory.is_in_progress();
+        let is_unfinished = cursor.unfinished.is_some() || cursor.has_work();
         if is_unfinished || cursor.since.is_none() || cursor.names_at == 0 {
+            return Ok(true);
+        }
+        if !cursor.comments.is_complete || cursor.inventory.is_ready(now()) {
             return Ok(true);
         }
         let notified = self.run_query().await?;
@@ -37,6 +40,9 @@ impl IssueSource {
             if next.is_none() {
                 break;
             }
+        }
+        if !self.compare_comments(cursor).await?.is_empty() {
+            return Ok(true);
         }
         // Counting is the only request of a poll that GitHub charges for.
         if self.is_on_github && !is_old {
