@@ -8,6 +8,7 @@ mod memory;
 pub mod orphans;
 pub mod output;
 mod ports;
+pub mod privacy;
 mod server_file;
 mod systemd;
 
@@ -181,7 +182,8 @@ async fn serve(
     }
     let config = &loaded.config;
     let unusable = |source| ServeError::Data { path: config.data.clone(), source };
-    std::fs::create_dir_all(&config.data).map_err(unusable)?;
+    privacy::create_folder(&config.data).map_err(unusable)?;
+    privacy::restrict_new_files(&config.data).map_err(unusable)?;
     stop.on_signals().map_err(ServeError::System)?;
     if options.stop_with_stdin {
         tokio::spawn(stop_at_end_of_input(stop.clone()));

@@ -21,7 +21,9 @@ use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::guard::is_proxied;
 use super::listener::Peer;
+use super::local_users::LocalClient;
 
 const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
@@ -98,9 +100,13 @@ pub async fn live(State(state): State<Arc<ServerState>>) -> Json<Alive> {
     (status = 200, body = Ready),
     (status = 503),
 ))]
-pub async fn ready(State(state): State<Arc<ServerState>>) -> Result<Json<Ready>, Problem> {
+pub async fn ready(
+    State(state): State<Arc<ServerState>>,
+    client: Option<Extension<LocalClient>>,
+) -> Result<Json<Ready>, Problem> {
     let ready = readiness(&state).await?;
-    Ok(Json(if state.access.is_on() { ready.without_repositories() } else { ready }))
+    let is_stranger = client.is_some_and(|Extension(client)| client.is_stranger());
+    Ok(Json(if state.access.is_on() || is_stranger { ready.without_repositories() } else { ready }))
 }
 
 #[derive(Deserialize)]
@@ -243,9 +249,6 @@ pub async fn shutdown(
     stop_by(peer, &headers, &state.stop).await
 }
 
-const PROXY_HEADERS: [&str; 6] =
-    ["forwarded", "via", "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto", "x-real-ip"];
-
 /// Stops the server if the peer is local, and waits until its work has ended.
 pub async fn stop_by(
     peer: Option<Extension<Peer>>,
@@ -253,8 +256,9 @@ pub async fn stop_by(
     stop: &Stop,
 ) -> Result<StatusCode, Problem> {
     // A proxy on this machine connects from loopback, also for remote clients.
-    let is_proxied = PROXY_HEADERS.iter().any(|name| headers.contains_key(*name));
-    if is_proxied || !peer.is_some_and(|Extension(Peer(address))| address.ip().is_loopback()) {
+    if is_proxied(headers)
+        || !peer.is_some_and(|Extension(Peer(address))| address.ip().is_loopback())
+    {
         return Err(Problem::new(
             StatusCode::FORBIDDEN,
             "loopback-only",

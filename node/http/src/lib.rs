@@ -76,7 +76,7 @@ use aeterna_node_alerts::delivery::Alerts;
 use aeterna_node_api::navigation::MAX_UPLOAD_BYTES;
 use aeterna_node_follow::Forges;
 use aeterna_node_http_listener::{context, layers};
-pub use aeterna_node_http_listener::{guard, listener, tls};
+pub use aeterna_node_http_listener::{guard, listener, local_users, tls};
 use aeterna_node_search::state::ServerState;
 use aeterna_repo_send_sync::SendSync;
 use axum::Router;

@@ -8,7 +8,7 @@ use axum::extract::{Extension, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::{from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
+use axum::routing::{any, get, post};
 use axum::{Json, Router};
 
 use super::context;
@@ -20,6 +20,10 @@ use super::listener::Peer;
 pub fn router(starting: Arc<Starting>, guarded: Guard) -> Router {
     Router::new()
         .route("/livez", get(live))
+        // The guard admits other users to these routes.
+        .route("/readyz", any(refused))
+        .route("/metrics", any(refused))
+        .route("/hooks/{kind}/{connection}", any(refused))
         .route("/internal/shutdown", post(shutdown))
         .fallback(refused)
         .layer(from_fn_with_state(guarded, guard))

@@ -1,6 +1,7 @@
 //! `aeterna healthcheck` and `aeterna stop`. They address the server of a data folder, so that container images
 //! need no HTTP client.
 
+use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
@@ -60,7 +61,15 @@ fn running_server(
         .map_err(CommandError::other)?
         .config;
     let file = config.data.join(SERVER_FILE);
-    let found = std::fs::read(&file).ok().and_then(|text| serde_json::from_slice(&text).ok());
+    let found = match std::fs::read(&file) {
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => {
+            return Err(CommandError::Other(format!(
+                "cannot read {}: {error}; run this command as the server's user, or with `sudo`",
+                file.display()
+            )));
+        }
+        text => text.ok().and_then(|text| serde_json::from_slice(&text).ok()),
+    };
     let limit = Duration::from_secs(config.shutdown_timeout_seconds);
     let reason = || {
         format!(

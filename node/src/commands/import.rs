@@ -20,6 +20,7 @@ use aeterna_node_service::config::{Loaded, NodeConfig};
 use aeterna_repo::catalog::import::{ImportRecord, Target};
 use aeterna_repo::cold_storage::{ColdStorage, ColdStorageConfig};
 use clap::Args;
+use rustix::fs::Mode;
 
 use self::git_data::GitData;
 use self::secrets::Secrets;
@@ -61,6 +62,8 @@ pub struct ClusterImportArgs {
 }
 
 pub fn run(args: &ClusterImportArgs) -> Result<Exit, CommandError> {
+    // Cold storage may be a folder of this machine.
+    rustix::process::umask(Mode::RWXG | Mode::RWXO);
     let runtime = tokio::runtime::Runtime::new()?;
     runtime.block_on(import(args)).map_err(|error| {
         CommandError::Other(format!("cannot import {}: {error}", args.folder.display()))

@@ -1,4 +1,4 @@
-//! The folders of a server: marked with its identity, and locked while it runs.
+//! The folders of a server: marked with its identity, closed to other users, and locked while it runs.
 //!
 //! A server deletes leftovers in its folders. So it refuses folders that another server has marked,
 //! and folders with files of other programs. A SQLite file is locked, too, either for one server or
@@ -18,7 +18,7 @@ use aeterna_repo::{is_disk_full, leftovers};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::server_file;
+use super::{privacy, server_file};
 
 /// Name of the marker file that records the folder's owner. It is also the lock file.
 const MARK: &str = aeterna_repo::SERVER_MARK;
@@ -111,7 +111,7 @@ pub struct FolderLocks {
 }
 
 impl FolderLocks {
-    /// Locks the folders of a server, and marks those that have no marker file yet.
+    /// Locks and closes the folders of a server, and marks those that have no marker file yet.
     pub async fn take(config: &Config, own: &OwnFiles) -> Result<Self, FolderError> {
         let base_path = config.base_path.clone();
         let setting = if base_path.starts_with(&config.data) { "--data" } else { "`base_path`" };
@@ -131,8 +131,10 @@ impl FolderLocks {
             Folder { path: base_path, purpose: Purpose::Mirrors, setting },
         ];
         let shares_database = !config.cluster_join.0.is_empty();
-        Self::take_all(folders, database.map(|path| Database { path, is_shared: shares_database }))
-            .await
+        let database = database.map(|path| Database { path, is_shared: shares_database });
+        let taken = Self::take_all(folders, database).await?;
+        privacy::close_all(&config.data, &contents(config));
+        Ok(taken)
     }
 
     /// Returns the identity of the server, which is stored in the marker files of its folders.
@@ -140,11 +142,13 @@ impl FolderLocks {
         self.server
     }
 
-    /// Locks the folder of `aeterna cluster dev`.
+    /// Locks and closes the folder of `aeterna cluster dev`.
     pub async fn take_dir(path: &Path) -> Result<Self, FolderError> {
-        let path = path.to_owned();
-        let folder = Folder { path, purpose: Purpose::DevCluster, setting: "--dir" };
-        Self::take_all(vec![folder], None).await
+        let folder =
+            Folder { path: path.to_owned(), purpose: Purpose::DevCluster, setting: "--dir" };
+        let taken = Self::take_all(vec![folder], None).await?;
+        privacy::close_all(path, &[]);
+        Ok(taken)
     }
 
     async fn take_all(
@@ -176,6 +180,24 @@ impl Drop for FolderLocks {
             let _ = file.unlock();
         }
     }
+}
+
+/// Returns the files and folders in which a server may have code, wherever its settings put them.
+fn contents(config: &Config) -> Vec<PathBuf> {
+    let manager = config.manager();
+    let mut paths = Vec::from(DATA_ENTRIES.map(|name| config.data.join(name)));
+    paths.push(config.base_path.clone());
+    paths.push(config.cold_path.clone());
+    if let Some(database) = manager.database.sqlite_path() {
+        // SQLite keeps its other files beside the target of a link.
+        let database = database.canonicalize().unwrap_or(database);
+        for suffix in ["", "-wal", "-shm"] {
+            let mut name = database.clone().into_os_string();
+            name.push(suffix);
+            paths.push(name.into());
+        }
+    }
+    paths
 }
 
 fn take_all(folders: &[Folder]) -> Result<FolderLocks, FolderError> {

@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use aeterna_node_http::guard::Guard;
 use aeterna_node_http::listener::{self, ListenerLimits};
+use aeterna_node_http::local_users::LocalUsers;
 use aeterna_node_http::tls::Tls;
 use aeterna_node_http::{self as http, operations};
 use aeterna_node_local::Claim;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::cluster::Cluster;
-use aeterna_node_service::config::{Config, ListenAddress, NodeConfig};
+use aeterna_node_service::config::{ListenAddress, NodeConfig};
 use aeterna_node_service::starting::Starting;
 use aeterna_node_service::stop::Stop;
 use axum::Router;
@@ -30,6 +31,7 @@ pub struct Ports {
     operations_address: Option<SocketAddr>,
     operations: watch::Sender<Router>,
     names_tenants: bool,
+    limits: ListenerLimits,
 }
 
 pub struct Listening {
@@ -64,6 +66,7 @@ impl Ports {
             operations_address: probed.as_ref().map(|(_, address)| *address),
             operations,
             names_tenants: config.operations_tenant_names,
+            limits: limits_of(config),
         };
         if let Some(address) = ports.operations_address {
             tracing::info!(%address, "serving probes and metrics");
@@ -71,16 +74,16 @@ impl Ports {
         if let Some(tls) = &tls {
             tokio::spawn(Arc::clone(tls).follow());
         }
-        let (limits, last) = (limits_of(config), Stop::default());
+        let limits = ports.limits;
+        let last = Stop::default();
         let stop = starting.stop.clone();
-        let idle = Duration::from_secs(config.idle_timeout_seconds);
-        let api = listener::serve_with_idle_timeout(listener, tls, served, limits, idle, stop);
-        let api = tokio::spawn(api);
+        let users = (!config.has_access_control()).then(|| LocalUsers::new(config.data.clone()));
+        let api = tokio::spawn(listener::serve(listener, tls, users, served, limits, stop));
         let operations = probed.map(|(listener, _)| {
             // With a limit of 0, only the listener's reserved connections remain, which are enough for probes and
             // metrics.
             let limits = ListenerLimits { connections: 0, ..limits };
-            tokio::spawn(listener::serve(listener, None, probes, limits, last.clone()))
+            tokio::spawn(listener::serve(listener, None, None, probes, limits, last.clone()))
         });
         Ok((ports, Listening { api, operations, last }))
     }
@@ -98,20 +101,27 @@ impl Ports {
         let (api, served) = watch::channel(http::starting::router(Arc::clone(starting), guarded));
         let url = format!("a socket beside {}", claim.data().display());
         let operations = watch::Sender::new(Router::new());
-        let ports =
-            Self { address, url, api, operations_address: None, operations, names_tenants: false };
+        let limits = limits_of(config);
+        let ports = Self {
+            address,
+            url,
+            api,
+            operations_address: None,
+            operations,
+            names_tenants: false,
+            limits,
+        };
         let stop = starting.stop.clone();
-        let api = tokio::spawn(listener::serve_socket(listener, served, limits_of(config), stop));
+        let api = tokio::spawn(listener::serve_socket(listener, served, limits, stop));
         Ok((ports, Listening { api, operations: None, last: Stop::default() }))
     }
 
     /// Also serves the API on a port, once that has been opened.
     pub fn serve_later(&self, port: oneshot::Receiver<TcpListener>, state: &ServerState) {
-        let (served, limits, stop) =
-            (self.api.subscribe(), limits_of(&state.config), state.stop.clone());
+        let (served, limits, stop) = (self.api.subscribe(), self.limits, state.stop.clone());
         tokio::spawn(async move {
             if let Ok(listener) = port.await {
-                listener::serve(listener, None, served, limits, stop).await;
+                listener::serve(listener, None, None, served, limits, stop).await;
             }
         });
     }
@@ -164,10 +174,11 @@ async fn listen(
     Ok((listener, address))
 }
 
-pub fn limits_of(config: &Config) -> ListenerLimits {
+pub fn limits_of(config: &NodeConfig) -> ListenerLimits {
     ListenerLimits {
         connections: usize::try_from(config.max_connections).unwrap_or(usize::MAX),
         head_timeout: Duration::from_secs(config.read_timeout_seconds),
+        idle_timeout: Duration::from_secs(config.idle_timeout_seconds),
         shutdown_timeout: Duration::from_secs(config.shutdown_timeout_seconds),
     }
 }

@@ -27,8 +27,8 @@ use crate::{chaos, children, paths, simulate};
 const XTASK: &str = "aeterna-xtask";
 /// The test program that simulates known mistakes. It is slow, and only runs when it is named.
 pub(crate) const MISTAKES: &str = "mistakes";
-/// Selects the test that runs the container image, which needs the privileges of the chaos run.
-const IMAGE_TEST: &str = "(binary(=it) & test(/^image::/))";
+/// Selects the tests that run the container image or act as another user, which need the privileges of the chaos run.
+const ROOT_TESTS: &str = "(binary(=it) & test(/^(image|other_users)::/))";
 const TESTS: &str = "tests";
 const QUICK_TESTS: &str = "quick tests";
 const DOC_TESTS: &str = "examples in the documentation";
@@ -118,7 +118,7 @@ fn run_all(root: &Path, options: &Options, summary: &mut Summary) -> Result<()> 
         let background = Vec::from_iter(commands.into_iter().map(start));
         let mut excluded = format!("binary(={MISTAKES})");
         if no_privileges.is_some() {
-            excluded = format!("{excluded} | {IMAGE_TEST}");
+            excluded = format!("{excluded} | {ROOT_TESTS}");
         }
         if options.quick {
             let report =
@@ -149,7 +149,7 @@ fn run_all(root: &Path, options: &Options, summary: &mut Summary) -> Result<()> 
     })?;
     if no_privileges.is_some() {
         println!(
-            "\n== the test of the image was left out: it needs root on Linux, to create namespaces"
+            "\n== the tests of the image and of other users were left out: they need root on Linux"
         );
     }
     if let Some(reason) = no_chaos {

@@ -1,19 +1,33 @@
-//! Protects a server without access control from web pages in the user's browser. Such pages could
-//! reach the loopback address through a host name that resolves to 127.0.0.1 (DNS rebinding), or
-//! through forms that post to other sites.
+//! Protects a server without access control from those who can reach its loopback address: other users of the machine,
+//! the clients of a proxy, and web pages in the user's browser. Such pages could use a host name that resolves to
+//! 127.0.0.1 (DNS rebinding), or forms that post to other sites.
 
 use std::net::IpAddr;
 
 use aeterna_node_request::access::ForwardedActor;
 use aeterna_node_request::problem::Problem;
-use axum::extract::{Request, State};
+use axum::extract::{MatchedPath, Request, State};
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderName, Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 
+use crate::local_users::{LocalClient, Stranger};
+
 const FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 const FETCH_MODE: HeaderName = HeaderName::from_static("sec-fetch-mode");
+
+/// Parts of the names of headers that only proxies add, as in `X-Forwarded-For` and `True-Client-IP`.
+const PROXY_HEADER_PARTS: [&str; 5] =
+    ["forwarded", "real-ip", "client-ip", "connecting-ip", "x-envoy-"];
+const PROXY_HEADERS: [&str; 2] = ["via", "cdn-loop"];
+
+/// Routes that check a secret of their own, or serve the program's files. The page of a refusal needs the latter.
+const PUBLIC_ROUTES: [&str; 3] = ["/hooks/{kind}/{connection}", "/feeds/{id}", "/assets/{name}"];
+/// Routes for monitoring, which runs as another user. They name no repositories.
+const MONITORING_ROUTES: [&str; 3] = ["/livez", "/readyz", "/metrics"];
+/// This route refuses proxies itself, also with access control.
+const SHUTDOWN_ROUTE: &str = "/internal/shutdown";
 
 #[derive(Clone, Copy, Debug)]
 pub struct Guard {
@@ -22,18 +36,49 @@ pub struct Guard {
     pub is_signed_in: bool,
 }
 
+/// Returns whether a proxy has marked a request as passed on.
+pub fn is_proxied(headers: &HeaderMap) -> bool {
+    headers.keys().map(HeaderName::as_str).any(|name| {
+        PROXY_HEADERS.contains(&name) || PROXY_HEADER_PARTS.iter().any(|part| name.contains(part))
+    })
+}
+
+/// Refuses proxies and strangers, if the listener admits only local users.
+fn check_client(request: &Request) -> Result<(), Problem> {
+    let Some(LocalClient(admitted)) = request.extensions().get::<LocalClient>() else {
+        return Ok(());
+    };
+    let route = request.extensions().get::<MatchedPath>().map_or("", MatchedPath::as_str);
+    if PUBLIC_ROUTES.contains(&route) {
+        return Ok(());
+    }
+    if route != SHUTDOWN_ROUTE && is_proxied(request.headers()) {
+        return Err(Problem::new(
+            StatusCode::FORBIDDEN,
+            "proxied-request",
+            "this server has no sign-in, so it refuses requests that come through a proxy; connect directly, or \
+             turn on access control (`aeterna docs access`)",
+        ));
+    }
+    if MONITORING_ROUTES.contains(&route) {
+        return Ok(());
+    }
+    admitted.map_err(Stranger::problem)
+}
+
 impl Guard {
     pub(crate) fn admit(self, request: &Request) -> Result<(), Problem> {
         // A forwarded request has passed the guard of the first node.
         if ForwardedActor::find(request.extensions()).is_some() {
             return Ok(());
         }
+        check_client(request)?;
         let authority = request.uri().authority().map(Authority::as_str);
         check(request.method(), authority, request.headers(), self)
     }
 }
 
-/// Refuses requests with a foreign `Host`, and cross-site requests that change something.
+/// Refuses strangers, proxies, requests with a foreign `Host`, and cross-site requests that change something.
 pub async fn guard(State(guard): State<Guard>, request: Request, next: Next) -> Response {
     match guard.admit(&request) {
         Ok(()) => next.run(request).await,

@@ -1,8 +1,8 @@
 //! An internal crate with the HTTP listener and the layers that every request passes.
 //!
 //! It is a hot crate, unlike those of most handlers. [`listener::serve`] accepts connections, and [`layers`] wraps the
-//! routers that answer them. `aeterna_node_http` describes the way of a request, and exports [`guard`], [`listener`] and
-//! [`tls`], whose public items are therefore released.
+//! routers that answer them. `aeterna_node_http` describes the way of a request, and exports [`guard`], [`listener`],
+//! [`local_users`] and [`tls`].
 
 mod activity;
 mod admission;
@@ -11,6 +11,7 @@ pub mod context;
 pub mod guard;
 pub mod layers;
 pub mod listener;
+pub mod local_users;
 mod overflow;
 mod slots;
 pub mod tls;

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use aeterna_node_service::stop::Stop;
 use axum::Router;
-use axum::http::Request;
+use axum::http::{HeaderValue, Request, Version, header};
 use futures_util::TryFutureExt;
 use futures_util::future::BoxFuture;
 use hyper::body::Incoming;
@@ -24,13 +24,11 @@ use tokio_util::task::TaskTracker;
 use tower::ServiceExt;
 
 use super::activity::{Activity, Connection, Timeouts, WatchedStream};
+use super::local_users::{LocalClient, LocalUsers};
 use super::overflow::OverLimit;
 use super::slots::{Slot, Slots};
 use super::tls::Tls;
 use super::unread_body::BodyWatch;
-
-/// The default of `http.idle_timeout_seconds`.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(620);
 
 /// Pause after `accept` fails, as it does when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -47,33 +45,22 @@ pub struct ListenerLimits {
     pub connections: usize,
     /// Time limit for the head of a request; for the first one, it includes the TLS handshake.
     pub head_timeout: Duration,
+    /// Time limit between the requests of a connection.
+    pub idle_timeout: Duration,
     pub shutdown_timeout: Duration,
 }
 
 /// Serves until the node has stopped its background work, then waits for running requests until the shutdown timeout.
-/// The router can be replaced while serving.
+/// The router can be replaced while serving. With `users`, each request gets a [`LocalClient`].
 pub async fn serve(
     listener: TcpListener,
     tls: Option<Arc<Tls>>,
+    users: Option<LocalUsers>,
     served: watch::Receiver<Router>,
     limits: ListenerLimits,
     stop: Stop,
 ) {
-    serve_with_idle_timeout(listener, tls, served, limits, IDLE_TIMEOUT, stop).await;
-}
-
-/// Like [`serve`], with another limit for the time between the requests of a connection.
-#[doc(hidden)]
-pub async fn serve_with_idle_timeout(
-    listener: TcpListener,
-    tls: Option<Arc<Tls>>,
-    served: watch::Receiver<Router>,
-    limits: ListenerLimits,
-    idle: Duration,
-    stop: Stop,
-) {
-    let server = Server::new(tls, served, Timeouts { head: limits.head_timeout, idle });
-    boxed_run(Listener::Tcp(listener), server, limits, stop).await;
+    boxed_run(Listener::Tcp(listener), Server::new(tls, users, served, limits), limits, stop).await;
 }
 
 /// Like [`serve`], on a Unix socket.
@@ -83,8 +70,8 @@ pub async fn serve_socket(
     limits: ListenerLimits,
     stop: Stop,
 ) {
-    let timeouts = Timeouts { head: limits.head_timeout, idle: IDLE_TIMEOUT };
-    boxed_run(Listener::Unix(listener), Server::new(None, served, timeouts), limits, stop).await;
+    boxed_run(Listener::Unix(listener), Server::new(None, None, served, limits), limits, stop)
+        .await;
 }
 
 enum Listener {
@@ -150,6 +137,7 @@ async fn run(listener: Listener, server: Arc<Server>, limits: ListenerLimits, st
 
 struct Server {
     tls: Option<Arc<Tls>>,
+    users: Option<LocalUsers>,
     served: watch::Receiver<Router>,
     usual: auto::Builder<TokioExecutor>,
     extra: auto::Builder<TokioExecutor>,
@@ -157,13 +145,19 @@ struct Server {
 }
 
 impl Server {
-    fn new(tls: Option<Arc<Tls>>, served: watch::Receiver<Router>, timeouts: Timeouts) -> Self {
+    fn new(
+        tls: Option<Arc<Tls>>,
+        users: Option<LocalUsers>,
+        served: watch::Receiver<Router>,
+        limits: ListenerLimits,
+    ) -> Self {
+        let timeouts = Timeouts { head: limits.head_timeout, idle: limits.idle_timeout };
         let mut usual = auto::Builder::new(TokioExecutor::new());
         usual.http1().header_read_timeout(None);
         usual.http2().timer(TokioTimer::new()).keep_alive_interval(timeouts.head);
         let mut extra = usual.clone().http1_only();
         extra.http1().keep_alive(false);
-        Self { tls, served, usual, extra, timeouts }
+        Self { tls, users, served, usual, extra, timeouts }
     }
 
     /// Serves a connection until it ends or expires.
@@ -189,6 +183,10 @@ impl Server {
             Stream::Tcp(stream) => stream.peer_addr().ok().map(Peer),
             Stream::Unix(_) => None,
         };
+        let client = match (&stream, &self.users) {
+            (Stream::Tcp(stream), Some(users)) => Some(LocalClient(users.admit(stream).await)),
+            _ => None,
+        };
         let stream: Box<dyn Connection> = match (stream, &self.tls) {
             (Stream::Unix(stream), _) => Box::new(stream),
             (Stream::Tcp(stream), None) => Box::new(stream),
@@ -207,9 +205,19 @@ impl Server {
             if is_extra {
                 request.extensions_mut().insert(OverLimit);
             }
+            if let Some(client) = client {
+                request.extensions_mut().insert(client);
+            }
+            // The next connection gets a new decision.
+            let is_last = client.is_some_and(LocalClient::is_stranger)
+                && request.version() <= Version::HTTP_11;
             let router = served.borrow().clone();
             let (request, body_watch) = BodyWatch::start(request);
-            router.oneshot(request).map_ok(|mut response| {
+            router.oneshot(request).map_ok(move |mut response| {
+                if is_last {
+                    let close = HeaderValue::from_static("close");
+                    response.headers_mut().insert(header::CONNECTION, close);
+                }
                 body_watch.close_if_unread(response.headers_mut());
                 response.map(|body| running.watch(body))
             })
