@@ -299,9 +299,11 @@ async fn run_opened(
     let components = Components::new(Arc::clone(&state), config.forge_requests_per_hour);
     issues.set(&components.forges);
     let mut router = components.router();
+    let mut local = None;
     match options.local {
         Some((claim, directories)) => {
             let server = LocalServer::new(Arc::clone(&state), claim);
+            local = Some(Arc::clone(&server));
             router = server.guard(router);
             ports.serve_later(server.defer_port(), &state);
             ports.serve(router.clone(), &state);
@@ -337,6 +339,9 @@ async fn run_opened(
     systemd::report_started();
     if !is_local {
         tasks.spawn("first-index", first_index::run(Arc::clone(&manager), options.index, url));
+    }
+    if let Some(local) = local {
+        local.erase_at_stop().await;
     }
     end(manager, cluster, stop, timeout).await;
     ended.cancel();

@@ -29,7 +29,7 @@ const REMOVAL_CHECK: Duration = Duration::from_millis(20);
 /// The check for deleted folders gives up after this time, because a file system may hang.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(2);
 /// A repository of up to this size is rebuilt when one of its folders is deleted, which erases that folder's files. A
-/// larger one keeps them until later updates replace them.
+/// larger one keeps them until the server stops.
 const MAX_REMADE_BYTES: u64 = 64 << 20;
 
 pub(crate) struct Cache {
@@ -256,11 +256,21 @@ impl LocalServer {
             self.unfollow(|one| one.repository() == repository.id && deleted.contains(one.root()));
             if left.is_empty() || self.index_bytes(repository.id) <= MAX_REMADE_BYTES {
                 removed.push(repository);
+            } else {
+                let manager = Arc::clone(&self.state.manager);
+                blocking(move || manager.expect_former_files(repository.id)).await??;
             }
         }
         let dropped =
             |one: &IndexedFolder| deleted.contains(&one.root) && !in_use.contains(&one.repository);
         self.remove(&turn, &removed, dropped).await
+    }
+
+    /// Erases the copies of deleted and overwritten files.
+    pub(crate) async fn erase_former_files(&self) {
+        if let Err(error) = self.state.manager.erase_former_files().await {
+            tracing::warn!(%error, "cannot erase deleted files from the cache; the next start tries again");
+        }
     }
 
     fn index_bytes(&self, id: RepositoryId) -> u64 {

@@ -9,7 +9,7 @@
 //!   project is indexed, and sees only that project.
 //!
 //! The cache has copies of files, so a folder enters it only on request, and leaves it when it is deleted or forgotten,
-//! or when space is short.
+//! or when space is short. [`LocalServer::erase_at_stop`] erases the copies of single files that were deleted or overwritten.
 //!
 //! A *project* is a working tree or a plain folder, with the working trees below it.
 //!

@@ -25,6 +25,8 @@ use crate::{control, gate};
 const CHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// Interval at which deleted folders are removed from the cache.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
+/// Time limit for erasing deleted files at the stop. The next server waits 45 seconds for this one.
+const ERASURE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum number of connections to the socket. Further ones wait.
 const MAX_CONNECTIONS: usize = 256;
 /// Pause after `accept` fails, as it does when file descriptors run out.
@@ -98,6 +100,20 @@ impl LocalServer {
         })
     }
 
+    /// Waits until the server is asked to stop, and erases the copies of deleted and overwritten files. The manager must
+    /// run until this returns.
+    pub async fn erase_at_stop(&self) {
+        let stop = &self.state.stop;
+        stop.asked.cancelled().await;
+        if !self.claim.is_held() {
+            return;
+        }
+        let erased = tokio::time::timeout(ERASURE_TIMEOUT, self.erase_former_files());
+        if !matches!(stop.forced.run_until_cancelled(erased).await, Some(Ok(()))) {
+            tracing::warn!("deleted files are still in the cache; the next start erases them");
+        }
+    }
+
     /// Keeps the server from stopping as idle until the guard is dropped.
     pub(crate) fn busy(self: &Arc<Self>) -> impl Drop + use<> {
         self.busy.fetch_add(1, Ordering::Relaxed);
@@ -114,9 +130,15 @@ impl LocalServer {
 
     async fn sweep(&self) {
         drop(self.take_turn().await);
+        self.log_failure(self.forget_deleted().await);
+        // The last server may have been killed.
+        tokio::join!(self.erase_former_files(), self.keep_forgetting_deleted());
+    }
+
+    async fn keep_forgetting_deleted(&self) {
         loop {
-            self.log_failure(self.forget_deleted().await);
             tokio::time::sleep(SWEEP_INTERVAL).await;
+            self.log_failure(self.forget_deleted().await);
         }
     }
 

@@ -3,6 +3,7 @@
 mod agents;
 mod changes;
 mod counts;
+mod erasure;
 mod exactness;
 mod flags;
 mod git_folders;

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fs;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
@@ -25,6 +26,10 @@ use crate::trees::tree::{Entry, Trees};
 
 /// File in the mirror that lists its folders.
 const FOLDERS_FILE: &str = "folders.json";
+/// An empty file in the mirror which says that neither it nor the index has files of former snapshots. During an erasure,
+/// it has the second name. A change of the snapshots deletes it.
+const ERASED_FILE: &str = "erased";
+const ERASING_FILE: &str = "erasing";
 /// A folder without a new snapshot for this long is dropped.
 const MAX_AGE: Duration = Duration::from_secs(30 * 24 * 3600);
 /// Maximum number of folders in a mirror. Those with the oldest snapshots are dropped.
@@ -42,12 +47,45 @@ pub struct FolderMirror {
     refs: RefSnapshot,
     /// The folders by the names of their branches.
     folders: BTreeMap<String, StoredFolder>,
+    /// Whether a snapshot was replaced or dropped.
+    has_changed: bool,
 }
 
 impl Mirror {
     /// Returns whether the mirror has snapshots of folders.
     pub fn is_of_folders(&self) -> bool {
         self.path().join(FOLDERS_FILE).exists()
+    }
+
+    pub fn may_have_former_files(&self) -> bool {
+        self.is_of_folders() && !self.path().join(ERASED_FILE).exists()
+    }
+
+    pub fn expect_former_files(&self) -> Result<(), GitError> {
+        for name in [ERASING_FILE, ERASED_FILE] {
+            let path = self.path().join(name);
+            unless_missing(fs::remove_file(&path)).map_err(GitError::io("cannot remove", path))?;
+        }
+        Ok(())
+    }
+
+    pub fn begin_erasure(&self) -> Result<(), GitError> {
+        let path = self.path().join(ERASING_FILE);
+        fs::write(&path, "").map_err(GitError::io("cannot write", path))
+    }
+
+    /// Records that no former files are left, unless a snapshot has changed since [`Self::begin_erasure`].
+    pub fn end_erasure(&self) -> Result<(), GitError> {
+        let path = self.path().join(ERASING_FILE);
+        let renamed = fs::rename(&path, self.path().join(ERASED_FILE));
+        unless_missing(renamed).map_err(GitError::io("cannot rename", path))
+    }
+}
+
+fn unless_missing(outcome: io::Result<()>) -> io::Result<()> {
+    match outcome {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        outcome => outcome,
     }
 }
 
@@ -72,7 +110,7 @@ impl FolderMirror {
             Some((refs, folders, mirror)) => (refs, folders, Some(mirror)),
             None => Default::default(),
         };
-        Ok(Self { target: Target::new(place, mirror, hash)?, refs, folders })
+        Ok(Self { target: Target::new(place, mirror, hash)?, refs, folders, has_changed: false })
     }
 
     pub fn commit_of(&self, branch: &str) -> Option<ObjectId> {
@@ -93,7 +131,8 @@ impl FolderMirror {
         let head = git.and_then(|git| git.refs.head);
         let snapshot = snapshot::write(&writer, folder, (head, self.commit_of(branch)), context)?;
         writer.sync()?;
-        self.refs.refs.insert(full_name(branch), snapshot.commit);
+        let former = self.refs.refs.insert(full_name(branch), snapshot.commit);
+        self.has_changed |= former != Some(snapshot.commit);
         let stored =
             StoredFolder { root: folder.root.to_owned(), objects, written_at: SystemTime::now() };
         self.folders.insert(branch.to_owned(), stored);
@@ -173,10 +212,16 @@ impl FolderMirror {
         by_age.sort_by_key(|(_, folder)| std::cmp::Reverse(folder.written_at));
         for (branch, folder) in by_age {
             let is_old = folder.written_at.elapsed().is_ok_and(|age| age > MAX_AGE);
-            match folder.root.is_dir() && !is_old && self.folders.len() < MAX_FOLDERS {
-                true => _ = self.folders.insert(branch, folder),
-                false => _ = self.refs.refs.remove(&full_name(&branch)),
+            if folder.root.is_dir() && !is_old && self.folders.len() < MAX_FOLDERS {
+                self.folders.insert(branch, folder);
+            } else {
+                self.refs.refs.remove(&full_name(&branch));
+                self.has_changed = true;
             }
+        }
+        if self.has_changed {
+            // Writing the list of folders makes this durable.
+            self.target.mirror.expect_former_files()?;
         }
         self.refs.head =
             self.refs.head_branch.as_ref().and_then(|name| self.refs.refs.get(name)).copied();

@@ -45,6 +45,8 @@ pub(crate) struct Group {
     /// Number of the last request that a job has served, and the job's error.
     pub(crate) served: watch::Sender<(u64, Option<String>)>,
     jobs: u64,
+    /// Whether the next job removes unused objects.
+    pub(crate) must_prune: bool,
 }
 
 impl Folders {
@@ -84,7 +86,7 @@ impl Folders {
         folder
     }
 
-    fn of(&self, id: RepositoryId) -> Vec<Arc<WorkingFolder>> {
+    pub(crate) fn of(&self, id: RepositoryId) -> Vec<Arc<WorkingFolder>> {
         self.groups.lock().get(&id).map(|group| group.folders.clone()).unwrap_or_default()
     }
 
@@ -207,9 +209,10 @@ impl Folders {
         let is_sha256 = StoredUrl::read(url).has_sha256_folders();
         let hash = if is_sha256 { HashKind::Sha256 } else { HashKind::Sha1 };
         let mut mirror = FolderMirror::open(place, hash, from_scratch)?;
-        let (default, jobs) = self.groups.lock().get_mut(&id).map_or((None, 0), |group| {
+        let (default, prunes) = self.groups.lock().get_mut(&id).map_or((None, false), |group| {
             group.jobs += 1;
-            (group.default.clone(), group.jobs)
+            let prunes = std::mem::take(&mut group.must_prune) || group.jobs % PRUNE_EVERY == 1;
+            (group.default.clone(), prunes)
         });
         let (folders, mut written) = (self.of(id), Vec::new());
         for folder in &folders {
@@ -234,7 +237,7 @@ impl Folders {
         }
         let earlier = self.snapshots(id).into_values().map(|(version, _)| version);
         let trees = written.iter().map(|(_, version)| Arc::clone(version)).chain(earlier);
-        let kept = (jobs % PRUNE_EVERY == 1).then(|| trees.map(|one| one.snapshot.files).collect());
+        let kept = prunes.then(|| trees.map(|one| one.snapshot.files).collect());
         let fetched =
             mirror.finish(place, kept, plain.as_deref().map(notices).unwrap_or_default())?;
         for (folder, version) in written {

@@ -232,6 +232,20 @@ impl WorkingFolder {
         is_same.then_some(indexed)
     }
 
+    /// Returns whether files that the index has were changed or deleted since. This blocks.
+    pub(crate) fn has_replaced_files(&self, shard: &Shard) -> bool {
+        let Some(indexed) = self.indexed_in(shard) else { return false };
+        let (index, commit) = (shard.snapshot(), indexed.snapshot.commit.to_string());
+        let is_indexed = |path: &[u8]| {
+            !index.lacks_path(self.repository, &commit, path).is_ok_and(|lacks| lacks)
+        };
+        let found = self.with_files(|folder, _| {
+            folder.changed_since(indexed.generation).is_none_or(|mut paths| paths.any(is_indexed))
+        });
+        // No snapshot can be made of a folder that cannot be listed.
+        found.unwrap_or(false)
+    }
+
     fn unlisted_owners(&self, folder: &Folder) -> Option<OwnersFile> {
         code_owners::unlisted_in(&self.root, |path| folder.stamp(path).is_some())
     }

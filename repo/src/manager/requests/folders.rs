@@ -1,5 +1,7 @@
 //! Adds folders on disk, and brings their index up to date.
 
+mod former_files;
+
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -206,7 +208,9 @@ impl RepoManager {
         let mut failure = None;
         // The second job starts anew, in case the mirror or the index is damaged.
         for kind in [JobKind::Sync, JobKind::Reindex] {
-            failure = self.run_job(folder, as_default, kind).await?;
+            folder.versions.lock().is_wanted = true;
+            let default = as_default.then(|| folder.branch.clone());
+            failure = self.serve_request(folder.repository, kind, default).await?;
             if let Some(failure) = folder.versions.lock().failure.take() {
                 return Err(UpdateError::Folder(failure));
             }
@@ -219,25 +223,23 @@ impl RepoManager {
         ))
     }
 
-    /// Requests a job, and returns its error.
-    async fn run_job(
+    /// Requests a job, and returns its error. `default` is the branch that becomes the default one.
+    async fn serve_request(
         &self,
-        folder: &WorkingFolder,
-        as_default: bool,
+        id: RepositoryId,
         kind: JobKind,
+        default: Option<String>,
     ) -> Result<Option<String>, UpdateError> {
-        let id = folder.repository;
         let gone = || ManagerError::NotFound { what: id.to_string() };
         let check = || {
             self.check_running()?;
             self.inner.pauses.current().map_or(Ok(()), |pause| Err(UpdateError::Job(pause.reason)))
         };
         check()?;
-        folder.versions.lock().is_wanted = true;
         let (request, mut served) = {
             let mut groups = self.inner.folders.groups.lock();
             let group = groups.get_mut(&id).ok_or_else(gone)?;
-            group.default = as_default.then(|| folder.branch.clone()).or(group.default.take());
+            group.default = default.or(group.default.take());
             group.requests += 1;
             (group.requests, group.served.subscribe())
         };
