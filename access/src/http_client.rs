@@ -1,7 +1,9 @@
 //! The only builder of HTTP clients; `clippy.toml` forbids others.
 //!
-//! By default, a client follows no redirects, trusts the [`trusted`] certificates, and uses the proxies of the
+//! By default, a client follows no [`redirects`], trusts the [`trusted`] certificates, and uses the proxies of the
 //! environment. It never uses a proxy for a loopback address, which the proxy would take for its own.
+
+pub mod redirects;
 
 use std::env;
 use std::net::Ipv4Addr;
@@ -182,6 +184,10 @@ mod tests {
     }
 
     #[tokio::test]
+    #[allow(
+        clippy::disallowed_methods,
+        reason = "the guard must not depend on the rule for redirects"
+    )]
     async fn a_redirect_is_followed_only_on_request_and_is_checked_too() {
         let head = format!("Location: http://127.0.0.1:{}/", server(200, ""));
         let proxy = format!("http://localhost:{}", server(302, &head));

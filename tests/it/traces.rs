@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use aeterna_testkit::server::{Response, serve};
 use serde_json::Value;
 
 use crate::harness::{Cluster, Collector, Git, Request, Server, ServerOptions, Span};
@@ -131,6 +132,26 @@ fn the_standard_variables_lead_to_the_collector() {
         let is_request = |span: &Span| span.name == "GET /api/v1/repos" && span.node == "chosen";
         assert!(spans.iter().any(is_request), "{protocol}: {spans:?}\n{log}");
     }
+}
+
+#[test]
+fn traces_follow_a_redirect_only_within_the_collector() {
+    let other = Collector::start();
+    let elsewhere = format!("Location: {}/v1/traces", other.url());
+    let (moved, arrivals) = std::sync::mpsc::channel();
+    let collector = serve(move |request| {
+        if request.path() != "/moved" {
+            return Some(Response::new(307, "").headers("Location: /moved"));
+        }
+        moved.send(request.body.len()).unwrap();
+        Some(Response::new(307, "").headers(&elsewhere))
+    });
+    let endpoint = format!("traces.endpoint=http://{}", collector.unwrap());
+    let mut server = Server::start_with(&ServerOptions::set(&[&endpoint]));
+    assert_eq!(server.get("/api/v1/repos").status, 200);
+    assert_eq!(server.stop(), 0);
+    assert!(arrivals.try_recv().unwrap() > 0);
+    assert!(other.spans().is_empty());
 }
 
 #[test]

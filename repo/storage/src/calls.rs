@@ -10,6 +10,8 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use aeterna_access::http_client::redirects::RefusedRedirect;
+use aeterna_access::network::root_cause;
 use aeterna_backoff::Backoff;
 use aeterna_repo_model::spans;
 use bytes::Bytes;
@@ -435,6 +437,9 @@ pub(crate) fn unexpected_answer(action: ColdAction, key: &str, fault: &Fault) ->
 
 /// Formats the store's error on one line with limited length. Keeps only the code and message of an XML response.
 pub(crate) fn reason(error: &object_store::Error) -> String {
+    if let Some(refused) = root_cause(error).downcast_ref::<RefusedRedirect>() {
+        return refused.to_string();
+    }
     let mut text = error.to_string();
     let tag = |name: &str| {
         let (_, rest) = text.split_once(&format!("<{name}>"))?;

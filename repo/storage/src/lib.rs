@@ -56,6 +56,7 @@ mod document;
 mod error;
 mod fence;
 mod garbage;
+mod http;
 mod import;
 mod key_files;
 mod layout;

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 use std::{fs, io};
 
 use aeterna_files::text::variable;
@@ -11,15 +10,15 @@ use object_store::azure::MicrosoftAzureBuilder;
 use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::local::LocalFileSystem;
 use object_store::multipart::MultipartStore;
-use object_store::{Certificate, ClientOptions, HeaderMap, HeaderValue, ObjectStore, RetryConfig};
+use object_store::{ClientOptions, HeaderMap, HeaderValue, ObjectStore, RetryConfig};
 use rustix::fs::Access;
 use rustix::io::Errno;
 use serde::Deserialize;
 
 use super::calls::Store;
+use super::http::Connector;
 use super::{ColdError, ColdLimits, ColdStorageConfig, key_files};
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Retries of an HTTP request inside `object_store`. A part of a multipart upload can only be retried at this level.
 const REQUEST_RETRIES: usize = 2;
 /// Content type of uploads to S3. SeaweedFS compresses uploads without a content type, which slows down restores.
@@ -29,12 +28,8 @@ pub(crate) fn store(
     config: &ColdStorageConfig,
     limits: &ColdLimits,
 ) -> Result<(Store, String), ColdError> {
-    let client = ClientOptions::new()
-        .with_timeout(limits.call_timeout)
-        .with_connect_timeout(CONNECT_TIMEOUT.min(limits.call_timeout));
-    let added = aeterna_access::trusted::added().into_iter();
-    let added = added.filter_map(|certificate| Certificate::from_der(&certificate).ok());
-    let client = added.fold(client, ClientOptions::with_root_certificate);
+    let connector = Connector { call_timeout: limits.call_timeout };
+    let client = Connector::options();
     let retry = RetryConfig {
         max_retries: REQUEST_RETRIES,
         retry_timeout: limits.call_timeout,
@@ -60,6 +55,7 @@ pub(crate) fn store(
             .with_conditional_put(S3ConditionalPut::ETagMatch)
             // Not every server supports bulk deletion.
             .with_disable_bulk_delete(true)
+            .with_http_connector(connector)
             .with_retry(retry);
             if let Some(endpoint) = endpoint {
                 check_endpoint(endpoint, *allow_http)?;
@@ -92,6 +88,7 @@ pub(crate) fn store(
             let builder = builder
                 .with_bucket_name(bucket)
                 .with_client_options(client.with_allow_http(is_loopback))
+                .with_http_connector(connector)
                 .with_retry(retry);
             let builder = match key_files::google(&builder).map_err(refused)? {
                 Some(keys) => builder.with_credentials(keys),
@@ -114,6 +111,7 @@ pub(crate) fn store(
             .with_account(account)
             .with_container_name(container)
             .with_client_options(client.with_allow_http(*allow_http))
+            .with_http_connector(connector)
             .with_retry(retry);
             if let Some(endpoint) = endpoint {
                 check_endpoint(endpoint, *allow_http)?;

@@ -10,6 +10,7 @@ use aeterna_repo::RepoManager;
 use aeterna_repo::cold_storage::{
     ClusterClaim, ColdAction, ColdError, ColdLimits, ColdStorage, ColdStorageConfig, Depth,
 };
+use aeterna_testkit::server::{Response, serve};
 use tempfile::TempDir;
 use time::OffsetDateTime;
 use uuid::Uuid;
@@ -72,6 +73,23 @@ pub async fn proxied() -> (Proxy, ColdStorageConfig) {
     let proxy = Proxy::start(upstream).await;
     *endpoint = Some(format!("http://{}", proxy.address));
     (proxy, config)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_redirect_to_another_server_is_refused() {
+    let other = serve(|_| Some(Response::new(404, ""))).unwrap();
+    let location = format!("Location: http://{other}/");
+    let store = serve(move |_| Some(Response::new(302, "").headers(&location))).unwrap();
+    let cold = open(ColdStorageConfig::S3 {
+        bucket: "bucket".to_owned(),
+        prefix: String::new(),
+        endpoint: Some(format!("http://{store}")),
+        region: None,
+        allow_http: true,
+        access: Some(("key".to_owned(), "secret".to_owned())),
+    });
+    let error = cold.read_claim().await.unwrap_err().to_string();
+    assert!(error.contains(&format!("it redirects to http://{other}, but")), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

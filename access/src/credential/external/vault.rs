@@ -10,7 +10,7 @@ use tokio::sync::Mutex;
 use url::Url;
 
 use super::Failure;
-use crate::http_client::{self, Route, Trust};
+use crate::http_client::{self, Route, Trust, redirects};
 use crate::network::root_cause;
 use crate::token::Secret;
 
@@ -109,8 +109,7 @@ impl Session {
         let VaultSettings { address, namespace, certificates, login } = settings.clone();
         let tls = crate::trusted::client_config_with(certificates.as_deref())?;
         let http = http_client::builder(Route::Environment, Trust::Config(&tls), None)?;
-        // A standby server redirects to the active one.
-        let http = http.timeout(DEADLINE).redirect(reqwest::redirect::Policy::default()).build();
+        let http = redirects::follow_on_same_host(http).timeout(DEADLINE).build();
         let http = http.map_err(|error| root_cause(&error).to_string())?;
         let session = Self { http, address, namespace, token: None };
         let token = match login {
@@ -250,7 +249,7 @@ impl From<Error> for Failure {
 mod tests {
     use std::net::Ipv4Addr;
 
-    use aeterna_testkit::server::{Response, Server};
+    use aeterna_testkit::server::{Response, Server, serve};
     use aeterna_testkit::services;
     use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 
@@ -270,6 +269,33 @@ mod tests {
             // Most changes are answered without a body.
             Err(Error::NotVault) => Value::Null,
             answer => answer.unwrap(),
+        }
+    }
+
+    #[tokio::test]
+    async fn secrets_follow_a_redirect_only_within_the_server() {
+        let other = serve(|_| Some(Response::new(418, ""))).unwrap();
+        let standby = serve(move |request| {
+            let location = match request.path().strip_prefix("/moved") {
+                Some(path) => format!("Location: http://{other}{path}"),
+                None => format!("Location: /moved{}", request.path()),
+            };
+            Some(Response::new(307, "").headers(&location))
+        });
+        let address = Url::parse(&format!("http://{}", standby.unwrap())).unwrap();
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let app_role = VaultLogin::AppRole {
+            mount: "approle".to_owned(),
+            role_id: "role".to_owned(),
+            secret_id_file: file.path().to_owned(),
+        };
+        for login in [VaultLogin::Token(Secret::new("token")), app_role] {
+            let address = address.clone();
+            let settings = VaultSettings { address, namespace: None, certificates: None, login };
+            let failure = Vault::new(settings).read("secret/git", "token").await.unwrap_err();
+            let refusal = format!("it redirects to http://{other}, but");
+            assert!(failure.reason.contains(&refusal), "{}", failure.reason);
+            assert!(failure.is_outage, "the last value stays in use");
         }
     }
 

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use aeterna_access::http_client::{self, Route, Trust};
+use aeterna_access::http_client::{self, Route, Trust, redirects};
 use aeterna_access::trusted;
 use opentelemetry::trace::{Status, TraceContextExt, TracerProvider};
 use opentelemetry::{KeyValue, propagation::TextMapPropagator};
@@ -103,7 +103,7 @@ impl Drop for Traces {
 
 fn over_http(sending: &ExporterConfig) -> Result<SpanExporter, TracesError> {
     let client = http_client::builder(Route::Environment, Trust::Custom, None);
-    let client = client.map_err(io::Error::other)?.redirect(reqwest::redirect::Policy::default());
+    let client = redirects::follow_on_same_host(client.map_err(io::Error::other)?);
     let mut client = reqwest::blocking::ClientBuilder::from(client).timeout(sending.timeout);
     if let Some(path) = &sending.authorities {
         client = client.tls_certs_only(reqwest::Certificate::from_pem_bundle(&read(path)?)?);
