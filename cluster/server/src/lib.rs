@@ -1,7 +1,7 @@
 //! An internal crate with the HTTP/2 server for the calls of other nodes.
 //!
-//! Each part of a search passes through it, so it is a hot crate. [`serve`] is not generic, which keeps the code of
-//! hyper and h2 here. `aeterna_cluster::peers` supplies the services and checks their callers.
+//! Each part of a search passes through it, so it is a hot crate. [`serve`] and [`handshake`] are not generic, which keeps
+//! the code of hyper, h2 and rustls here. `aeterna_cluster::peers` supplies the services and checks their callers.
 
 use std::convert::Infallible;
 use std::io;
@@ -11,6 +11,10 @@ use std::task::{Context, Poll};
 
 use aeterna_proto::{SearchPart, SearchRequest, SubmoduleSearchRequest};
 use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::rustls::ServerConfig;
+use tokio_rustls::server::TlsStream;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
 use tonic::body::Body;
@@ -29,15 +33,46 @@ const CONCURRENT_CALLS: usize = 32_768;
 pub type Incoming = Pin<Box<dyn Stream<Item = io::Result<Box<dyn Connection>>> + Send>>;
 pub type Answer = BoxFuture<Response<Body>, Infallible>;
 
-/// A connection of another node, with or without TLS.
-pub trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
+/// How a call travels. The server puts it into the extensions of each request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Transport {
+    Tls,
+    Plain,
+}
 
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
+/// A connection of another node.
+pub trait Connection: AsyncRead + AsyncWrite + Send + Unpin {
+    fn transport(&self) -> Transport;
+}
+
+impl Connection for TlsStream<TcpStream> {
+    fn transport(&self) -> Transport {
+        Transport::Tls
+    }
+}
+
+impl Connection for TcpStream {
+    fn transport(&self) -> Transport {
+        Transport::Plain
+    }
+}
 
 impl Connected for Box<dyn Connection + '_> {
-    type ConnectInfo = ();
+    type ConnectInfo = Transport;
 
-    fn connect_info(&self) {}
+    fn connect_info(&self) -> Transport {
+        self.transport()
+    }
+}
+
+/// Answers the TLS handshake of another node.
+#[inline(never)]
+pub fn handshake(
+    config: Arc<ServerConfig>,
+    stream: TcpStream,
+) -> BoxFuture<Box<dyn Connection>, io::Error> {
+    let accepting = TlsAcceptor::from(config).accept(stream);
+    Box::pin(async move { Ok(Box::new(accepting.await?) as Box<dyn Connection>) })
 }
 
 #[derive(Clone)]

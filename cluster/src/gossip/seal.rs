@@ -118,7 +118,7 @@ pub struct ClusterKeys {
 impl ClusterKeys {
     /// Returns keys for a cluster without a secret. They are derived from the cluster's id, so they separate clusters
     /// but authenticate nothing.
-    pub(super) fn without_secret(cluster: Uuid) -> Self {
+    pub(crate) fn without_secret(cluster: Uuid) -> Self {
         let no_secret = [b"aeterna, no cluster key".as_slice(), cluster.as_bytes()].concat();
         Self { current: ClusterKey::of(&no_secret), other: None }
     }

@@ -10,7 +10,7 @@ use tonic::transport::channel::ResponseFuture;
 use tonic::transport::{Channel, Endpoint};
 
 use super::proof::{Claim, Prover};
-use super::tls::PeerTls;
+use super::tls::TlsSettings;
 use super::{
     CLUSTER_HEADER, FROM_HEADER, PROOF_HEADER, PeersConfig, PeersError, TO_HEADER, WallClock,
 };
@@ -100,7 +100,7 @@ impl Service<http::Request<Body>> for PeerChannel {
 /// Returns a channel that connects on first use, and reconnects when the connection is lost.
 pub(super) fn connect(
     address: &str,
-    tls: Option<&PeerTls>,
+    tls: Option<&TlsSettings>,
     connect_timeout: Duration,
 ) -> Result<Channel, PeersError> {
     let bad = |reason: String| PeersError::Address {
@@ -125,7 +125,7 @@ pub(super) fn connect(
         .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
         .keep_alive_while_idle(true);
     if let Some(tls) = tls {
-        endpoint = endpoint.tls_config(tls.client()).map_err(PeersError::tls)?;
+        endpoint = tls.secure(endpoint)?;
     }
     Ok(endpoint.connect_lazy())
 }

@@ -29,7 +29,7 @@ pub enum Refusal {
     NoProof,
     #[error("its proof cannot be read")]
     Malformed,
-    #[error("its proof was made with another cluster key")]
+    #[error("it has another cluster key")]
     Key,
     /// The proof was changed, copied from another call, or made without the key.
     #[error("its proof is forged")]
@@ -44,10 +44,15 @@ pub enum Refusal {
     /// The call is for another node, which had this address before.
     #[error("it is meant for another node")]
     Target,
+    /// The TLS handshake with configured certificates has failed.
+    #[error("its certificate is not trusted, or it does not trust that of this node")]
+    Certificate,
+    #[error("it is not encrypted")]
+    Unencrypted,
 }
 
 impl Refusal {
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 10] = [
         Self::NoProof,
         Self::Malformed,
         Self::Key,
@@ -56,16 +61,20 @@ impl Refusal {
         Self::Clock,
         Self::Cluster,
         Self::Target,
+        Self::Certificate,
+        Self::Unencrypted,
     ];
 
-    fn status(self) -> Status {
+    pub(super) fn status(self) -> Status {
         match self {
             Self::NoProof
             | Self::Malformed
             | Self::Key
             | Self::Forged
             | Self::Replayed
-            | Self::Clock => Status::unauthenticated(format!("the call is refused: {self}")),
+            | Self::Clock
+            | Self::Certificate
+            | Self::Unencrypted => Status::unauthenticated(format!("the call is refused: {self}")),
             Self::Cluster | Self::Target => {
                 Status::failed_precondition(format!("the call is refused: {self}"))
             }
@@ -118,8 +127,7 @@ impl Guard {
     pub fn check(&self, method: &str, headers: &http::HeaderMap) -> Result<Caller, Refusal> {
         let caller = self.caller(method, headers);
         if let Err(refusal) = caller {
-            self.refused[refusal as usize].fetch_add(1, Ordering::Relaxed);
-            self.log(refusal, method);
+            self.record(refusal, Some(method));
         }
         caller
     }
@@ -145,13 +153,15 @@ impl Guard {
         Ok(caller)
     }
 
-    fn log(&self, reason: Refusal, method: &str) {
+    /// Counts and logs a refusal. That of a whole connection has no method.
+    pub(super) fn record(&self, reason: Refusal, method: Option<&str>) {
+        self.refused[reason as usize].fetch_add(1, Ordering::Relaxed);
         let mut logged = self.logged.lock();
         logged.refused += 1;
         if logged.at.is_some_and(|at| at.elapsed() < LOG_INTERVAL) {
             return;
         }
-        let method: String = method.escape_debug().take(80).collect();
+        let method = method.map(|method| method.escape_debug().take(80).collect::<String>());
         let calls = std::mem::take(&mut logged.refused);
         tracing::warn!(calls, last = %reason, method, "calls of other nodes refused since the last report");
         logged.at = Some(Instant::now());

@@ -1,13 +1,16 @@
-//! Calls between nodes: gRPC, with a proof that the caller has the cluster key ([`guard`]).
+//! Calls between nodes: gRPC over mutual TLS, with a proof that the caller has the cluster key ([`guard`]).
 //!
 //! There are two connections to each other node. One is for the Raft group, the shard map and proposals, whose messages
 //! are small and urgent. The other is for searches and forwarded requests, whose answers may be large.
 
 mod calls;
 mod channel;
+mod derived_tls;
 pub mod guard;
+mod listener;
 pub mod messages;
 mod proof;
+mod releases;
 mod server;
 mod service;
 mod tls;
@@ -16,6 +19,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use aeterna_cluster_server::Transport;
 use aeterna_proto::uploads_client::UploadsClient;
 use parking_lot::{Mutex, RwLock};
 use thiserror::Error;
@@ -24,6 +28,7 @@ use uuid::Uuid;
 
 pub use channel::PeerChannel;
 pub use guard::{Caller, Guard, Guarded, Refusal};
+pub use listener::Listener;
 pub use server::{serve, serve_with_uploads};
 pub use service::ControlService;
 pub use tls::PeerTls;
@@ -31,6 +36,8 @@ pub use tls::PeerTls;
 use crate::gossip::seal::ClusterKeys;
 use crate::name::NodeName;
 use channel::Identity;
+use releases::PlainNodes;
+use tls::TlsSettings;
 
 #[doc(hidden)]
 pub use crate::compat::peers::*;
@@ -61,7 +68,7 @@ pub struct PeersConfig {
     pub name: NodeName,
     /// The keys that authenticate calls. `None` is allowed only for nodes on loopback.
     pub keys: Option<ClusterKeys>,
-    /// Certificates; `None` means unencrypted connections.
+    /// Configured certificates. Without them, TLS is derived from the keys.
     pub tls: Option<PeerTls>,
     pub connect_timeout: Duration,
     /// Usually [`system_clock`].
@@ -85,13 +92,6 @@ pub enum PeersError {
     Library,
 }
 
-impl PeersError {
-    fn tls(error: tonic::transport::Error) -> Self {
-        let source = std::error::Error::source(&error).map(ToString::to_string);
-        Self::Tls(source.unwrap_or_else(|| error.to_string()))
-    }
-}
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum ChannelKind {
     Control,
@@ -104,26 +104,32 @@ pub struct Peers {
     identity: Arc<Identity>,
     connect_timeout: Duration,
     channels: Mutex<Channels>,
+    plain_nodes: PlainNodes,
     /// Current addresses, from gossip.
     addresses: RwLock<BTreeMap<NodeName, String>>,
 }
 
-#[derive(Default)]
 struct Channels {
-    /// Certificates for new connections.
-    tls: Option<PeerTls>,
-    by_address: HashMap<(String, ChannelKind), (Channel, u64)>,
+    /// Settings for new connections, in both directions.
+    tls: Arc<TlsSettings>,
+    /// A node that restarts with another release keeps its address, but may change its transport.
+    by_address: HashMap<(String, ChannelKind, Transport), (Channel, u64)>,
     uses: u64,
 }
 
 impl Peers {
     pub fn new(config: &PeersConfig) -> Result<Arc<Self>, PeersError> {
-        // Report wrong certificates at the start, not on the first call.
-        config.tls.as_ref().map(check).transpose()?;
+        let tls = match (&config.tls, &config.keys) {
+            (Some(tls), _) => TlsSettings::configured(tls)?,
+            (None, Some(keys)) => TlsSettings::derived(keys)?,
+            (None, None) => TlsSettings::derived(&ClusterKeys::without_secret(config.cluster))?,
+        };
+        let channels = Channels { tls: Arc::new(tls), by_address: HashMap::new(), uses: 0 };
         Ok(Arc::new(Self {
             identity: Arc::new(Identity::new(config)?),
             connect_timeout: config.connect_timeout,
-            channels: Mutex::new(Channels { tls: config.tls.clone(), ..Channels::default() }),
+            channels: Mutex::new(channels),
+            plain_nodes: PlainNodes::default(),
             addresses: RwLock::default(),
         }))
     }
@@ -131,13 +137,18 @@ impl Peers {
     /// Replaces the certificates. New calls use new connections, while running calls continue.
     ///
     /// # Errors
-    /// [`PeersError::Tls`]; the old certificates stay in use.
-    pub fn renew_tls(&self, tls: PeerTls) -> Result<(), PeersError> {
-        check(&tls)?;
+    /// [`PeersError::Tls`] if the files do not match each other; the old certificates stay in use.
+    pub fn renew_tls(&self, tls: &PeerTls) -> Result<(), PeersError> {
+        tls.check_chain()?;
+        let tls = Arc::new(TlsSettings::configured(tls)?);
         let mut channels = self.channels.lock();
-        channels.tls = Some(tls);
+        channels.tls = tls;
         channels.by_address.clear();
         Ok(())
+    }
+
+    fn tls(&self) -> Arc<TlsSettings> {
+        Arc::clone(&self.channels.lock().tls)
     }
 
     /// Returns a client for searches and forwarded requests. It connects on first use.
@@ -193,21 +204,31 @@ impl Peers {
         address: &str,
         purpose: ChannelKind,
     ) -> Result<PeerChannel, PeersError> {
-        let channel = self.channel(address, purpose)?;
+        let transport = self.plain_nodes.transport_to(name, address);
+        let channel = self.channel(address, purpose, transport)?;
         let to = channel::header(name.as_str())?;
         Ok(PeerChannel { channel, caller: Arc::clone(&self.identity), to })
     }
 
-    fn channel(&self, address: &str, purpose: ChannelKind) -> Result<Channel, PeersError> {
+    fn channel(
+        &self,
+        address: &str,
+        purpose: ChannelKind,
+        transport: Transport,
+    ) -> Result<Channel, PeersError> {
         let mut channels = self.channels.lock();
         channels.uses += 1;
         let now = channels.uses;
-        let key = (address.to_owned(), purpose);
+        let key = (address.to_owned(), purpose, transport);
         if let Some((channel, used)) = channels.by_address.get_mut(&key) {
             *used = now;
             return Ok(channel.clone());
         }
-        let channel = channel::connect(address, channels.tls.as_ref(), self.connect_timeout)?;
+        let tls = match transport {
+            Transport::Tls => Some(&*channels.tls),
+            Transport::Plain => None,
+        };
+        let channel = channel::connect(address, tls, self.connect_timeout)?;
         if channels.by_address.len() >= MAX_CHANNELS {
             let oldest = channels.by_address.iter().min_by_key(|(_, (_, used))| *used);
             if let Some(oldest) = oldest.map(|(key, _)| key.clone()) {
@@ -217,9 +238,4 @@ impl Peers {
         channels.by_address.insert(key, (channel.clone(), now));
         Ok(channel)
     }
-}
-
-fn check(tls: &PeerTls) -> Result<(), PeersError> {
-    let endpoint = tonic::transport::Endpoint::from_static("https://127.0.0.1:1");
-    endpoint.tls_config(tls.client()).map(drop).map_err(PeersError::tls)
 }

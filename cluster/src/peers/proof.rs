@@ -8,7 +8,7 @@
 //! 1-<key, 8 hex>-<process, 32 hex>-<counter>-<milliseconds since 1970>-<HMAC, 64 hex>
 //! ```
 //!
-//! The body is not signed: only TLS protects it from changes on the way. A receiver forgets accepted proofs when it
+//! The body is not signed: TLS protects it from changes on the way. A receiver forgets accepted proofs when it
 //! restarts, so it may accept a proof of the last two minutes again.
 
 use std::fmt::Write;

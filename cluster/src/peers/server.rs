@@ -1,36 +1,31 @@
 //! Serves the calls of other nodes.
 
-use std::io;
 use std::sync::Arc;
 
-use aeterna_cluster_server::{Answer, Connection, Handler, Incoming, Search, with_searches};
+use aeterna_cluster_server::{Answer, Handler, Search, with_searches};
 use aeterna_proto::node_server::{Node, NodeServer};
 use aeterna_proto::uploads_server::{self, Uploads, UploadsServer};
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_util::sync::CancellationToken;
 use tonic::body::Body;
 use tonic::codegen::http::Request;
-use tonic::codegen::tokio_stream::{Stream, StreamExt};
 use tonic::codegen::{BoxFuture, BoxStream, Service};
 
-use super::{Guard, MAX_DATA_BYTES};
+use super::{Listener, MAX_DATA_BYTES, releases};
 
-/// Passes the calls that `guard` accepts to `node`. The future ends when `ended` is cancelled and all connections have
-/// closed.
-pub fn serve<C: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
+/// Passes the calls that the listener's guard accepts to `node`. The future ends when `ended` is cancelled and all
+/// connections have closed.
+pub fn serve(
     node: impl Node,
-    guard: &Arc<Guard>,
-    connections: impl Stream<Item = io::Result<C>> + Send + 'static,
+    listener: Listener,
     ended: CancellationToken,
 ) -> BoxFuture<(), tonic::transport::Error> {
-    run(handler_of(node), guard, boxed(connections), ended)
+    run(handler_of(node), listener, ended)
 }
 
 /// Like [`serve`], and passes the calls of that service to `uploads`.
-pub fn serve_with_uploads<C: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
+pub fn serve_with_uploads(
     (node, uploads): (impl Node, impl Uploads),
-    guard: &Arc<Guard>,
-    connections: impl Stream<Item = io::Result<C>> + Send + 'static,
+    listener: Listener,
     ended: CancellationToken,
 ) -> BoxFuture<(), tonic::transport::Error> {
     let (Handler(node), uploads) = (handler_of(node), UploadsServer::new(uploads));
@@ -40,7 +35,7 @@ pub fn serve_with_uploads<C: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
             false => node(request),
         }
     };
-    run(Handler(Arc::new(route)), guard, boxed(connections), ended)
+    run(Handler(Arc::new(route)), listener, ended)
 }
 
 fn handler_of(node: impl Node) -> Handler {
@@ -59,20 +54,14 @@ fn handler_of(node: impl Node) -> Handler {
     with_searches(others, search, MAX_DATA_BYTES)
 }
 
-fn boxed<C: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
-    connections: impl Stream<Item = io::Result<C>> + Send + 'static,
-) -> Incoming {
-    let boxed = |connection: C| -> Box<dyn Connection> { Box::new(connection) };
-    Box::pin(connections.map(move |connection| connection.map(boxed)))
-}
-
 fn run(
     handler: Handler,
-    guard: &Arc<Guard>,
-    incoming: Incoming,
+    listener: Listener,
     ended: CancellationToken,
 ) -> BoxFuture<(), tonic::transport::Error> {
+    let Listener { peers, guard, .. } = &listener;
+    let handler = releases::require_tls(handler, Arc::clone(peers), Arc::clone(guard));
     let guarded = guard.wrap(handler);
     let guarded = Handler(Arc::new(move |request| guarded.clone().call(request)));
-    aeterna_cluster_server::serve(guarded, incoming, ended)
+    aeterna_cluster_server::serve(guarded, listener.incoming(), ended)
 }

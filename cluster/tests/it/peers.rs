@@ -7,9 +7,10 @@ use std::time::Duration;
 
 use aeterna_cluster::consensus::{RaftId, RaftNode, RaftTransport, TransportError};
 use aeterna_cluster::gossip::seal::{ClusterKey, ClusterKeys};
+use aeterna_cluster::gossip::{Facts, Liveness, Peer};
 use aeterna_cluster::name::NodeName;
 use aeterna_cluster::peers::{
-    Caller, Guard, PeerTls, Peers, PeersConfig, PeersError, Refusal, system_clock,
+    Caller, Guard, Listener, PeerTls, Peers, PeersConfig, PeersError, Refusal, serve, system_clock,
 };
 use aeterna_cluster::shard_map::{Command, ShardMap};
 use aeterna_cluster::supervisor::{PeerApi, Proposed};
@@ -21,7 +22,9 @@ use aeterna_proto::{
 };
 use aeterna_testkit::free_address;
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
-use tokio::net::TcpListener;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use tonic::codegen::BoxStream;
@@ -135,10 +138,40 @@ impl Node for Service {
     }
 }
 
+type Gossip = watch::Sender<Arc<BTreeMap<NodeName, Peer>>>;
+
+/// Returns a node's connections, and the gossip that it hears.
+fn gossiping(config: &PeersConfig) -> (Arc<Peers>, Gossip) {
+    let peers = Peers::new(config).unwrap();
+    let gossip = Gossip::new(Arc::default());
+    peers.admit_previous_release(gossip.subscribe());
+    (peers, gossip)
+}
+
+fn announce(gossip: &Gossip, node: &str, version: &str, address: &str) {
+    let facts = Facts { version: version.to_owned(), grpc: address.to_owned(), ..Facts::default() };
+    let peer = Peer {
+        name: name(node),
+        generation: 1,
+        gossip: (Ipv4Addr::LOCALHOST, 0).into(),
+        facts: Arc::new(facts),
+        heartbeat_age: Duration::ZERO,
+        liveness: Liveness::Alive,
+        suspected: false,
+        phi: None,
+    };
+    gossip.send_modify(|view| _ = Arc::make_mut(view).insert(name(node), peer));
+}
+
+async fn greet(peers: &Peers, node: &RaftNode) -> Result<Vec<u8>, TransportError> {
+    peers.call(RaftId(5), node, "append", b"hello".to_vec(), DEADLINE).await
+}
+
 /// The node `callee` on loopback.
 struct Running {
     callee: Arc<Callee>,
     guard: Arc<Guard>,
+    gossip: Gossip,
     address: String,
     stop: CancellationToken,
     task: JoinHandle<()>,
@@ -146,23 +179,30 @@ struct Running {
 
 impl Running {
     async fn start(config: &PeersConfig) -> Self {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
-        let address = listener.local_addr().unwrap().to_string();
+        Self::start_at("127.0.0.1:0", config, false).await
+    }
+
+    /// With `is_plain`, the node has no TLS, like one of 0.6.0.
+    async fn start_at(address: &str, config: &PeersConfig, is_plain: bool) -> Self {
+        let socket = TcpListener::bind(address).await.unwrap();
+        let address = socket.local_addr().unwrap().to_string();
         let (callee, guard) = (Arc::new(Callee::default()), Guard::new(config).unwrap());
-        let service = guard.wrap(NodeServer::new(Service(Arc::clone(&callee))));
+        let (peers, gossip) = gossiping(config);
+        let service = Service(Arc::clone(&callee));
         let stop = CancellationToken::new();
-        let stopped = stop.clone().cancelled_owned();
-        let tls = config.tls.clone();
-        let task = tokio::spawn(async move {
-            let incoming = TcpIncoming::from(listener);
-            let server = Server::builder();
-            let server = match tls {
-                Some(tls) => server.tls_config(tls.server()).unwrap(),
-                None => server,
-            };
-            server.serve_with_incoming_shutdown(service, incoming, stopped).await.unwrap();
-        });
-        Self { callee, guard, address, stop, task }
+        let task = if is_plain {
+            let service = guard.wrap(NodeServer::new(service));
+            let (incoming, stopped) = (TcpIncoming::from(socket), stop.clone().cancelled_owned());
+            tokio::spawn(async move {
+                let server = Server::builder();
+                server.serve_with_incoming_shutdown(service, incoming, stopped).await.unwrap();
+            })
+        } else {
+            let listener = Listener { socket, peers, guard: Arc::clone(&guard) };
+            let served = serve(service, listener, stop.clone());
+            tokio::spawn(async move { served.await.unwrap() })
+        };
+        Self { callee, guard, gossip, address, stop, task }
     }
 
     async fn stop(self) {
@@ -176,8 +216,25 @@ impl Running {
 
     async fn call(&self, config: &PeersConfig, to: &str) -> Result<Vec<u8>, TransportError> {
         let node = RaftNode { name: name(to), ..self.node() };
-        let peers = Peers::new(config).unwrap();
-        peers.call(RaftId(5), &node, "append", b"hello".to_vec(), DEADLINE).await
+        greet(&Peers::new(config).unwrap(), &node).await
+    }
+
+    /// Calls without TLS, like a node of 0.6.0.
+    async fn call_plainly(&self, config: &PeersConfig) -> Result<Vec<u8>, TransportError> {
+        let (peers, gossip) = gossiping(config);
+        announce(&gossip, "callee", "0.6.0", &self.address);
+        greet(&peers, &self.node()).await
+    }
+
+    /// The caller may learn of a failed handshake before this node does.
+    async fn wait_for_refusals(&self, expected: &[Refusal]) {
+        let counted = async {
+            while self.refused().len() < expected.len() {
+                tokio::time::sleep(Duration::from_millis(5)).await;
+            }
+        };
+        tokio::time::timeout(DEADLINE, counted).await.unwrap();
+        assert_eq!(self.refused(), expected);
     }
 
     fn refused(&self) -> Vec<Refusal> {
@@ -214,7 +271,7 @@ async fn foreign_calls_are_refused_and_counted() {
     };
     let cases = [
         (PeersConfig { keys: Some(keys(2, None)), ..config("caller") }, "callee", Refusal::Key),
-        (PeersConfig { keys: None, ..config("caller") }, "callee", Refusal::NoProof),
+        (PeersConfig { keys: None, ..config("caller") }, "callee", Refusal::Key),
         (
             PeersConfig { cluster: Uuid::from_u128(78), ..config("caller") },
             "callee",
@@ -231,7 +288,7 @@ async fn foreign_calls_are_refused_and_counted() {
         assert!(error.to_string().contains(&reason.to_string()), "{error}");
         refused.push(reason);
         refused.sort_unstable();
-        assert_eq!(node.refused(), refused);
+        node.wait_for_refusals(&refused).await;
     }
     assert!(node.callee.seen.lock().unwrap().is_empty(), "nothing of it was heard");
 }
@@ -241,6 +298,8 @@ async fn replayed_calls_are_refused() {
     let node = Running::start(&config("callee")).await;
     node.call(&config("caller"), "callee").await.unwrap();
     let metadata = node.callee.seen.lock().unwrap()[0].1.clone();
+    // Only the calls of a node of 0.6.0 can be overheard.
+    announce(&node.gossip, "caller", "0.6.0", "");
     let mut thief = NodeClient::connect(format!("http://{}", node.address)).await.unwrap();
     let headers = ["aeterna-cluster", "aeterna-from", "aeterna-to", "aeterna-proof"];
     let stolen = |headers: &[&'static str]| {
@@ -272,13 +331,120 @@ async fn replayed_calls_are_refused() {
 }
 
 #[tokio::test]
-async fn keys_are_replaced_while_nodes_talk() {
-    let both = PeersConfig { keys: Some(keys(1, Some(2))), ..config("callee") };
-    let node = Running::start(&both).await;
-    for key in [1, 2] {
-        let caller = PeersConfig { keys: Some(keys(key, None)), ..config("caller") };
-        assert_eq!(node.call(&caller, "callee").await.unwrap(), b"hello");
+async fn nodes_in_adjacent_steps_of_a_key_rotation_call_each_other() {
+    let steps = [keys(1, None), keys(1, Some(2)), keys(2, Some(1)), keys(2, None)];
+    for (callee_step, callee_keys) in steps.iter().enumerate() {
+        let callee = PeersConfig { keys: Some(callee_keys.clone()), ..config("callee") };
+        let node = Running::start(&callee).await;
+        for (caller_step, caller_keys) in steps.iter().enumerate() {
+            let caller = PeersConfig { keys: Some(caller_keys.clone()), ..config("caller") };
+            let answer = node.call(&caller, "callee").await;
+            let is_adjacent = callee_step.abs_diff(caller_step) <= 1;
+            assert_eq!(answer.is_ok(), is_adjacent, "{caller_step} to {callee_step}: {answer:?}");
+        }
     }
+}
+
+/// Copies one direction of a connection, and keeps what has passed.
+async fn relay(
+    mut from: impl AsyncReadExt + Unpin,
+    mut to: impl AsyncWriteExt + Unpin,
+    seen: &Mutex<Vec<u8>>,
+) {
+    let mut buffer = [0; 4096];
+    while let Ok(length @ 1..) = from.read(&mut buffer).await {
+        seen.lock().unwrap().extend_from_slice(&buffer[..length]);
+        to.write_all(&buffer[..length]).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn calls_and_answers_are_unreadable_on_their_way() {
+    for keys in [Some(keys(1, None)), None] {
+        let node = Running::start(&PeersConfig { keys: keys.clone(), ..config("callee") }).await;
+        let proxy = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+        let through = RaftNode { address: proxy.local_addr().unwrap().to_string(), ..node.node() };
+        let seen = Mutex::new(Vec::new());
+        let relayed = async {
+            let (from_caller, to_caller) = proxy.accept().await.unwrap().0.into_split();
+            let callee = TcpStream::connect(&node.address).await.unwrap();
+            let (from_callee, to_callee) = callee.into_split();
+            tokio::join!(relay(from_caller, to_callee, &seen), relay(from_callee, to_caller, &seen))
+        };
+        let peers = Peers::new(&PeersConfig { keys, ..config("caller") }).unwrap();
+        tokio::select! {
+            _ = relayed => panic!("the connection has ended"),
+            answer = greet(&peers, &through) => assert_eq!(answer.unwrap(), b"hello"),
+        }
+        assert!(!seen.lock().unwrap().windows(5).any(|bytes| bytes == b"hello"));
+    }
+}
+
+#[tokio::test]
+async fn only_a_node_of_0_6_may_call_without_tls() {
+    let node = Running::start(&config("callee")).await;
+    node.call_plainly(&config("old")).await.unwrap_err();
+    node.wait_for_refusals(&[Refusal::Unencrypted]).await;
+
+    announce(&node.gossip, "old", "0.6.0", "");
+    assert_eq!(node.call_plainly(&config("old")).await.unwrap(), b"hello");
+    node.call_plainly(&PeersConfig { keys: None, ..config("old") }).await.unwrap_err();
+    node.call_plainly(&PeersConfig { keys: Some(keys(2, None)), ..config("old") })
+        .await
+        .unwrap_err();
+    announce(&node.gossip, "new", "0.7.0", "");
+    let (new, unknown) = (config("new"), config("unknown"));
+    let answers = tokio::join!(node.call_plainly(&new), node.call_plainly(&unknown));
+    for answer in [answers.0, answers.1] {
+        let error = answer.unwrap_err().to_string();
+        assert!(error.contains("it is not encrypted"), "{error}");
+    }
+    let plain = Refusal::Unencrypted;
+    assert_eq!(node.refused(), [Refusal::NoProof, Refusal::Key, plain, plain, plain]);
+    assert_eq!(node.callee.seen.lock().unwrap().len(), 1);
+}
+
+#[tokio::test]
+async fn only_a_node_of_0_6_is_called_without_tls() {
+    let node = Running::start_at("127.0.0.1:0", &config("callee"), true).await;
+    let (peers, gossip) = gossiping(&config("caller"));
+    greet(&peers, &node.node()).await.unwrap_err();
+    let at = node.address.as_str();
+    for (version, address) in [("", at), ("0.5.0", at), ("0.60.0", at), ("0.6.0", "127.0.0.1:1")] {
+        announce(&gossip, "callee", version, address);
+        greet(&peers, &node.node()).await.unwrap_err();
+    }
+    assert!(node.callee.seen.lock().unwrap().is_empty());
+    announce(&gossip, "callee", "0.6.0", at);
+    assert_eq!(greet(&peers, &node.node()).await.unwrap(), b"hello");
+}
+
+#[tokio::test]
+async fn a_node_is_upgraded_and_returns_to_0_6_at_one_address() {
+    let (peers, gossip) = gossiping(&config("caller"));
+    let address = free_address().unwrap().to_string();
+    for version in ["0.6.0", "0.7.0", "0.6.0", "0.7.0"] {
+        let node = Running::start_at(&address, &config("callee"), version == "0.6.0").await;
+        announce(&gossip, "callee", version, &address);
+        let at = node.node();
+        let reached = async { while greet(&peers, &at).await.is_err() {} };
+        tokio::time::timeout(DEADLINE, reached).await.unwrap();
+        assert_eq!(node.refused(), []);
+        node.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn configured_certificates_make_no_exception_for_0_6() {
+    let authority = Authority::new();
+    let tls = Some(authority.certify("node.test", &authority));
+    let node = Running::start(&PeersConfig { tls: tls.clone(), ..config("callee") }).await;
+    announce(&node.gossip, "caller", "0.6.0", "");
+    node.call_plainly(&config("caller")).await.unwrap_err();
+    node.wait_for_refusals(&[Refusal::Unencrypted]).await;
+    let (peers, gossip) = gossiping(&PeersConfig { tls, ..config("caller") });
+    announce(&gossip, "callee", "0.6.0", &node.address);
+    assert_eq!(greet(&peers, &node.node()).await.unwrap(), b"hello");
 }
 
 #[tokio::test]
@@ -289,7 +455,8 @@ async fn without_keys_names_and_clusters_still_count() {
     node.call(&caller, "another").await.unwrap_err();
     let stranger = PeersConfig { cluster: Uuid::nil(), ..caller };
     node.call(&stranger, "callee").await.unwrap_err();
-    assert_eq!(node.refused(), [Refusal::Cluster, Refusal::Target]);
+    // The cluster's id takes the place of the key.
+    node.wait_for_refusals(&[Refusal::Key, Refusal::Target]).await;
 }
 
 struct Authority(Issuer<'static, KeyPair>, String);
@@ -325,7 +492,7 @@ async fn tls_requires_certificates_on_both_sides() {
     let good = of(Some(ours.certify("node.test", &ours)));
     assert_eq!(node.call(&good, "callee").await.unwrap(), b"hello");
     let strangers = [
-        // These callers have no certificate, one of another authority, or do not trust ours.
+        // These callers have only the key, a certificate of another authority, or do not trust ours.
         of(None),
         of(Some(theirs.certify("node.test", &ours))),
         of(Some(ours.certify("node.test", &theirs))),
@@ -387,15 +554,9 @@ async fn a_node_that_was_restarted_is_reached_again() {
     call().await.unwrap();
     node.stop().await;
     call().await.unwrap_err();
-    let listener = TcpListener::bind(&at.address).await.unwrap();
-    let guard = Guard::new(&config("callee")).unwrap();
-    let service = guard.wrap(NodeServer::new(Service(Arc::default())));
-    let incoming = TcpIncoming::from(listener);
-    let server = Server::builder();
-    let task = tokio::spawn(async move { server.serve_with_incoming(service, incoming).await });
+    let _node = Running::start_at(&at.address, &config("callee"), false).await;
     let again = tokio::time::timeout(DEADLINE, async { while call().await.is_err() {} });
     again.await.unwrap();
-    task.abort();
 }
 
 #[tokio::test]

@@ -115,6 +115,32 @@ fn renewed_certificates_and_authorities_are_used_without_a_restart() {
 }
 
 #[test]
+fn nodes_call_each_other_at_each_step_of_a_key_rotation() {
+    let mut cluster = Cluster::start(2, &[]);
+    cluster.settled(0, 2);
+    let repositories = repositories(3);
+    for git in &repositories {
+        cluster.add(0, &git.url());
+    }
+    let wanted = found(&cluster.search(0, "haystack count:all", "").json());
+    assert_eq!(wanted.len(), 3);
+    let file = cluster.data(0).with_file_name("cluster.key");
+    let old = std::fs::read_to_string(&file).unwrap();
+    let new = old.trim().to_owned() + "-new";
+    for keys in [format!("{old}\n{new}"), format!("{new}\n{old}"), new] {
+        std::fs::write(&file, keys).unwrap();
+        for restarted in 0..2 {
+            cluster.kill(restarted);
+            cluster.start_again(restarted);
+            cluster.all_settled();
+            for node in 0..2 {
+                assert_eq!(found(&cluster.search(node, "haystack count:all", "").json()), wanted);
+            }
+        }
+    }
+}
+
+#[test]
 fn a_node_beyond_loopback_needs_a_cluster_key() {
     let cluster = Cluster::start(1, &[]);
     for (setting, address) in [("cluster.listen", "0.0.0.0:0"), ("cluster.gossip", "0.0.0.0:0")] {

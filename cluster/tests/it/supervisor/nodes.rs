@@ -12,7 +12,9 @@ use aeterna_cluster::copies::Copies;
 use aeterna_cluster::gossip::seal::{ClusterKey, ClusterKeys};
 use aeterna_cluster::gossip::{Facts, GossipConfig, Holdings, Membership};
 use aeterna_cluster::name::{Epoch, NodeName, ShardId};
-use aeterna_cluster::peers::{ControlService, Guard, Peers, PeersConfig, serve, system_clock};
+use aeterna_cluster::peers::{
+    ControlService, Guard, Listener, Peers, PeersConfig, serve, system_clock,
+};
 use aeterna_cluster::router::Router;
 use aeterna_cluster::shard_map::ShardMap;
 use aeterna_cluster::supervisor::rules::Rules;
@@ -30,7 +32,6 @@ use tokio::task::AbortHandle;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tonic::codegen::BoxStream;
-use tonic::transport::server::TcpIncoming;
 use tonic::{Request, Response, Status};
 use uuid::Uuid;
 
@@ -212,7 +213,7 @@ impl Nodes {
             consensus: consensus.clone(),
             membership: view,
             host: host.clone(),
-            peers,
+            peers: peers.clone(),
             router: router.clone(),
         };
         let supervisor = Supervisor::start(config, parts);
@@ -223,7 +224,8 @@ impl Nodes {
         };
         let guard = Guard::new(&peers_config).unwrap();
         let stop = CancellationToken::new();
-        let served = serve(Service(answers), &guard, TcpIncoming::from(listener), stop.clone());
+        let listener = Listener { socket: listener, peers, guard };
+        let served = serve(Service(answers), listener, stop.clone());
         tokio::spawn(async move { served.await.unwrap() });
         let facts = tokio::sync::watch::Sender::new(facts);
         let publishing = publish_facts(

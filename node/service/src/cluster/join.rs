@@ -9,7 +9,7 @@ use aeterna_cluster::consensus::{Consensus, ConsensusConfig};
 use aeterna_cluster::gossip::{Facts, GossipConfig, Holdings, Membership};
 use aeterna_cluster::health::{Checks, check_interval};
 use aeterna_cluster::name::ShardId;
-use aeterna_cluster::peers::{self, Guard, Peers, PeersConfig, system_clock};
+use aeterna_cluster::peers::{self, Guard, Listener, Peers, PeersConfig, system_clock};
 use aeterna_cluster::router::Router;
 use aeterna_cluster::supervisor::rules::Rules;
 use aeterna_cluster::supervisor::{
@@ -23,10 +23,8 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
-use tonic::transport::server::TcpIncoming;
 
 use super::busy::Busy;
-use super::certificates::{self, NodeCertificates};
 use super::disk_owner::DiskOwner;
 use super::facts::holdings;
 use super::hedging::Hedging;
@@ -34,7 +32,7 @@ use super::host::Host;
 use super::metrics::ClusterMetrics;
 use super::parts::place_by;
 use super::uploads::UploadsService;
-use super::{Calls, Cluster, Opening, RAFT_FOLDER, StartError, saved_map, start};
+use super::{Calls, Cluster, Opening, RAFT_FOLDER, StartError, certificates, saved_map, start};
 use crate::config::Config;
 use crate::stop::Stop;
 
@@ -66,11 +64,9 @@ impl Opening {
             |error: aeterna_cluster::peers::PeersError| StartError::Calls(error.to_string());
         let peers = Peers::new(&peers_config).map_err(calls)?;
         let guard = Guard::new(&peers_config).map_err(calls)?;
-        let certificates = self.tls.clone().map(NodeCertificates::new).transpose()?;
-        if let Some(certificates) = &certificates {
-            let (certificates, config) = (Arc::downgrade(certificates), config.clone());
-            let peers = Arc::downgrade(&peers);
-            tokio::spawn(certificates::follow(certificates, peers, config));
+        if let Some(tls) = self.tls.clone() {
+            certificates::note_expiry(&tls);
+            tokio::spawn(certificates::follow(tls, Arc::downgrade(&peers), config.clone()));
         }
         let reached_at = self.address(config, http.ip()).unwrap_or(http.ip());
         let mut facts = Facts {
@@ -91,6 +87,7 @@ impl Opening {
         report.machine.clone_from(&self.machine);
         let (consensus, membership) =
             self.take_part(config, gossip_config, &mut facts, &report, &peers).await?;
+        peers.admit_previous_release(membership.peers());
         let adapter: Arc<dyn MembershipApi> =
             GossipAdapter::with_ages(&membership, config.disk_high_percent * 10, false);
         let router = Router::new(
@@ -179,7 +176,7 @@ impl Opening {
             summary: Default::default(),
             events: Default::default(),
         });
-        Ok((cluster, Calls { listener: self.listener, certificates }))
+        Ok((cluster, Calls { listener: self.listener }))
     }
 
     /// A clock that was once ahead has left a high generation in the gossip. The node's row tells a new disk of it.
@@ -250,18 +247,13 @@ impl Cluster {
         stop: Stop,
         ended: CancellationToken,
     ) {
-        // Tonic's own TCP options apply only to listeners that it creates, so they are set here.
-        let incoming = TcpIncoming::from(calls.listener).with_nodelay(Some(true));
-        let services = (service, UploadsService(Arc::clone(&self.manager)));
-        let served = match calls.certificates {
-            Some(certificates) => peers::serve_with_uploads(
-                services,
-                &self.guard,
-                certificates.accept(incoming),
-                ended,
-            ),
-            None => peers::serve_with_uploads(services, &self.guard, incoming, ended),
+        let listener = Listener {
+            socket: calls.listener,
+            peers: Arc::clone(&self.peers),
+            guard: Arc::clone(&self.guard),
         };
+        let services = (service, UploadsService(Arc::clone(&self.manager)));
+        let served = peers::serve_with_uploads(services, listener, ended);
         tokio::spawn(async move {
             if let Err(error) = served.await {
                 tracing::error!(%error, "calls of other nodes cannot be answered any more; the node stops");

@@ -67,7 +67,6 @@ use tonic::Status;
 use uuid::Uuid;
 
 use self::busy::Busy;
-use self::certificates::NodeCertificates;
 pub use self::error::OperationError;
 use self::hedging::Hedging;
 use self::majority::NO_MAJORITY;
@@ -226,7 +225,6 @@ pub struct Cluster {
 /// The bound listener for calls from other nodes, not yet accepting connections.
 pub struct Calls {
     listener: TcpListener,
-    certificates: Option<Arc<NodeCertificates>>,
 }
 
 /// The node that serves a repository.

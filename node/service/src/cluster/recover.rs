@@ -324,6 +324,7 @@ impl RunningNodes {
         };
         let membership = Membership::start(gossip, facts).await.map_err(StartError::from)?;
         tokio::time::sleep(GOSSIP_TIME).await;
+        peers.admit_previous_release(membership.peers());
         let gossiped = membership.peers().borrow().clone();
         drop(membership);
         let others = gossiped.iter().filter(|(other, peer)| *other != name && !peer.gone());

@@ -74,7 +74,7 @@ settings! {
     /// File with the cluster key, at least 32 bytes per line. The first line encrypts, every line decrypts, so
     /// that keys can be rotated. Required when listening beyond loopback.
     cluster_key_file: OptionalText = OptionalText::default(), "cluster.key_file", "AETERNA_CLUSTER_KEY_FILE", None;
-    /// PEM file of the certificate authorities that sign nodes' certificates. Enables mutual TLS between nodes.
+    /// PEM file of the certificate authorities that sign nodes' certificates. Default: TLS from the cluster key.
     cluster_tls_ca: OptionalText = OptionalText::default(), "cluster.tls_ca", "AETERNA_CLUSTER_TLS_CA", None;
     /// PEM file of this node's certificate.
     cluster_tls_certificate: OptionalText = OptionalText::default(), "cluster.tls_certificate", "AETERNA_CLUSTER_TLS_CERTIFICATE", None;
