@@ -262,7 +262,7 @@ fn a_token_of_vault_that_was_replaced_in_its_file_is_used_at_once() {
     };
     assert!(add().contains("HTTP 403"), "{}", add());
     std::fs::write(&file, format!("# for CI\n{token}\n")).unwrap();
-    assert!(add().contains("token contains a line break") && !add().contains(&token), "{}", add());
+    assert!(add().contains("it has more than one line") && !add().contains(&token), "{}", add());
     std::fs::write(&file, format!("{token}\n")).unwrap();
     assert!(add().contains("no such secret"), "{}", add());
 }

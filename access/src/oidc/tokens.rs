@@ -190,11 +190,10 @@ impl Settings {
 }
 
 pub(crate) fn read_client_secret(path: &Path) -> Result<Secret, SignInError> {
-    let text = aeterna_files::text::read(path).map_err(|error| SignInError::ClientSecret {
-        path: path.display().to_string(),
-        reason: error.to_string(),
+    let text = aeterna_files::text::read_secret(path).map_err(|error| {
+        SignInError::ClientSecret { path: path.display().to_string(), reason: error.to_string() }
     })?;
-    Ok(Secret::new(Secret::new(text).expose().trim()))
+    Ok(Secret::new(text))
 }
 
 fn seconds(value: &Value) -> Option<i64> {

@@ -46,9 +46,10 @@ impl<C: 'static, const N: usize> KeyFiles<C, N> {
     fn texts(&self) -> Result<[String; N]> {
         let mut texts = [const { String::new() }; N];
         for (text, path) in texts.iter_mut().zip(&self.paths) {
-            match aeterna_files::text::read_secret(path) {
+            // Google's keys have several lines.
+            match aeterna_files::text::read(path) {
                 Err(error) if N > 1 && error.kind() == io::ErrorKind::NotFound => {}
-                read => *text = read.map_err(|error| unreadable(path, &error))?,
+                read => read.map_err(|error| unreadable(path, &error))?.trim().clone_into(text),
             }
         }
         Ok(texts)

@@ -104,7 +104,7 @@ async fn a_password_that_is_replaced_in_its_file_works_at_once() {
     let name = url::Url::parse(user.expose()).unwrap().username().to_owned();
     let folder = tempfile::TempDir::new().unwrap();
     let file = folder.path().join("password");
-    std::fs::write(&file, "hunter2\n").unwrap();
+    std::fs::write(&file, "hunter2 \n  \n").unwrap();
     let without = DatabaseUrl::new(user.expose().replace(":hunter2@", "@"));
     let catalog = Catalog::open(&without.with_password_file(file.clone()), 1, 5).await.unwrap();
     let mut server = connect(&url).await;

@@ -14,11 +14,18 @@ pub fn read(path: impl AsRef<Path>) -> io::Result<String> {
     read_from(File::open(path)?, MAX_BYTES)
 }
 
-/// Reads a password or token, without the line breaks at its end.
+/// Reads a password or token, without the white space around it. A file with a second line is an error.
 pub fn read_secret(path: impl AsRef<Path>) -> io::Result<String> {
-    let mut text = read(path)?;
-    text.truncate(text.trim_end_matches('\n').len());
-    Ok(text)
+    secret_in(&read(path)?).map(str::to_owned)
+}
+
+fn secret_in(text: &str) -> io::Result<&str> {
+    let secret = text.trim();
+    if secret.contains('\n') {
+        let advice = "it has more than one line; leave only the secret in it";
+        return Err(io::Error::new(ErrorKind::InvalidData, advice));
+    }
+    Ok(secret)
 }
 
 /// Reads and [decodes](decode) at most `limit` bytes. More are an error.
@@ -115,6 +122,15 @@ mod tests {
             }
         }
         assert_eq!(of_variable("\u{feff} a b \r\n"), " a b ");
+    }
+
+    #[test]
+    fn a_secret_is_one_line_without_the_white_space_around_it() {
+        for text in ["a b", "a b \n", "a b\n   \n", "\n\ta b\u{a0}"] {
+            assert_eq!(secret_in(text).unwrap(), "a b", "{text:?}");
+        }
+        let error = secret_in("# the database\nhunter2\n").unwrap_err().to_string();
+        assert_eq!(error, "it has more than one line; leave only the secret in it");
     }
 
     #[test]

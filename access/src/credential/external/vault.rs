@@ -212,9 +212,8 @@ impl Session {
 }
 
 fn read_file(path: &Path) -> Result<Secret, String> {
-    let text = aeterna_files::text::read(path);
-    let text = text.map_err(|error| format!("cannot read {}: {error}", path.display()))?;
-    Ok(Secret::new(text.trim()))
+    let text = aeterna_files::text::read_secret(path);
+    text.map(Secret::new).map_err(|error| format!("cannot read {}: {error}", path.display()))
 }
 
 #[derive(Debug, thiserror::Error)]

@@ -116,8 +116,8 @@ fn sign_in(config: &Config, host: &str) -> Result<Option<SignIn>, String> {
 
 fn password(config: &Config) -> Result<Secret, String> {
     match (&config.smtp_password_file.0, config.smtp_password.reveal()) {
-        (Some(path), _) => aeterna_files::text::read(path)
-            .map(|text| Secret::new(text.trim()))
+        (Some(path), _) => aeterna_files::text::read_secret(path)
+            .map(Secret::new)
             .map_err(|error| format!("cannot read `smtp.password_file`: {error}")),
         (None, Some(password)) => Ok(Secret::new(password)),
         (None, None) => Err("`smtp.user` needs `smtp.password` or `smtp.password_file`".to_owned()),

@@ -20,6 +20,7 @@ A setting is taken from the first of these places that has it:
 An unknown key or an invalid value is an error; an unknown `AETERNA_…` variable is a warning.
 A setting that is a list takes an array, such as `['a', 'b']`, or one text with commas. This holds in flags and variables too.
 Files that people write, such as this one, policies, lists and secrets, may be in UTF-8 or UTF-16, with any line end.
+White space around a password or a token in a file is ignored.
 
 ```toml
 data = \"/var/lib/aeterna\"
