@@ -79,8 +79,20 @@ impl World {
         other
     }
 
+    /// Only an administrator may make a new connection with this request, for which the policies alone decide.
     fn request(&self, filter: Value) -> Value {
-        json!({"url": self.forge.url(), "kind": "gitea", "filter": filter})
+        json!({"url": self.forge.url(), "kind": "gitea", "filter": filter, "permissions": "policies"})
+    }
+
+    /// Lets everyone read these repositories on the forge, and returns a request with which a lead may connect it.
+    fn request_of_readers(&self, names: &[&str]) -> Value {
+        for name in names {
+            let readers = json!([{"login": "lea"}, {"login": "lee"}, {"login": "bob"}]);
+            self.forge
+                .host
+                .set_answer(&format!("/api/v1/repos/{name}/collaborators"), Some(readers));
+        }
+        json!({"url": self.forge.url(), "kind": "gitea"})
     }
 
     fn send(&self, token: &str, method: &str, path: &str, body: &Value) -> Reply {

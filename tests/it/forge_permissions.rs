@@ -250,7 +250,7 @@ fn repositories_stay_when_a_credential_sees_fewer() {
     let fixture = Fixture::start(&[]);
     let all = [1, 2, 3, 4].map(|id| fixture.repository(id, &format!("acme/r{id}")));
     fixture.forge.has(&all);
-    fixture.connect(&[]);
+    fixture.connect(&["--permissions", "policies"]);
     let names = || fixture.found(ADMINISTRATOR);
     soon("all are found", || names().len() == 4);
     for id in 1..=3 {

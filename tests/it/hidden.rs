@@ -103,7 +103,14 @@ impl World {
         forge.add_branch("hidden", "needle qzxvv");
         let pulls = json!([fake_pull_request(forge, 1, "shown", "Shown")]);
         forge.host.set_answer("/api/v1/repos/open/forged/pulls", Some(pulls));
-        let arguments = ["connect", &forge.url(), "--pull-requests", "--wait", "--json"];
+        let arguments = [
+            "connect",
+            &forge.url(),
+            "--pull-requests",
+            "--permissions=policies",
+            "--wait",
+            "--json",
+        ];
         let connected = self.guarded.cli(ADMINISTRATOR, &arguments);
         let connected: Value = serde_json::from_str(succeeded(&connected)).unwrap();
         self.connected = (forge.url(), connected["id"].as_str().unwrap().to_owned());

@@ -67,7 +67,10 @@ fn a_policy_hides_repositories_and_their_issues_by_forge_attributes() {
     forge.host.set_answer("/api/v1/repos/acme/app/issues", Some(json!([issue])));
     forge.has(&[described(&forge, &["shop"], "")]);
     let url = forge.url();
-    succeeded(&guarded.cli(ADMINISTRATOR, &["connect", &url, "--issues", "--wait"]));
+    succeeded(
+        &guarded
+            .cli(ADMINISTRATOR, &["connect", &url, "--issues", "--permissions=policies", "--wait"]),
+    );
     guarded.with_policy(
         "forbid (principal in Aeterna::Role::\"developer\", action, resource is CodeSearch::Repository)
          when { resource.topics.contains(\"secret\") || resource.description like \"Internal*\"

@@ -214,7 +214,7 @@ fn events_of_pull_requests_follow_the_permissions_for_their_repository() {
     offer(&forge, "Open");
     forge.add_credential(&guarded.server, ADMINISTRATOR);
     let url = forge.url();
-    let connect = ["connect", &url, "--pull-requests", "--wait"];
+    let connect = ["connect", &url, "--pull-requests", "--permissions=policies", "--wait"];
     guarded.output(ADMINISTRATOR, &connect);
     soon("it is indexed", || guarded.found(&ann, "pr:open+hay").len() == 1);
     commit(&forge, "new.txt", "a needle\n");

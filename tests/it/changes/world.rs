@@ -108,7 +108,7 @@ impl World {
         let has_exclusion = model.stored.record.is_some_and(|record| record.has_exclusion);
         let command: &[&str] = match change {
             Change::Add if model.kind.is_on_forge() => {
-                &["connect", &url, "--kind=gitea", &issues, &pulls]
+                &["connect", &url, "--kind=gitea", "--permissions=policies", &issues, &pulls]
             }
             Change::Add => &["repo", "add", &url, "--name", &name],
             Change::Push => &["repo", "sync", &name],

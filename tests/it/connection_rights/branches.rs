@@ -40,7 +40,14 @@ fn branches_of_a_connection_apply_to_repositories_without_their_own() {
     ];
     world.forge.has(&all);
     run(&["repo", "add", &world.serve("acme/hand"), "--branch", "HEAD", "--branch", "release/*"]);
-    let connected = run(&["connect", &url, "--kind", "gitea", "--branch", "release/*", "--wait"]);
+    let connected = run(&[
+        "connect",
+        &url,
+        "--kind=gitea",
+        "--permissions=policies",
+        "--branch=release/*",
+        "--wait",
+    ]);
     assert!(connected.contains("default, release/*"), "{connected}");
     soon("the branch is searched", || with("hotfix") == ["acme/hand", "acme/own"]);
     soon("a repository without it is searched", || with("salary") == ["acme/pay"]);

@@ -12,7 +12,7 @@ fn settings_that_change_during_an_update_apply_without_another_poll() {
     let mut all = vec![world.listed(2, "acme/app", &[]), world.listed(3, "acme/pay", &["secret"])];
     world.forge.has(&all);
     world.guarded.output(ADMINISTRATOR, &["repo", "add", &world.serve("other/fork")]);
-    let mut request = world.request(json!({}));
+    let mut request = world.request_of_readers(&["acme/app", "acme/pay", "acme/fork"]);
     request["branches"] = json!(["first"]);
     let connection = world.connect(&world.lead, &request);
 

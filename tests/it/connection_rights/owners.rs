@@ -24,7 +24,7 @@ fn a_connection_follows_the_current_rights_of_its_owner() {
     let world = World::start(SECRET_TOPIC);
     let [app, pay] = [world.listed(1, "acme/app", &[]), world.listed(2, "acme/pay", &["secret"])];
     world.forge.has(&[app.clone(), pay.clone()]);
-    let request = world.request(json!({}));
+    let request = world.request_of_readers(&["acme/app", "acme/pay", "acme/renamed", "acme/new"]);
     let connection = world.connect(&world.lead, &request);
     assert_eq!(names(&world), ["acme/app"]);
     assert!(connection["errors"][0]["error"].as_str().unwrap().contains("lea"), "{connection}");
@@ -56,7 +56,8 @@ fn a_connection_follows_the_current_rights_of_its_owner() {
 fn a_connection_without_a_stored_owner_has_the_rights_of_its_creator() {
     let world = World::start(SECRET_TOPIC);
     world.forge.has(&[]);
-    let connection = world.connect(&world.lead, &world.request(json!({})));
+    let connection =
+        world.connect(&world.lead, &world.request_of_readers(&["acme/app", "acme/pay"]));
     let execute = |statement: &'static str| {
         let url = format!("sqlite://{}", world.guarded.server.data().join("catalog.db").display());
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();

@@ -109,7 +109,7 @@ fn a_copy_whose_repository_has_moved_is_replaced_or_renamed_or_no_longer_fetched
     let taking = ["repo", "add", &fixture.url_of("other/web"), "--name", "acme/web", "--wait"];
     fixture.guarded.output(ADMINISTRATOR, &taking);
     fixture.forge.has(&listed);
-    fixture.connect(&["--exclude", "acme/lib", "--exclude", "acme/web"]);
+    fixture.connect(&["--permissions=policies", "--exclude", "acme/lib", "--exclude", "acme/web"]);
     soon("it is followed", || fixture.found(ADMINISTRATOR).contains(&"acme/app".to_owned()));
     fixture.forge.git.write("later.txt", b"afterwards\n");
     fixture.forge.git.commit("later");
@@ -136,7 +136,7 @@ fn a_submodule_follows_a_clone_url_on_another_host_through_a_rename() {
         let mut one = fixture.repository(1, name);
         one["ssh_url"] = json!(format!("git@keys.example:{name}.git"));
         fixture.forge.has(&[one]);
-        fixture.connect(&[]);
+        fixture.connect(&["--permissions", "policies"]);
         soon(name, || fixture.guarded.found(&fixture.ann, IN_PARENT) == [name]);
     }
 }

@@ -216,6 +216,7 @@ fn a_cluster_searches_or_names_a_repository_in_every_state() {
             "connect",
             &forge.host.url(&condition.owner()),
             "--kind=gitea",
+            "--permissions=policies",
             &issues,
             &pulls,
         ]);
