@@ -12,6 +12,7 @@ use uuid::Uuid;
 use crate::action::Scope;
 pub use crate::compat::caller::*;
 use crate::memberships::Memberships;
+use crate::reader::RepositoryGrant;
 
 /// Tenant of a server without access control, and of all data from before there were tenants.
 pub const DEFAULT_TENANT: &str = "default";
@@ -48,6 +49,9 @@ pub struct Actor {
     pub(crate) restrictions: Option<Vec<Memberships>>,
     /// See [`Self::address`].
     pub(crate) address: Option<IpAddr>,
+    /// See [`Self::with_issued_name`].
+    pub(crate) has_issued_name: bool,
+    pub(crate) grant: Option<Box<RepositoryGrant>>,
 }
 
 /// Earlier releases cannot read the methods after `OpenId`, and therefore refuse such callers.
@@ -109,6 +113,8 @@ impl Actor {
             request_id: String::new(),
             restrictions: None,
             address: None,
+            has_issued_name: false,
+            grant: None,
         }
     }
 

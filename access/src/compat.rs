@@ -53,6 +53,7 @@ pub mod caller {
     use crate::action::Scope;
     use crate::caller::{Actor, AsActor, SignInMethod};
     use crate::memberships::Memberships;
+    use crate::reader::RepositoryGrant;
 
     /// First character of the entry of [`Caller::roles`] that holds a token's restrictions. JSON follows it.
     const RESERVED: char = '\0';
@@ -119,15 +120,32 @@ pub mod caller {
     impl From<Caller> for Actor {
         fn from(caller: Caller) -> Self {
             let Caller { principal, tenant, roles, groups, sign_in, scopes, request_id } = caller;
-            let sign_in = sign_in.into();
-            EncodedActor { principal, tenant, roles, groups, sign_in, scopes, request_id }.into()
+            let sign_in = EncodedSignIn::Plain(sign_in.into());
+            let encoded = EncodedActor {
+                principal,
+                tenant,
+                roles,
+                groups,
+                sign_in,
+                scopes,
+                request_id,
+                needs_link: true,
+            };
+            encoded.into()
         }
     }
 
     impl From<Actor> for Caller {
         fn from(actor: Actor) -> Self {
-            let EncodedActor { principal, tenant, roles, groups, sign_in, scopes, request_id } =
-                actor.into();
+            let EncodedActor {
+                principal, tenant, roles, groups, sign_in, scopes, request_id, ..
+            } = actor.into();
+            let (sign_in, scopes) = match sign_in {
+                EncodedSignIn::Plain(sign_in) => (sign_in, scopes),
+                EncodedSignIn::Granted { granted_token, .. } => {
+                    (SignInMethod::Token(granted_token), Some(BTreeSet::new()))
+                }
+            };
             let (sign_in, scopes) = match sign_in {
                 SignInMethod::Local => (SignIn::Local, scopes),
                 SignInMethod::Node => (SignIn::Node, scopes),
@@ -151,22 +169,52 @@ pub mod caller {
         tenant: String,
         roles: BTreeSet<String>,
         groups: BTreeSet<String>,
-        sign_in: SignInMethod,
+        sign_in: EncodedSignIn,
         scopes: Option<BTreeSet<Scope>>,
         request_id: String,
+        /// Marks the token of a person. Nodes of 0.6.0 mark none, because they take every name for a login.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        needs_link: bool,
+    }
+
+    #[derive(Serialize, Deserialize)]
+    #[serde(untagged)]
+    enum EncodedSignIn {
+        Plain(SignInMethod),
+        /// Nodes of 0.6.0 cannot read this, and so refuse the caller. They would ignore a grant in a field of its own.
+        Granted {
+            granted_token: Uuid,
+            grant: Box<RepositoryGrant>,
+        },
     }
 
     impl From<EncodedActor> for Actor {
         fn from(encoded: EncodedActor) -> Self {
-            let EncodedActor { principal, tenant, mut roles, groups, sign_in, scopes, request_id } =
-                encoded;
+            let EncodedActor {
+                principal,
+                tenant,
+                mut roles,
+                groups,
+                sign_in,
+                scopes,
+                request_id,
+                needs_link,
+            } = encoded;
+            let (sign_in, grant) = match sign_in {
+                EncodedSignIn::Plain(sign_in) => (sign_in, None),
+                EncodedSignIn::Granted { granted_token, grant } => {
+                    (SignInMethod::Token(granted_token), Some(grant))
+                }
+            };
+            let is_token = matches!(sign_in, SignInMethod::Token(_));
             let entry = roles.iter().find_map(|role| role.strip_prefix(RESERVED));
-            let entry = entry.filter(|_| matches!(sign_in, SignInMethod::Token(_)));
+            let entry = entry.filter(|_| is_token);
             // An unreadable entry becomes the empty list, which allows nothing.
             let restrictions = entry.map(|json| serde_json::from_str(json).unwrap_or_default());
             roles.retain(|role| !role.starts_with(RESERVED));
-            let actor = Self::new(tenant, principal, sign_in);
-            Self { roles, groups, scopes, request_id, restrictions, ..actor }
+            let actor =
+                Self::new(tenant, principal, sign_in).with_issued_name(is_token && !needs_link);
+            Self { roles, groups, scopes, request_id, restrictions, grant, ..actor }
         }
     }
 
@@ -182,6 +230,8 @@ pub mod caller {
                 request_id,
                 restrictions,
                 address: _,
+                has_issued_name,
+                grant,
             } = actor;
             // A role with such a name would be read as the restrictions.
             roles.retain(|role| !role.starts_with(RESERVED));
@@ -195,7 +245,18 @@ pub mod caller {
                 // The entry counts only for tokens. An empty set of scopes allows nothing.
                 (Some(_), _) => scopes = Some(BTreeSet::new()),
             }
-            Self { principal, tenant, roles, groups, sign_in, scopes, request_id }
+            let needs_link = matches!(sign_in, SignInMethod::Token(_)) && !has_issued_name;
+            let sign_in = match (grant, sign_in) {
+                (None, _) => EncodedSignIn::Plain(sign_in),
+                (Some(grant), SignInMethod::Token(granted_token)) => {
+                    EncodedSignIn::Granted { granted_token, grant }
+                }
+                (Some(_), _) => {
+                    scopes = Some(BTreeSet::new());
+                    EncodedSignIn::Plain(sign_in)
+                }
+            };
+            Self { principal, tenant, roles, groups, sign_in, scopes, request_id, needs_link }
         }
     }
 

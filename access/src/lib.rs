@@ -60,6 +60,7 @@ pub mod oauth;
 pub mod oidc;
 pub mod policy;
 pub mod proxies;
+pub mod reader;
 mod redact;
 pub mod session;
 pub mod tls;

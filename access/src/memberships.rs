@@ -42,6 +42,8 @@ impl Actor {
             request_id: self.request_id.clone(),
             restrictions: None,
             address: self.address,
+            has_issued_name: self.has_issued_name,
+            grant: self.grant.clone(),
         }
     }
 

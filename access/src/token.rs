@@ -21,6 +21,7 @@ use secret::{SECRET_BYTES, random};
 use crate::action::Scope;
 use crate::caller::{Actor, SignInMethod};
 use crate::memberships::Memberships;
+use crate::reader::RepositoryGrant;
 
 /// Prefix of every API token, which scanners for leaked secrets can find.
 pub const TOKEN_PREFIX: &str = "aet_";
@@ -42,7 +43,9 @@ pub struct TokenRecord {
     pub groups: BTreeSet<String>,
     /// Scopes to which the token is restricted; `None` allows everything that the roles allow.
     pub scopes: Option<BTreeSet<Scope>>,
-    /// SHA-256 of the secret.
+    /// `None` unless the token finds only some repositories.
+    pub grant: Option<RepositoryGrant>,
+    /// SHA-256 of the secret. With a grant, it is hashed once more.
     pub hash: [u8; 32],
     pub created_at: OffsetDateTime,
     pub created_by: String,
@@ -108,6 +111,7 @@ pub fn create(
         roles: new.roles,
         groups: new.groups,
         scopes: new.scopes,
+        grant: None,
         hash: sha256(&secret),
         created_at: now,
         created_by: new.created_by,
@@ -157,7 +161,19 @@ impl PresentedToken {
     }
 }
 
+/// Nodes of 0.6.0 ignore a token's grant, so its secret must not fit the stored hash there.
+fn hash_with_grant(hash: &[u8; 32]) -> [u8; 32] {
+    sha256(&[b"grant".as_slice(), hash.as_slice()].concat())
+}
+
 impl TokenRecord {
+    /// Gives a new token its repositories.
+    #[must_use]
+    pub fn with_grant(self, grant: RepositoryGrant) -> Self {
+        let hash = if self.grant.is_some() { self.hash } else { hash_with_grant(&self.hash) };
+        Self { hash, grant: Some(grant), ..self }
+    }
+
     pub fn is_valid(&self, now: OffsetDateTime) -> bool {
         self.revoked_at.is_none() && self.expires_at.is_none_or(|end| end > now)
     }
@@ -169,8 +185,10 @@ impl TokenRecord {
         presented: &PresentedToken,
         now: OffsetDateTime,
     ) -> Result<Actor, TokenError> {
+        let hash =
+            if self.grant.is_some() { hash_with_grant(&presented.hash) } else { presented.hash };
         // The secret is checked first, so that only the token's owner can cause the other errors.
-        let same_secret = verify_slices_are_equal(&self.hash, &presented.hash).is_ok();
+        let same_secret = verify_slices_are_equal(&self.hash, &hash).is_ok();
         if !same_secret || self.id != presented.id {
             return Err(TokenError::Secret);
         }
@@ -188,7 +206,8 @@ impl TokenRecord {
     }
 
     fn actor(&self) -> Actor {
-        Actor::new(&self.tenant, &self.principal, SignInMethod::Token(self.id))
+        let actor = Actor::new(&self.tenant, &self.principal, SignInMethod::Token(self.id));
+        Actor { grant: self.grant.clone().map(Box::new), ..actor }
             .with_roles(self.roles.clone())
             .with_groups(self.groups.clone())
             .with_scopes(self.scopes.clone())

@@ -390,7 +390,7 @@ fn every_node_of_a_cluster_knows_the_caller_and_the_policies() {
     cluster.wait_until("a shard is served that takes the repository", || {
         cli(1, ADMINISTRATOR, &["repo", "add", &git.url()]).code == 0
     });
-    let added = cli(1, ADMINISTRATOR, &["repo", "add", &git.url(), "--wait"]);
+    let added = cli(1, ADMINISTRATOR, &["repo", "add", &git.url(), "--public", "--wait"]);
     assert_eq!(added.code, 0, "{added:?}");
     for node in 0..3 {
         let found = cli(node, ann, &["search", "-l", "needle"]);
@@ -404,6 +404,17 @@ fn every_node_of_a_cluster_knows_the_caller_and_the_policies() {
             replies.iter().all(|reply| reply.status == 200 && reply.text().contains("a.txt"))
         });
     }
+
+    let other = Git::with_files("other", &[("b.txt", b"needle\n")]);
+    cluster.wait_until("a second repository is indexed", || {
+        cli(1, ADMINISTRATOR, &["repo", "add", &other.url(), "--wait"]).code == 0
+    });
+    let limited = cli(0, ann, &["token", "create", "one", "--repo", "owner/other"]);
+    for node in 0..3 {
+        let found = cli(node, limited.stdout.trim(), &["search", "-l", "needle"]);
+        assert_eq!(found.stdout.trim(), "owner/other:b.txt", "{limited:?} {found:?}");
+    }
+    assert_eq!(cli(1, ADMINISTRATOR, &["repo", "rm", "owner/other"]).code, 0);
 
     let bob = cli(
         0,

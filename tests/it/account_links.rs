@@ -10,7 +10,8 @@ use tempfile::NamedTempFile;
 use crate::access::{ADMINISTRATOR, Guarded, signed};
 use crate::credentials::{PLAIN, add_password};
 use crate::forges::{Forge, soon};
-use crate::harness::{ApiHost, Reply, Request, escape};
+use crate::harness::{ApiHost, Git, Reply, Request, escape};
+use crate::mcp::Agent;
 use crate::tokens::provider::Provider;
 use crate::web::journeys::run_script;
 
@@ -199,7 +200,8 @@ fn an_administrator_links_people_who_are_told_until_then() {
     assert!(refusal(&ann, &["list", "--all"]).contains("ManageTokens"));
     assert!(refusal(ADMINISTRATOR, &["link", ANN, "nobody"]).contains("no account `nobody`"));
     assert!(
-        refusal(ADMINISTRATOR, &["link", ANN, "ann", "--tenant", "other"]).contains("no forge")
+        refusal(ADMINISTRATOR, &["link", ANN, "ann", "--tenant", "other"])
+            .contains("no connected forge")
     );
     guarded.output(
         ADMINISTRATOR,
@@ -231,6 +233,110 @@ fn an_administrator_links_people_who_are_told_until_then() {
     let audit = guarded.output(ADMINISTRATOR, &["audit", "export"]);
     let record = "link of ann@example.com in the tenant default to ann (id 5)";
     assert_eq!(audit.lines().filter(|line| line.contains(record)).count(), 2, "{audit}");
+}
+
+/// Returns a token that a person has made for themselves.
+fn own_token(guarded: &Guarded, person: &str, more: &[&str]) -> String {
+    guarded.output(person, &[&["token", "create", "own"], more].concat())
+}
+
+#[test]
+fn a_namesake_at_another_provider_is_led_to_the_link_on_every_interface() {
+    const ADVICE: &str = "aeterna account link ann LOGIN";
+    let github = GitHub::start();
+    let (provider, guarded) = Provider::with_server(&[PLAIN, PRIVATE]);
+    github.connect(&guarded);
+    let issued = guarded.token("default", "ann", "developer");
+    soon("the name of an issued token is a login", || guarded.found(&issued, "plan") == APP);
+    assert_eq!(guarded.found(&own_token(&guarded, &issued, &[]), "plan"), APP);
+
+    let ann = provider.token("ann", &[], 0);
+    let own = own_token(&guarded, &ann, &[]);
+    let grandchild = own_token(&guarded, &own, &[]);
+    for token in [&ann, &own, &grandchild] {
+        assert!(guarded.found(token, "plan").is_empty());
+    }
+    for command in ["search plan", "repo list", "repo show acme/app", "repo show acme/absent"] {
+        let ran = guarded.cli(&own, &Vec::from_iter(command.split(' ')));
+        assert!(ran.stderr.contains(ADVICE), "{command}: {ran:?}");
+    }
+    for (tool, arguments) in [
+        ("search", json!({"query": "plan"})),
+        ("definitions", json!({"name": "absent"})),
+        ("references", json!({"name": "absent"})),
+        ("count", json!({"query": "plan", "by": "repo"})),
+        ("read", json!({"file": "acme/app:plan.txt"})),
+        ("list", json!({"path": "acme/app"})),
+        ("commit", json!({"path": "acme/app"})),
+    ] {
+        let told = Agent::over_http(&guarded.server, Some(&own)).call(tool, &arguments);
+        assert!(format!("{told:?}").contains(ADVICE), "{tool}: {told:?}");
+    }
+    let cookie = provider.session(&guarded, "ann", &[], 0);
+    for page in ["/", "/search?q=plan", "/r/acme/app", "/repositories", "/accounts"] {
+        let text = guarded.send("GET", page, &cookie, "").text();
+        assert!(text.contains(ADVICE), "{page}: {text}");
+    }
+
+    guarded.output(ADMINISTRATOR, &["account", "link", "ann", "ann"]);
+    for token in [&ann, &own, &grandchild] {
+        assert_eq!(guarded.found(token, "plan"), APP);
+    }
+}
+
+#[test]
+fn a_name_from_a_proxy_is_a_login_only_if_the_configuration_says_so() {
+    let github = GitHub::start();
+    let same = format!("forges.links=[{{url = '{}', same_names = true}}]", github.api.url(""));
+    for (links, is_found) in [("forges.links=[]", false), (same.as_str(), true)] {
+        let proxy = ["proxy.user_header=X-Forwarded-User", "proxy.addresses=127.0.0.1"];
+        let guarded = Guarded::start_with(&[&proxy[..], &[PLAIN, PRIVATE, links]].concat());
+        github.connect(&guarded);
+        let issued = guarded.token("default", "ann", "developer");
+        soon("the readers are known", || guarded.found(&issued, "plan") == APP);
+        let search = Request::new("GET", "/api/v1/search?q=plan").header("X-Forwarded-User", "Ann");
+        let answer = search.send(guarded.server.address).text();
+        assert_eq!(answer.contains("acme/app"), is_found, "{answer}");
+        assert_eq!(answer.contains("account-not-linked"), !is_found, "{answer}");
+    }
+}
+
+#[test]
+fn a_token_finds_the_repositories_that_it_was_given_while_their_giver_does() {
+    let github = GitHub::start();
+    let guarded = Guarded::start_with(&[PLAIN, PRIVATE, "git.allow_local_paths=true"]);
+    github.connect(&guarded);
+    let other = Git::with_files("other", &[("plan.txt", b"a plan\n")]);
+    guarded.add(ADMINISTRATOR, &other.url());
+    let [ann, bob] = ["ann", "bob"].map(|name| {
+        let roles = ["--role", "administrator", "--role", "developer"];
+        own_token(&guarded, ADMINISTRATOR, &[&["--principal", name][..], &roles].concat())
+    });
+    soon("Ann finds both", || guarded.found(&ann, "plan").len() == 2);
+    let for_ci = ["--principal", "ci", "--role", "developer", "--repo", "acme/app"];
+    let [of_administrator, of_ann] =
+        [ADMINISTRATOR, &ann].map(|by| own_token(&guarded, by, &for_ci));
+    let child = own_token(&guarded, &of_ann, &[]);
+    for token in [&of_administrator, &of_ann, &child] {
+        assert_eq!(guarded.found(token, "plan"), APP);
+        assert!(!alerts(&guarded, token).contains("account-not-linked"));
+        assert_eq!(guarded.get(token, "/api/v1/repos/acme%2Fapp/file?path=plan.txt").status, 200);
+        let hidden = guarded.get(token, "/api/v1/repos/owner%2Fother/file?path=plan.txt");
+        hidden.assert_problem(404, "repository-not-found");
+    }
+    assert!(guarded.found(&guarded.token("default", "ci", "developer"), "plan") == ["owner/other"]);
+
+    for (by, name) in [(&bob, "acme/app"), (&bob, "acme/absent"), (&of_ann, "owner/other")] {
+        let refused = guarded.cli(by, &["token", "create", "more", "--repo", name]);
+        let is_explained = refused.stderr.contains("you may read no repository");
+        assert!(refused.code != 0 && is_explained, "{refused:?}");
+    }
+
+    github.set_reader("eve", 6);
+    github.sync(&guarded);
+    soon("Ann's gift ends with her access", || guarded.found(&of_ann, "plan").is_empty());
+    assert!(guarded.found(&child, "plan").is_empty());
+    assert_eq!(guarded.found(&of_administrator, "plan"), APP);
 }
 
 #[test]

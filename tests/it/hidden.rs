@@ -163,7 +163,11 @@ impl World {
 
     /// Adds a repository and waits until all of it can be searched.
     fn add(&self, git: &Git, name: &str) {
-        let words = ["repo", "add", &git.url(), "--name", name, "--branch", "*", "--wait"];
+        let url = git.url();
+        let mut words = vec!["repo", "add", &url, "--name", name, "--branch", "*", "--wait"];
+        if !name.starts_with("secret/") {
+            words.push("--public");
+        }
         let added = self.guarded.cli(ADMINISTRATOR, &words);
         assert_eq!(added.code, 0, "{added:?}\n{}", self.guarded.server.log());
         let get = |target: &str| self.send("GET", target, "", ADMINISTRATOR);

@@ -45,9 +45,36 @@ fn shop() -> Git {
 
 fn with_shop(shop: &Git) -> Guarded {
     let guarded = Guarded::start_with(&[ON, LOCAL_PATHS, UNLIMITED]);
-    guarded.add(ADMINISTRATOR, &shop.url());
+    guarded.output(ADMINISTRATOR, &["repo", "add", &shop.url(), "--public", "--wait"]);
     wait_until_found(guarded.server.address, &["owner/shop"]);
     guarded
+}
+
+#[test]
+fn a_local_path_is_hidden_until_an_administrator_marks_it() {
+    let (shop, folder) = (shop(), tempfile::tempdir().unwrap());
+    std::fs::write(folder.path().join("plan.txt"), "a plan\n").unwrap();
+    let guarded = Guarded::start_with(&[ON, LOCAL_PATHS, UNLIMITED, "git.allow_folders=true"]);
+    let address = guarded.server.address;
+    let set =
+        |token: &str, name: &str, flag: &str| guarded.cli(token, &["repo", "set", name, flag]);
+    for (url, name) in [(shop.url(), "a/clone"), (folder.path().display().to_string(), "a/folder")]
+    {
+        let added = guarded.cli(ADMINISTRATOR, &["repo", "add", &url, "--name", name, "--wait"]);
+        assert!(added.code == 0 && added.stderr.contains("--public"), "{added:?}");
+    }
+    let lea = guarded.token("default", "lea", "lead");
+    let refused = set(&lea, "a/clone", "--public");
+    assert!(refused.code != 0 && refused.stderr.contains("ChangePolicies"), "{refused:?}");
+
+    assert_eq!(set(ADMINISTRATOR, "a/folder", "--public").code, 0);
+    wait_until_found(address, &["a/folder"]);
+    assert_eq!(set(ADMINISTRATOR, "a/clone", "--public").code, 0);
+    wait_until_found(address, &["a/clone", "a/folder"]);
+    assert_eq!(set(&lea, "a/folder", "--private").code, 0);
+    wait_until_found(address, &["a/clone"]);
+    guarded.output(ADMINISTRATOR, &["repo", "sync", "a/clone", "--wait"]);
+    assert_eq!(guarded.found(&lea, "plan+is:public"), ["a/clone"]);
 }
 
 #[test]
@@ -132,7 +159,7 @@ fn policies_name_visitors_and_earlier_ones_get_advice() {
     assert!(check("SyncRepository").stdout.contains("only search and read"));
     guarded.with_policy(
         r#"forbid (principal == Aeterna::User::"(visitor)", action, resource is CodeSearch::Repository)
-           unless { resource.public };"#,
+           unless { resource.fork };"#,
     );
     assert_eq!(check("ReadRepository").code, 1);
     wait_until_found(address, &[]);
@@ -184,6 +211,8 @@ fn private_repositories_are_never_open() {
     wait_until_found(address, &["acme/one", "acme/unlisted"]);
     let file = guarded.server.get("/api/v1/repos/acme%2Ftwo/file?path=plan.txt");
     file.assert_problem(404, "repository-not-found");
+    let marked = guarded.cli(ADMINISTRATOR, &["repo", "set", "acme/two", "--public"]);
+    assert!(marked.code != 0 && marked.stderr.contains("only a local path"), "{marked:?}");
 
     // The remote of the repository that no forge lists begins to ask for a credential.
     forge.host.guard("/unlisted.git", Some(FIRST));

@@ -97,6 +97,6 @@ impl Lineage {
             let groups = if *narrows_groups { &token.groups } else { &creator.groups }.clone();
             required.push(Memberships { roles, groups });
         }
-        Some(self.token.actor().requiring(required))
+        Some(self.token.actor().with_issued_name(!self.is_of_person()).requiring(required))
     }
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use aeterna_access::audit::{AuditEvent, Object};
 use aeterna_access::policy::{PerCaller, PolicyEvaluator, RepositoryAttributes, Resource};
+use aeterna_access::reader::RepositoryGrant;
 use aeterna_access::session::{Session, StoredSession};
 use aeterna_access::token::{self, Lineage, NewToken, Origin, Ownership};
 use aeterna_access::{Action, Actor, AsActor, Caller, Memberships, SignIn, SignInMethod};
@@ -107,6 +108,10 @@ fn a_narrowed_token_keeps_its_restrictions_in_the_former_types() {
 #[test]
 fn a_caller_has_the_json_of_earlier_releases() {
     let actor = narrowed_actor().with_sign_in(SignInMethod::Token(Uuid::nil()));
+    let sent = serde_json::to_string(&actor).unwrap();
+    assert!(!serde_json::from_str::<Actor>(&sent).unwrap().reader().is_login);
+
+    let actor = actor.with_issued_name(true);
     let released = format!(
         r#"{{"principal":"ann","tenant":"acme","roles":{},"groups":["web"],"sign_in":{},"scopes":null,"request_id":""}}"#,
         json!([ENTRY, "developer"]),
@@ -143,6 +148,21 @@ fn earlier_releases_refuse_callers_with_newer_sign_in_methods() {
         assert!(serde_json::from_value::<Caller>(sent).is_err());
         assert!(may_search(&actor) && !may_search(&Caller::from(&actor)));
     }
+}
+
+#[test]
+fn earlier_releases_refuse_a_token_that_was_given_repositories() {
+    let grant = RepositoryGrant { repositories: [Uuid::from_u128(1)].into(), giver: None };
+    let plain = narrowed().token().clone();
+    let record = plain.clone().with_grant(grant.clone());
+    assert_ne!(record.hash, plain.hash);
+    let origin = Origin { made_with: None, ownership: Ownership::Issued };
+    let actor = Lineage::new(vec![(record, origin)]).unwrap().actor(None).unwrap();
+    assert_eq!(actor.grant(), Some(&grant));
+    let sent = serde_json::to_value(&actor).unwrap();
+    assert_eq!(serde_json::from_value::<Actor>(sent.clone()).unwrap(), actor);
+    assert!(serde_json::from_value::<Caller>(sent).is_err());
+    assert!(may_search(&actor) && !may_search(&Caller::from(&actor)));
 }
 
 #[test]

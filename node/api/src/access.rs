@@ -75,6 +75,11 @@ pub struct TokenRequest {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(deserialize_with = "super::limits::optional_set")]
     pub scopes: Option<BTreeSet<String>>,
+    /// The only repositories that the token finds, by name, id or URL. The caller must be able to read them, and the token
+    /// uses the caller's permissions on their forges. Default: those of the calling token, or else no limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "super::limits::optional_set")]
+    pub repositories: Option<BTreeSet<String>>,
     /// Days until the token expires; default: never. It expires no later than the token that creates it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(minimum = 1, maximum = 36_500)]
@@ -94,6 +99,9 @@ pub struct Token {
     pub groups: BTreeSet<String>,
     /// Scopes of the token; null allows everything that the roles allow.
     pub scopes: Option<BTreeSet<String>>,
+    /// Ids of the only repositories that the token finds; missing if it has no such limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub repositories: Option<Vec<String>>,
     pub created_at: String,
     /// The principal who created the token, which may differ from `principal`.
     pub created_by: String,
@@ -117,6 +125,9 @@ impl From<TokenRecord> for Token {
             roles: record.roles,
             groups: record.groups,
             scopes: record.scopes.as_ref().map(names),
+            repositories: record
+                .grant
+                .map(|grant| grant.repositories.iter().map(ToString::to_string).collect()),
             created_at: time_of(record.created_at),
             created_by: record.created_by,
             expires_at: record.expires_at.map(time_of),

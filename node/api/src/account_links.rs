@@ -9,6 +9,9 @@ use super::time_of;
 /// Code of the alert that tells a person without a link why private repositories are missing.
 pub const NOT_LINKED: &str = "account-not-linked";
 
+/// Begins the message of that alert, which also follows the report of a missing repository.
+pub const UNLINKED_PREFIX: &str = "private repositories of ";
+
 /// Gives a person the permissions of an account on a forge.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]

@@ -47,6 +47,9 @@ pub struct ChangeRequest {
     /// Patterns of paths to leave out of the index, replacing the previous ones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exclude_paths: Option<Vec<String>>,
+    /// Whether a local repository or folder is public, so that visitors find it. `true` needs the action `ChangePolicies`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub public: Option<bool>,
 }
 
 impl AddRequest {
@@ -62,7 +65,12 @@ impl AddRequest {
         let exclude_paths = Some(self.exclude_paths.clone())
             .filter(|paths| !paths.is_empty() && *paths != earlier.exclude_paths);
         let differs = name.is_some() || branches.is_some() || exclude_paths.is_some();
-        (has_failed && differs).then_some(ChangeRequest { name, branches, exclude_paths })
+        (has_failed && differs).then_some(ChangeRequest {
+            name,
+            branches,
+            exclude_paths,
+            public: None,
+        })
     }
 }
 
@@ -121,7 +129,7 @@ pub struct Repository {
     pub fork: bool,
     /// Whether the repository is marked as archived on its forge. Unrelated to `archive`.
     pub archived: bool,
-    /// Whether anyone may read the repository at its remote.
+    /// Whether anyone may read the repository at its remote. A local path is public only if it was marked so.
     pub public: bool,
     pub created_at: String,
     /// When this record was last changed; not the time of the last commit.
@@ -218,7 +226,7 @@ pub struct RepositoryReports {
     pub repositories: Vec<RepositoryReport>,
     /// Cursor of the next page; null on the last one.
     pub next_cursor: Option<String>,
-    /// For an empty list, the sign-in, role or scope that the caller lacks.
+    /// The link to an account that the caller lacks, and for an empty list also the sign-in, role or scope.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
 }

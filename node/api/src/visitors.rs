@@ -7,5 +7,5 @@ pub const NOT_SIGNED_IN: &str = "not-signed-in";
 pub const SIGN_IN_HINT: &str = "private repositories are left out until you sign in";
 
 /// The notice among the events of a local path that was added to a server with visitors.
-pub const OPEN_TO_VISITORS: &str = "visitors can read this path without signing in, unless a policy forbids it or it is \
-                                    a clone of a repository that is known here and not public";
+pub const HIDDEN_FROM_VISITORS: &str =
+    "visitors do not find a local path; `aeterna repo set REPOSITORY --public` opens it to them";

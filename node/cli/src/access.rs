@@ -28,7 +28,16 @@ fn given<T: FromIterator<String>>(names: &[String]) -> Option<T> {
 pub async fn token(args: &TokenArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     match &args.command {
-        TokenCommand::Create { description, principal, tenant, roles, groups, scopes, days } => {
+        TokenCommand::Create {
+            description,
+            principal,
+            tenant,
+            roles,
+            groups,
+            scopes,
+            repositories,
+            days,
+        } => {
             let request = TokenRequest {
                 description: description.clone(),
                 principal: principal.clone(),
@@ -36,6 +45,7 @@ pub async fn token(args: &TokenArgs) -> Result<Exit, CommandError> {
                 roles: given(roles),
                 groups: given(groups),
                 scopes: given(scopes),
+                repositories: given(repositories),
                 expires_in_days: *days,
             };
             let created: CreatedToken = client.submit(Method::POST, &["tokens"], &request).await?;
@@ -83,12 +93,16 @@ fn print_tokens(tokens: &[Token]) -> io::Result<()> {
         (None, Some(at)) => format!("until {at}"),
         (None, None) => "does not expire".to_owned(),
     };
+    let limit = |token: &Token| match &token.repositories {
+        Some(ids) => format!("; repositories: {}", ids.len()),
+        None => String::new(),
+    };
     let rows = tokens.iter().map(|token| {
         [
             token.id.clone(),
             token.principal.clone(),
             token.roles.iter().cloned().collect::<Vec<_>>().join(","),
-            state(token),
+            format!("{}{}", state(token), limit(token)),
             token.last_used_at.clone().unwrap_or_else(|| "never".to_owned()),
             token.description.clone(),
         ]

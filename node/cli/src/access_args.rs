@@ -54,6 +54,10 @@ pub enum TokenCommand {
         /// everything that its roles allow.
         #[arg(long = "scope", value_name = "SCOPE")]
         scopes: Vec<String>,
+        /// Give the token a repository that you may read, and hide all others from it; repeatable. It then needs no account
+        /// on the forge.
+        #[arg(long = "repo", value_name = "REPOSITORY")]
+        repositories: Vec<String>,
         /// Days until it expires, at the latest with the token that creates it. Default: never.
         #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u32).range(1..=36_500))]
         days: Option<u32>,

@@ -8,13 +8,14 @@ use crate::usage_args::NamedArgs;
 
 #[derive(Debug, Args)]
 #[command(
-    group = ArgGroup::new("change").required(true).multiple(true).args(["name", "branches", "default_branch", "exclude_paths", "all_paths"]),
+    group = ArgGroup::new("change").required(true).multiple(true).args(["name", "branches", "default_branch", "exclude_paths", "all_paths", "public", "private"]),
     after_help = "Only new branches are indexed. The former name still finds the repository.
 
 Examples:
   aeterna repo set owner/name --branch main --branch 'release/*' --wait
   aeterna repo set owner/name --exclude-path vendor/ --exclude-path '*.min.js'
-  aeterna repo set owner/name --name owner/other"
+  aeterna repo set owner/name --name owner/other
+  aeterna repo set owner/name --public"
 )]
 pub struct SetArgs {
     /// Name, id or URL.
@@ -34,6 +35,12 @@ pub struct SetArgs {
     /// Remove the patterns of --exclude-path.
     #[arg(long, conflicts_with = "exclude_paths")]
     all_paths: bool,
+    /// Mark a local path as public, so that visitors find it.
+    #[arg(long)]
+    public: bool,
+    /// Undo --public.
+    #[arg(long, conflicts_with = "public")]
+    private: bool,
     /// Wait until it is searchable.
     #[arg(long)]
     pub wait: bool,
@@ -45,6 +52,7 @@ impl SetArgs {
         let has_patterns = self.all_paths || !self.exclude_paths.is_empty();
         ChangeRequest {
             exclude_paths: has_patterns.then(|| self.exclude_paths.clone()),
+            public: (self.public || self.private).then_some(self.public),
             name: self.name.clone(),
             branches: has_branches.then(|| self.branches.clone()),
         }
@@ -87,6 +95,9 @@ pub enum RepoCommand {
         /// Leave paths out of the index, by a pattern as in .gitignore; repeatable.
         #[arg(long = "exclude-path", value_name = "PATTERN")]
         exclude_paths: Vec<String>,
+        /// Mark a local path as public, so that visitors find it.
+        #[arg(long)]
+        public: bool,
         /// Also add its submodules, including nested ones, and wait for all. URL may be the name of an indexed repository.
         #[arg(long)]
         submodules: bool,
@@ -94,7 +105,7 @@ pub enum RepoCommand {
         #[arg(long)]
         wait: bool,
     },
-    /// Change the name, the branches or the excluded paths of a repository.
+    /// Change the name, the branches or the excluded paths of a repository, or mark a local one as public.
     Set(SetArgs),
     /// List repositories.
     #[command(visible_alias = "ls")]

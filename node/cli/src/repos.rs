@@ -13,6 +13,7 @@ use std::io::{self, IsTerminal, Write};
 use aeterna_node_api::repos::{AddRequest, ChangeRequest, Repository, RepositoryReport};
 use reqwest::Method;
 
+use self::add::AddOptions;
 use self::format::details;
 pub use self::format::ready_line;
 pub use self::paths::absolute;
@@ -64,7 +65,7 @@ impl RepoCommands {
     async fn run(&self, command: &RepoCommand) -> Result<Exit, CommandError> {
         let repository = &existing_repository(command.repository().unwrap_or_default());
         match command {
-            RepoCommand::Add { url, name, branches, exclude_paths, submodules, wait } => {
+            RepoCommand::Add { url, name, branches, exclude_paths, public, submodules, wait } => {
                 let request = |url| AddRequest {
                     url,
                     name: name.clone(),
@@ -72,7 +73,8 @@ impl RepoCommands {
                     exclude_paths: exclude_paths.clone(),
                 };
                 let requests = Vec::from_iter(clones::sources(url).into_iter().map(request));
-                self.add_all(&requests, *wait, *submodules).await
+                let options = AddOptions { wait: *wait, submodules: *submodules, public: *public };
+                self.add_all(&requests, options).await
             }
             RepoCommand::Set(change) => {
                 let before = self.get(repository).await?;

@@ -22,7 +22,7 @@ use super::{Forges, caller_of};
 pub(super) enum Rights {
     /// Those of the server or of the administrator token.
     All,
-    Of(Arc<Access>, Actor),
+    Of(Arc<Access>, Box<Actor>),
     /// No rights, with the explanation for the connection's status.
     Ended(String),
 }
@@ -116,7 +116,7 @@ impl Forges {
             SignInMethod::Local | SignInMethod::Node | SignInMethod::AdministratorToken
         );
         match &self.access {
-            Some(access) if !is_server => Rights::Of(Arc::clone(access), caller.clone()),
+            Some(access) if !is_server => Rights::Of(Arc::clone(access), Box::new(caller.clone())),
             _ => Rights::All,
         }
     }

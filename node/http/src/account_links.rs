@@ -157,7 +157,7 @@ fn capacity(call: &Call, principal: &str) -> Option<LinkSource> {
     (is_own && call.state.access.may_link_own_account(&call.caller)).then_some(LinkSource::Person)
 }
 
-/// Removes a link. The person is then matched by name on that forge.
+/// Removes a link.
 #[utoipa::path(delete, path = "/api/v1/account-links", tag = "access", operation_id = "unlink_account", params(RemoveParameters), responses(
     (status = 204, description = "The link was removed"),
     (status = 400),

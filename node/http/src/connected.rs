@@ -30,7 +30,8 @@ impl Connected {
         let mut all = catalog.connected_statuses(connection.id).await?;
         call.state.access.refresh_readers().await?;
         let restrictions = catalog.restrictions(&connection.tenant).await?;
-        let reader = catalog.forge_reader(connection, &call.caller.principal).await?;
+        let person = call.state.access.reader_on(&call.caller, connection);
+        let reader = catalog.forge_reader(connection, &person).await?;
         all.retain(|one| finds(call, &reader, connection, one, &restrictions));
         Ok(Self::Found(all))
     }

@@ -9,7 +9,7 @@ use aeterna_access::policy::{
     self, DEFAULT_DOCUMENT, DEFAULT_POLICIES, Decision, Holder, Permission, PolicyEvaluator,
     Reason, RequestAttributes, Resource, host_of,
 };
-use aeterna_access::{Action, Actor, SignInMethod};
+use aeterna_access::{Action, Actor};
 use aeterna_node_api::access::{
     CheckReport, CheckRequest, DecisionChange, PermissionChange, Policies, PolicyChanged,
     PolicyPreview, PolicyRequest, PolicyVersion, PolicyVersionList,
@@ -215,7 +215,9 @@ pub async fn check(
     let action: Action =
         request.action.parse().map_err(|error| Problem::parameter("action", format!("{error}")))?;
     let caller = if request.principal != VISITOR {
-        Actor::new(&call.caller.tenant, request.principal, SignInMethod::OpenId)
+        call.state
+            .access
+            .caller_named(&call.caller.tenant, &request.principal)
             .with_roles(request.roles)
             .with_groups(request.groups)
     } else if request.roles.is_empty() && request.groups.is_empty() {
@@ -284,7 +286,8 @@ fn explain(state: &ServerState, caller: &Actor, decision: &Decision) -> String {
         Reason::Hidden if !state.access.has_visitors() => "`access.visitors` is off",
         Reason::Hidden => {
             "visitors only find repositories of the default tenant that were seen to be public within \
-             `forges.permissions_seconds`, and that no connected forge calls private; a local clone follows its origin"
+             `forges.permissions_seconds`, and that no connected forge calls private; a local path must be marked with \
+             `aeterna repo set --public`, and follows its origin"
         }
         _ => return decision.explain(),
     };

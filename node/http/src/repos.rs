@@ -2,13 +2,14 @@
 
 use aeterna_access::Action;
 use aeterna_access::audit::Object;
+use aeterna_access::policy::Resource;
 use aeterna_index::RepositoryId;
 use aeterna_node_api::encode_cursor;
 use aeterna_node_api::repos::{
     AddRequest, ChangeRequest, Event, EventList, NotIndexedList, RepositoryReport,
     RepositoryReports,
 };
-use aeterna_node_api::visitors::OPEN_TO_VISITORS;
+use aeterna_node_api::visitors::HIDDEN_FROM_VISITORS;
 use aeterna_node_request::access::{absence_hint, object_of};
 use aeterna_node_request::checked::CheckedRepository;
 use aeterna_node_request::extract::{JsonBody, Parameters};
@@ -117,7 +118,12 @@ pub async fn list(
     let more = found.len() > limit as usize;
     found.truncate(limit as usize);
     let next_cursor = found.last().filter(|_| more).map(|last| encode_cursor(last.name.as_bytes()));
-    let note = found.is_empty().then(|| absence_hint(&call.state.access, &call.caller)).flatten();
+    let note = if found.is_empty() {
+        absence_hint(&call.state.access, &call.caller)
+    } else {
+        let unlinked = call.state.access.unlinked_notices(&call.caller, false);
+        (!unlinked.is_empty()).then(|| unlinked.join("; "))
+    };
     let repositories = shown(&call, found).await?;
     Ok(Json(RepositoryReports { repositories, next_cursor, note }))
 }
@@ -185,13 +191,20 @@ pub async fn add(
     Ok((StatusCode::ACCEPTED, shown_one(&call, added.repository).await?))
 }
 
+fn is_local(repository: &aeterna_repo::Repository) -> bool {
+    repository.url.starts_with('/') || StoredUrl::read(&repository.url).folder().is_some()
+}
+
 async fn warn_of_visitors(
     state: &ServerState,
     added: &aeterna_repo::Repository,
 ) -> Result<(), ManagerError> {
-    let is_local = added.url.starts_with('/') || StoredUrl::read(&added.url).folder().is_some();
-    if is_local && added.tenant == DEFAULT_TENANT && state.access.has_visitors() {
-        state.manager.catalog().add_event(added.id, EventKind::Notice, OPEN_TO_VISITORS).await?;
+    if is_local(added) && added.tenant == DEFAULT_TENANT && state.access.has_visitors() {
+        state
+            .manager
+            .catalog()
+            .add_event(added.id, EventKind::Notice, HIDDEN_FROM_VISITORS)
+            .await?;
     }
     Ok(())
 }
@@ -208,7 +221,7 @@ pub async fn show(call: Call, _: NoParameters) -> Result<Json<RepositoryReport>,
     shown_one(&call, repository.into_inner()).await
 }
 
-/// Changes the name, the branches or the excluded paths of a repository. Only new branches are indexed. The former name remains an alias
+/// Changes the name, the branches or the excluded paths of a repository, or marks a local one as public. Only new branches are indexed. The former name remains an alias
 /// until another repository takes it.
 #[utoipa::path(patch, path = "/api/v1/repos/{id}", tag = "repositories", request_body = ChangeRequest,
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
@@ -228,6 +241,10 @@ pub async fn change(
     // A change has the same result as removing and adding the repository, so it needs both
     // permissions.
     call.check(Action::AddRepository, &object_of(&repository)).await?;
+    let public = request.public.filter(|public| *public != repository.public);
+    if let Some(is_public) = public {
+        check_marking(&call, &repository, is_public).await?;
+    }
     let to = RepositoryChanges { name: request.name, branches: request.branches };
     aeterna_repo::check_exclusions(request.exclude_paths.as_deref().unwrap_or_default())?;
     let changed = changed_object(&repository, &to);
@@ -243,7 +260,32 @@ pub async fn change(
         let object = Object { name, ..object_of(&repository) };
         call.record(Action::AddRepository, &object, true).await?;
     }
+    if let Some(is_public) = public {
+        repository.set_public(is_public).await?;
+        call.state.access.refresh_readers().await?;
+    }
     queued(&call, &repository).await
+}
+
+/// Checks that the caller may mark a repository as public or private, and records the decision in the audit log.
+async fn check_marking(
+    call: &Call,
+    repository: &aeterna_repo::Repository,
+    is_public: bool,
+) -> Result<(), Problem> {
+    if !is_local(repository) {
+        let detail = "only a local path can be marked as public or private; change this repository at its remote";
+        return Err(Problem::parameter("public", detail));
+    }
+    let name = format!("{}: public to {is_public}", repository.name);
+    let object = Object { name, ..object_of(repository) };
+    if !is_public {
+        return call.record(Action::AddRepository, &object, true).await;
+    }
+    if !call.state.access.allows(&call.caller, Action::ChangePolicies, &Resource::Cluster) {
+        return call.refuse(Action::ChangePolicies, &object).await;
+    }
+    call.record(Action::ChangePolicies, &object, true).await
 }
 
 /// Describes a change for the audit log. Returns `None` if nothing changes.

@@ -3,15 +3,18 @@
 use std::collections::BTreeSet;
 
 use aeterna_access::caller::VISITOR;
+use aeterna_access::reader::RepositoryGrant;
 use aeterna_access::token::{self, MAX_LINEAGE, NewToken, NewTokenError, Origin, Ownership};
-use aeterna_access::{Action, Actor, Memberships, Scope, SignInMethod};
+use aeterna_access::{Action, Actor, Memberships, Scope, SignInMethod, without_secrets};
 use aeterna_node_api::access::{
     CreatedToken, Me, SignOutCounts, SignOutRequest, Token, TokenList, TokenRequest,
 };
+use aeterna_node_request::checked::CheckedRepository;
 use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::objects;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::state::ServerState;
+use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::TokenFilter;
 use axum::Json;
 use axum::http::StatusCode;
@@ -24,6 +27,8 @@ use super::call::{Call, NoParameters};
 use super::repos::limit_of;
 
 const MAX_DAYS: u32 = 36_500;
+/// Maximum number of repositories that a token is given. They are part of each call between nodes.
+const MAX_REPOSITORIES: usize = 200;
 
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -98,11 +103,12 @@ fn id_of(text: &str) -> Result<Uuid, Problem> {
 pub async fn create(
     call: Call,
     _: NoParameters,
-    JsonBody(request): JsonBody<TokenRequest>,
+    JsonBody(mut request): JsonBody<TokenRequest>,
 ) -> Result<(StatusCode, Json<CreatedToken>), Problem> {
     check_access_control(&call.state)?;
     let (caller, now) = (&call.caller, OffsetDateTime::now_utc());
     let named = (request.roles.is_some(), request.groups.is_some());
+    let repositories = request.repositories.take();
     let mut new = new_token(caller, request, now)?;
     if new.principal == VISITOR {
         let detail =
@@ -116,23 +122,69 @@ pub async fn create(
     for role in new.roles.difference(&caller.memberships().roles) {
         call.state.access.check_role(role).map_err(|detail| Problem::parameter("roles", detail))?;
     }
+    let grant = match repositories {
+        Some(names) => Some(grant_of(&call, &new.tenant, &names).await?),
+        None => caller.grant().cloned(),
+    };
     let origin = origin_of(caller, &new, named);
     if let Some(parent) = origin.made_with {
         let latest = expiry_of_parent(&call, parent).await?;
         new.expires_at = new.expires_at.into_iter().chain(latest).min();
     }
-    let (secret, record) = token::create(new, now).map_err(|error| match error {
+    let (secret, mut record) = token::create(new, now).map_err(|error| match error {
         NewTokenError::Randomness(_) => {
             tracing::error!(%error, "cannot create a token");
             Problem::internal()
         }
         _ => Problem::new(StatusCode::BAD_REQUEST, "invalid-token", error.to_string()),
     })?;
-    let object = objects::stored_token(&record);
+    let mut object = objects::stored_token(&record);
+    if let Some(grant) = grant {
+        let ids = Vec::from_iter(grant.repositories.iter().map(Uuid::to_string));
+        object.name = format!("{}, for the repositories {}", object.name, ids.join(" "));
+        record = record.with_grant(grant);
+    }
     call.record(Action::ManageOwnTokens, &object, true).await?;
     call.catalog().insert_token_from(&record, Some(&origin)).await?;
     let secret = secret.expose().to_owned();
     Ok((StatusCode::CREATED, Json(CreatedToken { secret, token: record.into() })))
+}
+
+/// Resolves the repositories for a new token of a tenant. A hidden one gets the same error as one that does not exist.
+async fn grant_of(
+    call: &Call,
+    tenant: &str,
+    names: &BTreeSet<String>,
+) -> Result<RepositoryGrant, Problem> {
+    if !(1..=MAX_REPOSITORIES).contains(&names.len()) {
+        let detail = format!(
+            "name 1 to {MAX_REPOSITORIES} repositories; for more, link the token to an account with `aeterna account link`"
+        );
+        return Err(Problem::parameter("repositories", detail));
+    }
+    let caller = Actor::clone(&call.caller).with_tenant(tenant);
+    call.state.access.refresh_readers().await?;
+    let mut repositories = BTreeSet::new();
+    for name in names {
+        let repository = match CheckedRepository::if_readable(&call.state, &caller, name).await {
+            Ok(Some(repository)) => repository,
+            Ok(None) | Err(ManagerError::NotFound { .. }) => {
+                let name = without_secrets(name);
+                let detail = format!(
+                    "you may read no repository `{name:.200}`, so you cannot give it; `aeterna repo list` shows yours"
+                );
+                return Err(Problem::parameter("repositories", detail));
+            }
+            Err(error) => return Err(error.into()),
+        };
+        repositories.insert(repository.id.0);
+    }
+    let giver = match caller.grant() {
+        Some(grant) => grant.giver.clone(),
+        None if caller.sign_in == SignInMethod::AdministratorToken => None,
+        None => Some(caller.reader()),
+    };
+    Ok(RepositoryGrant { repositories, giver })
 }
 
 pub(super) fn check_access_control(state: &ServerState) -> Result<(), Problem> {

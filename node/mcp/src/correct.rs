@@ -1,5 +1,6 @@
 //! Replaces a query that has no results with a corrected query, and tells the agent about the correction.
 
+use aeterna_node_api::account_links::NOT_LINKED;
 use aeterna_node_api::notes::{CHANGES_OMITTED, Note};
 use aeterna_node_api::order::Order;
 use aeterna_node_api::pasted::{PASTED_TEXT, PastedKind};
@@ -50,7 +51,11 @@ pub async fn first_page(
         if !corrected.is_empty() {
             note_replaced(&page.found, answer);
             answer.note(note);
-            let hints = page.found.alerts.iter().filter(|alert| alert.code == NOT_SIGNED_IN);
+            let hints = page
+                .found
+                .alerts
+                .iter()
+                .filter(|alert| [NOT_SIGNED_IN, NOT_LINKED].contains(&alert.code.as_str()));
             hints.for_each(|hint| answer.note(hint.message.clone()));
             let spellings = page.found.alerts.iter().filter(|alert| alert.code == OTHER_SPELLING);
             let others = spellings.filter_map(|alert| alert.rewrite.as_deref());

@@ -2,6 +2,7 @@
 
 use aeterna_index::languages::is_test;
 use aeterna_index::symbols::SymbolKind;
+use aeterna_node_api::account_links::NOT_LINKED;
 use aeterna_node_api::names::Name;
 use aeterna_node_api::navigation::{
     Confidence, DEFAULT_FILES, Lookup, Navigation, Place, PositionParameters,
@@ -166,7 +167,11 @@ async fn of_definitions(
     }
     if all.is_empty() {
         let gaps = page.found.skipped.iter().map(|gap| format!("; {}", gap.sentence()));
-        let hints = page.found.alerts.iter().filter(|alert| alert.code == NOT_SIGNED_IN);
+        let hints = page
+            .found
+            .alerts
+            .iter()
+            .filter(|alert| [NOT_SIGNED_IN, NOT_LINKED].contains(&alert.code.as_str()));
         let gaps = gaps.chain(hints.map(|hint| format!("; {}", hint.message)));
         return Err(Failure(format!(
             "no definition is named exactly {typed}{}",

@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use aeterna_node_api::account_links::UNLINKED_PREFIX;
 use aeterna_node_api::visitors::SIGN_IN_HINT;
 use aeterna_query::{Qualifier, all_of};
 use rmcp::model::{
@@ -198,7 +199,7 @@ impl<A: Api> Tools<A> {
         match show(exact, answer.clone()).await {
             Err(failure) if is_of_repository(&failure) && !name.contains(':') => {
                 let advice = "for a deleted file, write `owner/name:path`";
-                let hint = sign_in_hint(&failure);
+                let hint = access_hint(&failure);
                 let missing =
                     Failure(format!("no repository, file or folder `{name}`{hint}; {advice}"));
                 let meant = locate(&self.api, &name, None).await?.ok_or(missing)?;
@@ -239,7 +240,7 @@ impl<A: Api> Tools<A> {
             Some(meant) if is_of_path(&failure) => (failure.0, Some(meant.repository), meant.path),
             None if is_of_repository(&failure) => {
                 let kind = if is_folder { "folder or repository" } else { "file" };
-                (format!("no {kind} `{name}`{}", sign_in_hint(&failure)), None, normal(&name))
+                (format!("no {kind} `{name}`{}", access_hint(&failure)), None, normal(&name))
             }
             _ => return Err(failure),
         };
@@ -260,9 +261,10 @@ fn is_of_repository(Failure(text): &Failure) -> bool {
     text.starts_with("no repository `")
 }
 
-/// Returns the part of a visitor's failure that a message in its place must keep.
-fn sign_in_hint(Failure(text): &Failure) -> String {
-    if text.ends_with(SIGN_IN_HINT) { format!("; {SIGN_IN_HINT}") } else { String::new() }
+/// Returns the advice to sign in or to link an account, which a message in a failure's place must keep.
+fn access_hint(Failure(text): &Failure) -> &str {
+    let find = |hint: &str| text.find(&format!("; {hint}"));
+    find(SIGN_IN_HINT).or_else(|| find(UNLINKED_PREFIX)).map_or("", |start| &text[start..])
 }
 
 fn is_of_path(Failure(text): &Failure) -> bool {

@@ -381,12 +381,13 @@ async fn check_and_run(
     counted(response, in_progress)
 }
 
-/// Returns the reason for missing repositories that lies in the caller's sign-in or role.
+/// Returns the reason for missing repositories that lies in the caller's sign-in, role or missing link.
 pub fn absence_hint(access: &Access, caller: &Actor) -> Option<String> {
-    match caller.is_visitor() {
-        true => Some(SIGN_IN_HINT.to_owned()),
-        false => access.search_refusal(caller),
+    if caller.is_visitor() {
+        return Some(SIGN_IN_HINT.to_owned());
     }
+    let unlinked = || Some(access.unlinked_notices(caller, true).join("; "));
+    access.search_refusal(caller).or_else(unlinked).filter(|hint| !hint.is_empty())
 }
 
 fn explain_not_found(access: &Access, caller: &Actor, problem: &mut Problem) {

@@ -40,8 +40,7 @@ struct Row {
 
 #[derive(Template)]
 #[template(path = "accounts.html")]
-struct AccountsPage<'a> {
-    principal: &'a str,
+struct AccountsPage {
     rows: Vec<Row>,
     failure: Option<String>,
 }
@@ -100,6 +99,8 @@ fn rows(visitor: &Visitor, list: &AccountLinkList) -> Vec<Row> {
         list.forges.contains(forge)
             && access.link_settings(forge).is_some_and(|one| one.client_id.is_some())
     };
+    let principal = &visitor.caller.principal;
+    let ask = format!("Ask an administrator to run: aeterna account link {principal} LOGIN");
     let unlinked =
         list.forges.iter().filter(|forge| list.links.iter().all(|one| one.forge != **forge));
     let unlinked = unlinked.map(|forge| Row {
@@ -108,7 +109,7 @@ fn rows(visitor: &Visitor, list: &AccountLinkList) -> Vec<Row> {
         about: match (has_application(forge), may_change) {
             (true, true) => "",
             (true, false) => "This token cannot link an account; sign in as yourself.",
-            (false, _) => "Ask an administrator to link it.",
+            (false, _) => ask.as_str(),
         }
         .to_owned(),
         may_link: may_change && has_application(forge),
@@ -140,7 +141,7 @@ async fn shown(visitor: &Visitor, failure: Option<Failure>) -> Result<Response, 
     };
     let list: AccountLinkList = visitor.get("/api/v1/account-links").await?;
     let rows = rows(visitor, &list);
-    let content = AccountsPage { principal: &visitor.caller.principal, rows, failure };
+    let content = AccountsPage { rows, failure };
     visitor.frame("Accounts").at(PAGE).with_status(status).send(&content)
 }
 

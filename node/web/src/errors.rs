@@ -1,5 +1,6 @@
 //! Error pages for browsers, which replace the API's problem documents.
 
+use aeterna_node_api::account_links::UNLINKED_PREFIX;
 use aeterna_node_api::visitors::SIGN_IN_HINT;
 use aeterna_node_request::problem::Problem;
 use askama::Template;
@@ -18,6 +19,8 @@ struct ErrorPage<'a> {
     request_id: &'a str,
     /// The link to the sign-in, if the page may exist for those who sign in.
     sign_in: Option<&'a str>,
+    /// Whether the page may exist for those who have linked their account.
+    is_unlinked: bool,
 }
 
 pub fn shown(problem: Problem, mut response: Response) -> Response {
@@ -31,6 +34,7 @@ pub fn shown(problem: Problem, mut response: Response) -> Response {
         detail: message(body.detail.trim_end_matches(SIGN_IN_HINT).trim_end_matches("; ")),
         request_id: &body.request_id,
         sign_in: frame.sign_in.as_deref().filter(|_| body.status == 404),
+        is_unlinked: body.status == 404 && body.detail.contains(UNLINKED_PREFIX),
     };
     let Ok(page) = frame.send(&page) else { return response };
     let (mut parts, _) = response.into_parts();

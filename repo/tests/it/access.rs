@@ -48,6 +48,7 @@ fn token(tenant: &str, principal: &str) -> TokenRecord {
         roles: BTreeSet::from(["developer".to_owned(), "lead".to_owned()]),
         groups: BTreeSet::new(),
         scopes: Some(BTreeSet::from([Scope::Search, Scope::Repositories])),
+        grant: None,
         hash: std::array::from_fn(|at| u8::try_from(at).unwrap()),
         created_at: at(0),
         created_by: "admin".to_owned(),

@@ -22,7 +22,9 @@ async fn only_a_later_answer_of_git_ends_a_refusal_and_renewals_keep_the_version
         ([RemoteUrl::Http(APP.parse().unwrap())], ["git.example/acme/app".to_owned()]);
     for catalog in databases.open().await {
         inserted(&catalog, &new("acme/app", APP)).await;
-        inserted(&catalog, &new("src/app", "/src/app")).await;
+        let local = new("src/app", "/src/app");
+        inserted(&catalog, &local).await;
+        catalog.set_public(local.id, true).await.unwrap();
         catalog.record_origins("default", "/src/app", &origins, false).await.unwrap();
         assert!(!catalog.was_public("default", APP).await.unwrap());
         let start = now();

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use aeterna_access::reader::Reader;
 use aeterna_access::{Actor, SignInMethod};
 use aeterna_index::{ChangeLog, RepositoryId};
 use aeterna_repo::catalog::readings::{Doubt, Members, Observation, Reading, SetReading};
@@ -78,7 +79,8 @@ impl Node {
 
     /// Returns whether a person is told that the repository is missing.
     async fn is_told(&mut self, name: &str) -> bool {
-        !self.finds(name).await && self.permissions.of[&self.app].withholds(name)
+        let reader = Reader { name: name.to_owned(), is_login: true };
+        !self.finds(name).await && self.permissions.of[&self.app].withholds(&reader)
     }
 
     async fn begin_poll(&self) {

@@ -87,10 +87,9 @@ fn a_local_clone_follows_its_origin() {
         ["clone", "copy", "other"].map(|name| Git::with_files(name, &[("a.txt", b"a plan\n")]));
     clone.git(&["remote", "add", "upstream", "git@127.0.0.1:Acme/app"]);
     copy.git(&["remote", "add", "origin", &clone.url()]);
-    world.guarded.add(ADMINISTRATOR, &clone.url());
-    world.guarded.add(ADMINISTRATOR, &copy.url());
-    let added = world.guarded.cli(ADMINISTRATOR, &["repo", "add", &other.url()]);
-    assert!(added.stderr.contains("visitors can read this path"), "{added:?}");
+    for git in [&clone, &copy, &other] {
+        world.run(&["repo", "add", &git.url(), "--public", "--wait"]);
+    }
     world.expect(&["owner/other"]);
 
     world.forge.has(&[world.entry(1, "acme/app", true)]);
@@ -110,7 +109,7 @@ fn a_forge_does_not_vouch_for_another_host() {
         stranger.has(&[world.entry(1, "acme/app", is_public)]);
         world.run(&["connect", &url, "--permissions", "policies", "--exclude", "app", "--wait"]);
     }
-    world.guarded.add(ADMINISTRATOR, &stranger.git.url());
+    world.run(&["repo", "add", &stranger.git.url(), "--public", "--wait"]);
     world.expect(&["owner/app"]);
 }
 

@@ -36,6 +36,8 @@ fn ada(roles: &[&str]) -> Actor {
         request_id: String::new(),
         restrictions: None,
         address: None,
+        has_issued_name: false,
+        grant: None,
     }
 }
 

@@ -130,7 +130,8 @@ proptest! {
             let event = AuditEvent::decision(&token, action, &Object::default(), "read", true);
             let stored = serde_json::to_string(&token).unwrap();
             prop_assert_eq!(&serde_json::from_str::<Actor>(&stored).unwrap(), &token);
-            prop_assert_eq!(event.actor(), Some(token));
+            // The log has what policies decide by, and nothing about forges.
+            prop_assert_eq!(event.actor(), Some(token.with_issued_name(false)));
         }
     }
 }

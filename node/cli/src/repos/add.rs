@@ -1,8 +1,8 @@
 //! `aeterna repo add`.
 
 use aeterna_access::without_secrets;
-use aeterna_node_api::repos::{AddRequest, RepositoryReport};
-use aeterna_node_api::visitors::OPEN_TO_VISITORS;
+use aeterna_node_api::repos::{AddRequest, ChangeRequest, RepositoryReport};
+use aeterna_node_api::visitors::HIDDEN_FROM_VISITORS;
 use reqwest::Method;
 
 use super::{RepoCommands, print_json};
@@ -11,13 +11,19 @@ use crate::output::note;
 use crate::terminal::printable;
 use crate::{CommandError, Exit, clones};
 
+#[derive(Clone, Copy, Default)]
+pub(super) struct AddOptions {
+    pub(super) wait: bool,
+    pub(super) submodules: bool,
+    pub(super) public: bool,
+}
+
 impl RepoCommands {
     /// Adds one repository, or the clones in a folder. One that fails does not keep the others from being added.
     pub(super) async fn add_all(
         &self,
         requests: &[AddRequest],
-        wait: bool,
-        submodules: bool,
+        options: AddOptions,
     ) -> Result<Exit, CommandError> {
         if let [AddRequest { name: Some(_), .. }, _, ..] = requests {
             let count = requests.len();
@@ -27,7 +33,7 @@ impl RepoCommands {
         }
         let mut exit = Exit::Success;
         for request in requests {
-            match self.add_parent(request.clone(), wait, submodules).await {
+            match self.add_parent(request.clone(), options).await {
                 Ok(Exit::Success) => {}
                 Ok(failed) => exit = failed,
                 Err(CommandError::Client(ClientError::Problem(problem))) if requests.len() > 1 => {
@@ -44,15 +50,15 @@ impl RepoCommands {
     async fn add_parent(
         &self,
         mut request: AddRequest,
-        wait: bool,
-        submodules: bool,
+        options: AddOptions,
     ) -> Result<Exit, CommandError> {
+        let submodules = options.submodules;
         if submodules && !request.url.starts_with('/') && !request.url.contains(':') {
             let known = self.get(&request.url).await?;
             let has_options = request.name.is_some()
                 || !request.branches.is_empty()
                 || !request.exclude_paths.is_empty();
-            if !has_options && known.indexed_at.is_some() {
+            if !has_options && !options.public && known.indexed_at.is_some() {
                 if self.json {
                     print_json(&known)?;
                 }
@@ -63,7 +69,8 @@ impl RepoCommands {
                 request.branches = known.repository.branches;
             }
         }
-        match self.add(&request, wait || submodules).await? {
+        let wait = options.wait || submodules;
+        match self.add(&request, AddOptions { wait, ..options }).await? {
             (id, Exit::Success) if submodules => self.add_submodules(&id).await,
             (id, Exit::Success) => {
                 self.name_submodules(&id).await;
@@ -77,7 +84,7 @@ impl RepoCommands {
     pub(super) async fn add(
         &self,
         request: &AddRequest,
-        wait: bool,
+        AddOptions { wait, public, .. }: AddOptions,
     ) -> Result<(String, Exit), CommandError> {
         let added: Result<RepositoryReport, _> =
             self.client.submit(Method::POST, &["repos"], request).await;
@@ -90,8 +97,9 @@ impl RepoCommands {
             Err(_) => None,
         };
         if let Some(earlier) = earlier
-            && let Some(change) = request.correction_of(&earlier)
+            && let Some(mut change) = request.correction_of(&earlier)
         {
+            change.public = public.then_some(true);
             match self.change(&earlier, &change, wait).await {
                 // A change needs more permissions than an addition.
                 Err(CommandError::Client(ClientError::Problem(problem)))
@@ -99,17 +107,24 @@ impl RepoCommands {
                 changed => return Ok((earlier.repository.id, changed?)),
             }
         }
-        let repository = added?;
+        let mut repository = added?;
+        if public {
+            let change = ChangeRequest { public: Some(true), ..ChangeRequest::default() };
+            let marked: RepositoryReport =
+                self.client.submit(Method::PATCH, &["repos", &repository.id], &change).await?;
+            repository.repository.public = marked.public;
+        }
         if let Some(text) = clones::enclosing(&request.url, &repository.url) {
             note(&text);
         }
         if let Some(reason) = &repository.hidden {
             note(&format!("{} is hidden: {reason}", repository.name));
         }
-        if !repository.url.starts_with("http")
-            && self.notices(&repository.id, "").await.iter().any(|one| one == OPEN_TO_VISITORS)
+        if !repository.public
+            && !repository.url.starts_with("http")
+            && self.notices(&repository.id, "").await.iter().any(|one| one == HIDDEN_FROM_VISITORS)
         {
-            note(OPEN_TO_VISITORS);
+            note(HIDDEN_FROM_VISITORS);
         }
         let (id, name) = (repository.id.clone(), printable(repository.name.as_bytes()));
         // The repository already existed, and its last sync failed. Retry, as the cause may have been fixed.

@@ -114,6 +114,9 @@ pub(super) fn details(repository: &RepositoryReport) -> String {
     if repository.unfollowed {
         text.push_str(&format!("{:<15} no\n", "followed"));
     }
+    if repository.public {
+        text.push_str(&format!("{:<15} yes\n", "public"));
+    }
     if repository.pinned {
         text.push_str(&format!("{:<15} yes\n", "pinned"));
     }

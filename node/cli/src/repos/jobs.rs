@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use aeterna_node_api::repos::{EventList, RepositoryReport};
-use aeterna_node_api::visitors::OPEN_TO_VISITORS;
+use aeterna_node_api::visitors::HIDDEN_FROM_VISITORS;
 use reqwest::Method;
 
 use super::format::{ready_line, state_of};
@@ -102,7 +102,7 @@ impl RepoCommands {
                     self.notices(&repository.id, &since)
                         .await
                         .iter()
-                        .filter(|one| *one != OPEN_TO_VISITORS)
+                        .filter(|one| *one != HIDDEN_FROM_VISITORS)
                         .for_each(|one| follower.note(one));
                     follower.finish(&ready_line(&repository));
                     break Exit::Success;

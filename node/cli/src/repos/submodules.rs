@@ -11,6 +11,7 @@ use aeterna_node_api::repos::{
 use reqwest::Method;
 
 use super::RepoCommands;
+use super::add::AddOptions;
 use crate::client::ClientError;
 use crate::output::note;
 use crate::terminal::printable;
@@ -175,12 +176,13 @@ impl RepoCommands {
         if walk.added.iter().all(|(other, _)| *other != url) {
             let request =
                 AddRequest { url: url.clone(), name: None, branches, exclude_paths: Vec::new() };
-            let added = match self.add(&request, true).await {
+            let options = AddOptions { wait: true, ..AddOptions::default() };
+            let added = match self.add(&request, options).await {
                 // The URL redirects to an existing repository, which keeps its branches.
                 Err(CommandError::Client(ClientError::Problem(problem)))
                     if problem.code == "other-branches" =>
                 {
-                    self.add(&AddRequest { branches: Vec::new(), ..request.clone() }, true).await
+                    self.add(&AddRequest { branches: Vec::new(), ..request.clone() }, options).await
                 }
                 added => added,
             };

@@ -140,8 +140,8 @@ impl Forges {
         };
         let (mut restrictions, mut reader) = (Restrictions::default(), None);
         if let Rights::Of(access, owner) = &rights {
-            reader =
-                Some(self.manager.catalog().forge_reader(&connection, &owner.principal).await?);
+            let person = access.reader_on(owner, &connection);
+            reader = Some(self.manager.catalog().forge_reader(&connection, &person).await?);
             access.refresh_readers().await?;
             restrictions = self.manager.catalog().restrictions(&connection.tenant).await?;
         }

@@ -24,7 +24,7 @@ use aeterna_repo::{RepoManager, Repository};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
-pub use self::restrictions::{Ceiling, forges_allow, forges_withhold};
+pub use self::restrictions::{Ceiling, effective_reader, forges_allow, forges_withhold};
 use crate::key::{Digester, Key, Kind};
 use crate::sets::RepositorySets;
 
@@ -351,10 +351,10 @@ fn governing_repository(
     }
 }
 
-/// Returns the attributes of a catalog entry that policies can refer to.
+/// Returns the attributes of a catalog entry that policies can refer to. A part has the id of the whole repository.
 pub fn attributes_of(repository: &Repository) -> RepositoryAttributes<'_> {
     RepositoryAttributes {
-        id: repository.id.0,
+        id: repository.part.map_or(repository.id, |part| part.whole).0,
         tenant: &repository.tenant,
         name: &repository.name,
         public: repository.public,

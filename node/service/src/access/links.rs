@@ -1,28 +1,35 @@
 //! Links between people and their accounts on forges: who may make them, those from claims, and the notice for a person
 //! without one. The catalog applies links to the readers of repositories.
 //!
-//! A link to a forge's account holds its id. A linked person is never matched by name on that forge, and the notice for an
-//! unlinked one depends on no repository.
+//! A link to a forge's account holds its id. Without a link, a name counts as a login only if an administrator has given it
+//! to a token, or if the forge has the same names as this server. The notice for an unlinked person depends on no repository.
 
 use std::collections::{BTreeSet, HashMap};
 
 use aeterna_access::policy::Resource;
+use aeterna_access::reader::Reader;
 use aeterna_access::{Action, Actor, SignInMethod};
+use aeterna_node_api::account_links::UNLINKED_PREFIX;
 use aeterna_repo::catalog::{AccountLink, CatalogError, Connection, LinkSource, forge_name};
 
-use super::settings::read;
+use super::settings::{read, words};
 use super::{Access, AccessError, SignInFailure};
 use crate::config::{LinkSettings, NodeConfig};
 
 /// The page on which people link their accounts.
 const PAGE: &str = "/accounts";
 const MAX_LOGIN_BYTES: usize = 255;
+/// The claims in which GitLab and Gitea, as identity providers, give a login.
+const LOGIN_CLAIMS: [&str; 2] = ["preferred_username", "nickname"];
 
 pub struct LinkOptions {
     by_forge: HashMap<String, LinkSettings>,
     /// The URL of [`PAGE`], or words for it if the server's address is unknown.
     page: String,
-    has_email_names: bool,
+    /// The forges whose logins people sign in with.
+    pub(super) same_names: BTreeSet<String>,
+    /// Whether people sign in through another service, and not only with tokens.
+    has_people: bool,
     /// The forge at which people sign in, which links them.
     sign_in_forge: Option<String>,
 }
@@ -38,10 +45,14 @@ impl LinkOptions {
             Some(url) => format!("{}{PAGE}", url.trim_end_matches('/')),
             None => format!("this server's page `{PAGE}`"),
         };
+        let declared = all.iter().filter(|one| one.same_names).map(LinkSettings::forge);
         Ok(Self {
             by_forge: all.iter().map(|one| (one.forge(), one.clone())).collect(),
             page,
-            has_email_names: config.openid_principal_claims.trim_start().starts_with("email"),
+            same_names: declared.chain(provider_of_logins(config)).collect(),
+            has_people: config.openid_issuer.0.is_some()
+                || config.github_client_id.0.is_some()
+                || config.has_proxy(),
             sign_in_forge: config
                 .github_client_id
                 .0
@@ -50,29 +61,48 @@ impl LinkOptions {
         })
     }
 
+    fn reader_on(&self, caller: &Actor, forge: &str) -> Reader {
+        let mut reader = caller.reader();
+        reader.is_login |= self.same_names.contains(forge);
+        reader
+    }
+
     /// Returns what a person without a link is told. It must not depend on repositories, which may be hidden.
     ///
-    /// If the name may be a login and the operator has not set up links, most people need no link. The notice is then
+    /// If the name counts as a login and the operator has not set up links, most people need no link. The notice is then
     /// shown only with an empty answer.
-    fn notice(&self, principal: &str, forge: &str, kind: &str, is_empty: bool) -> Option<String> {
-        let (settings, may_match) = (self.by_forge.get(forge), may_be_login(principal, kind));
-        if may_match && settings.is_none() && !is_empty {
+    fn notice(&self, caller: &Actor, forge: &str, kind: &str, is_empty: bool) -> Option<String> {
+        let principal = &caller.principal;
+        let settings = self.by_forge.get(forge);
+        let has_application = settings.is_some_and(|one| one.client_id.is_some());
+        let has_claim = settings.is_some_and(|one| one.claim.is_some());
+        let may_match = self.reader_on(caller, forge).is_login && may_be_login(principal, kind);
+        if may_match && !has_application && !has_claim && !is_empty {
             return None;
         }
-        let reason = match may_match {
-            true => format!(" unless your login there is `{principal}`"),
-            false => ", because your account there is not linked".to_owned(),
+        let reason = if may_match {
+            format!(" unless your login there is `{principal}`")
+        } else {
+            ", because your account there is not linked".to_owned()
         };
         let ask = format!("ask an administrator to run `aeterna account link {principal} LOGIN`");
-        let remedy = match settings {
-            Some(LinkSettings { client_id: Some(_), .. }) => {
-                format!("link your account at {}", self.page)
-            }
-            Some(_) => format!("sign in again, or {ask}"),
-            None => ask,
+        let remedy = if has_application {
+            format!("link your account at {}", self.page)
+        } else if has_claim {
+            format!("sign in again, or {ask}")
+        } else {
+            ask
         };
-        Some(format!("private repositories of {forge} are left out{reason}; {remedy}"))
+        Some(format!("{UNLINKED_PREFIX}{forge} are left out{reason}; {remedy}"))
     }
+}
+
+/// Returns the identity provider's name as a forge, if it alone names people, and does so by their logins.
+fn provider_of_logins(config: &NodeConfig) -> Option<String> {
+    let issuer = config.openid_issuer.0.as_ref()?;
+    let claims = words(&config.openid_principal_claims);
+    let has_logins = claims.first().is_some_and(|claim| LOGIN_CLAIMS.contains(&claim.as_str()));
+    (has_logins && !config.has_proxy()).then(|| forge_name(issuer.as_str()))
 }
 
 /// Returns why a table of `forges.links` has no effect with these connections.
@@ -105,14 +135,29 @@ pub fn is_valid_login(login: &str) -> bool {
     (1..=MAX_LOGIN_BYTES).contains(&login.len()) && !login.contains(char::is_control)
 }
 
-/// Returns whether the forges' permissions apply to a caller by a link or name.
+/// Returns whether the forges' permissions apply to a caller by its own link or name.
 fn has_account(caller: &Actor) -> bool {
-    caller.sign_in.is_person() || matches!(caller.sign_in, SignInMethod::Token(_))
+    let is_token = matches!(caller.sign_in, SignInMethod::Token(_));
+    caller.sign_in.is_person() || is_token && caller.grant().is_none()
 }
 
 impl Access {
     pub fn link_settings(&self, forge: &str) -> Option<&LinkSettings> {
         self.control.as_ref()?.links.by_forge.get(forge)
+    }
+
+    /// Returns who a caller is among the readers of a connection's forge.
+    pub fn reader_on(&self, caller: &Actor, connection: &Connection) -> Reader {
+        match &self.control {
+            Some(control) => control.links.reader_on(caller, &connection.forge_name()),
+            None => caller.reader(),
+        }
+    }
+
+    /// Returns the caller for whom a name alone stands: a person, or an issued token if people cannot sign in.
+    pub fn caller_named(&self, tenant: &str, principal: &str) -> Actor {
+        let has_people = self.control.as_ref().is_some_and(|control| control.links.has_people);
+        Actor::new(tenant, principal, SignInMethod::OpenId).with_issued_name(!has_people)
     }
 
     /// Logs the tables of `forges.links` that have no effect. They cannot be judged before a forge is connected, because
@@ -160,7 +205,7 @@ impl Access {
         };
         let links = control.readers.links();
         let unlinked = links.unlinked(&caller.tenant, &caller.principal).into_iter();
-        let notice = |(forge, kind)| control.links.notice(&caller.principal, forge, kind, is_empty);
+        let notice = |(forge, kind)| control.links.notice(caller, forge, kind, is_empty);
         let notices = Vec::from_iter(unlinked.filter_map(notice));
         if notices.is_empty() || control.readers.withholds_any(caller) {
             Vec::new()
@@ -169,19 +214,21 @@ impl Access {
         }
     }
 
-    /// Returns a warning for someone who applies the permissions of the forge at `url`, if people's names are unlikely
-    /// to be their logins there and nothing links them.
+    /// Returns a warning for someone who applies the permissions of the forge at `url`, if people's names are not their
+    /// logins there and nothing links them.
     pub fn names_warning(&self, caller: &Actor, url: &str) -> Option<String> {
-        let control = self.control.as_ref()?;
+        let links = &self.control.as_ref()?.links;
         let place = format!("{}/", forge_name(url));
-        let mut linked = control.links.by_forge.keys().chain(&control.links.sign_in_forge);
+        let mut linked = links.by_forge.keys().chain(&links.sign_in_forge).chain(&links.same_names);
         if linked.any(|forge| place.starts_with(&format!("{forge}/"))) {
             return None;
         }
-        let example = match has_account(caller) && !may_be_login(&caller.principal, "") {
-            true => format!("names such as `{}`", caller.principal),
-            false if control.links.has_email_names => "e-mail addresses".to_owned(),
-            false => return None,
+        let example = if links.has_people {
+            "names from another provider".to_owned()
+        } else if has_account(caller) && !may_be_login(&caller.principal, "") {
+            format!("names such as `{}`", caller.principal)
+        } else {
+            return None;
         };
         Some(format!(
             "People here have {example}, which the forge does not know as logins. With its permissions, they find \
@@ -190,7 +237,7 @@ impl Access {
     }
 
     /// Makes a person's links follow the claims of a sign-in. A link of an administrator stays. So does one whose claim
-    /// is missing: people can decline a scope, and would be matched by name without the link.
+    /// is missing: people can decline a scope, and might be matched by name without the link.
     pub async fn link_by_claims(
         &self,
         caller: &Actor,
@@ -234,7 +281,7 @@ impl Access {
     }
 
     /// Removes the links that a person has made, whose name may pass to someone else. The others stay, because the person
-    /// would be matched by name without them.
+    /// might be matched by name without them.
     pub async fn unlink_own_accounts(
         &self,
         by: &Actor,
@@ -264,9 +311,28 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_provider_gives_logins_only_for_its_own_forge_and_by_a_claim_for_logins() {
+        let forges = |claims: &str, proxy_header: Option<&str>| {
+            let mut config = NodeConfig::default();
+            config.openid_issuer.0 = Some("https://Git.test/".to_owned());
+            config.openid_principal_claims = claims.to_owned();
+            config.proxy_user_header.0 = proxy_header.map(str::to_owned);
+            Vec::from_iter(LinkOptions::new(&config).unwrap().same_names)
+        };
+        assert_eq!(forges("preferred_username,sub", None), ["git.test"]);
+        assert!(forges("sub", None).is_empty() && forges("name", None).is_empty());
+        assert!(forges("preferred_username", Some("X-User")).is_empty());
+    }
+
+    #[test]
     fn names_that_may_match_get_a_notice_only_with_an_empty_answer() {
         let options = LinkOptions::new(&NodeConfig::default()).unwrap();
-        let notice = |name, kind, is_empty| options.notice(name, "git.test", kind, is_empty);
+        let person = |name: &str| Actor::new("default", name, SignInMethod::OpenId);
+        let of_person = options.notice(&person("ann"), "git.test", "gitea", false);
+        assert!(of_person.unwrap().contains("is not linked"));
+        let notice = |name: &str, kind: &str, is_empty: bool| {
+            options.notice(&person(name).with_issued_name(true), "git.test", kind, is_empty)
+        };
         assert_eq!(notice("ann", "gitea", false), None);
         assert_eq!(notice("ann@example.com", "bitbucket-dc", false), None);
         assert!(notice("ann", "gitea", true).unwrap().contains("unless your login there is `ann`"));

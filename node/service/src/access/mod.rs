@@ -147,7 +147,7 @@ impl Access {
         Some(control.policies.now().decide(caller, action, resource))
     }
 
-    /// Returns whether a forge, or the rule for visitors, hides a repository regardless of the policies.
+    /// Returns whether a forge, a token's grant or the rule for visitors hides a repository regardless of the policies.
     #[doc(hidden)]
     pub fn hides(&self, caller: &Actor, id: RepositoryId) -> bool {
         self.control_of(caller).is_some_and(|control| {
@@ -214,6 +214,9 @@ impl Access {
     pub fn would_find(&self, caller: &any_actor!(), repository: RepositoryAttributes<'_>) -> bool {
         let caller = &*caller.to_actor();
         let Some(control) = self.control_of(caller) else { return true };
+        if caller.grant().is_some() {
+            return false;
+        }
         let resource = Resource::Repository(repository);
         control.policies.now().decide(caller, Action::SearchRepository, &resource).allowed
     }

@@ -5,9 +5,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_access::Actor;
-use aeterna_access::names::folded;
 use aeterna_index::{ChangeLog, RepositoryId};
-use aeterna_node_service_cache::visible::forges_withhold;
+use aeterna_node_service_cache::visible::{effective_reader, forges_withhold};
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::resolver::Unlisted;
 use aeterna_repo::catalog::{
@@ -52,8 +51,13 @@ struct VersionedReaders {
 }
 
 impl ForgeReaders {
-    pub async fn load(catalog: &Catalog) -> Result<Self, CatalogError> {
-        let (loaded, loading, waiting) = Default::default();
+    /// `same_names` is as for [`ReaderTables::new`].
+    pub async fn load(
+        catalog: &Catalog,
+        same_names: BTreeSet<String>,
+    ) -> Result<Self, CatalogError> {
+        let (loaded, waiting) = Default::default();
+        let loading = Mutex::new(ReaderTables::new(same_names));
         let loaded = Self { loaded, loading, waiting };
         loaded.refresh(catalog).await?;
         Ok(loaded)
@@ -75,14 +79,15 @@ impl ForgeReaders {
 
     /// Returns whether any list has the caller, but has expired or is in doubt.
     pub(super) fn withholds_any(&self, caller: &Actor) -> bool {
-        let name = folded(&caller.principal);
-        self.now().is_some_and(|readers| readers.of.values().any(|names| names.withholds(&name)))
+        let Some(reader) = effective_reader(caller) else { return false };
+        self.now().is_some_and(|readers| readers.of.values().any(|names| names.withholds(&reader)))
     }
 
     pub(super) fn note_waiting(&self, caller: &Actor) {
+        let Some(reader) = effective_reader(caller) else { return };
         let people = &mut self.waiting.lock().people;
         if people.len() < MAX_WAITING {
-            people.insert((caller.tenant.clone(), folded(&caller.principal)));
+            people.insert((caller.tenant.clone(), reader.name));
         }
     }
 
@@ -158,7 +163,7 @@ impl ForgeReaders {
             );
         }
         if version.is_none() {
-            *tables = ReaderTables::default();
+            tables.clear();
             *self.loaded.write() = VersionedReaders { rewinds, ..VersionedReaders::default() };
             return Ok(());
         }

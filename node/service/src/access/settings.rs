@@ -76,7 +76,9 @@ impl Access {
                 "a role in the `openid` or `github` settings appears in no policy, so it allows nothing"
             );
         }
-        let readers = ForgeReaders::load(manager.catalog()).await.map_err(LoadError::from)?;
+        let links = LinkOptions::new(config)?;
+        let readers = ForgeReaders::load(manager.catalog(), links.same_names.clone());
+        let readers = readers.await.map_err(LoadError::from)?;
         let visitors = match config.visitors {
             true => Some(Visitors::load(manager.catalog(), config).await.map_err(LoadError::from)?),
             false => None,
@@ -91,7 +93,7 @@ impl Access {
             methods,
             policies,
             readers,
-            links: LinkOptions::new(config)?,
+            links,
             withheld: VisibleSets::new(cache.clone()),
             visible: VisibleSets::new(cache),
             visible_accounts: VisibleAccounts::default(),

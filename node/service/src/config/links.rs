@@ -26,6 +26,9 @@ pub struct LinkSettings {
     /// The claim of a sign-in that has the person's login name on the forge.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub claim: Option<String>,
+    /// Whether the names with which people sign in here are their logins on the forge.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub same_names: bool,
 }
 
 impl LinkSettings {
@@ -43,8 +46,8 @@ impl LinkSettings {
             Err("expected the URL of a forge, such as https://git.example.com")
         } else if self.client_id.is_some() != self.client_secret_file.is_some() {
             Err("`client_id` and `client_secret_file` need each other")
-        } else if self.client_id.is_none() && self.claim.is_none() {
-            Err("each table needs `client_id` or `claim`")
+        } else if self.client_id.is_none() && self.claim.is_none() && !self.same_names {
+            Err("each table needs `client_id`, `claim` or `same_names = true`")
         } else if [&self.client_id, &self.claim].into_iter().flatten().any(String::is_empty) {
             Err("`client_id` and `claim` must not be empty")
         } else {
@@ -100,7 +103,7 @@ mod tests {
         assert_eq!(read.0[0].forge(), "a.test/git");
         assert_eq!(Links::parse(&read.show(), None).unwrap().0, read.0);
         for (fields, error) in [
-            ("'https://a.test'", "`client_id` or `claim`"),
+            ("'https://a.test'", "`client_id`, `claim` or `same_names = true`"),
             ("'https://a.test', client_id = 'x'", "need each other"),
             ("'https://me:pw@a.test', claim = 'c'", "the URL of a forge"),
             ("'https://a.test', claim = 'c'}, {url = 'https://A.test/', claim = 'd'", "two tables"),

@@ -139,6 +139,8 @@ struct ListPage {
     may_connect: bool,
     /// Why the visitor finds no repository at all.
     refusal: Option<String>,
+    /// A sentence for each forge on which the visitor needs a link.
+    unlinked: Vec<String>,
     may_see_disk: bool,
     indexing: Option<IndexingStatus>,
     draft: Draft,
@@ -191,6 +193,7 @@ pub async fn list(
     let may_connect = visitor.may(Action::ManageConnections);
     let may_see_disk = visitor.may(Action::ViewCluster);
     let refusal = visitor.state.access.search_refusal(&visitor.caller);
+    let unlinked = visitor.state.access.unlinked_notices(&visitor.caller, repositories.is_empty());
     let is_offered = |stage: &Stage| STATES.contains(stage) || stage.as_str() == wanted.state;
     let states = Stage::ALL.into_iter().filter(is_offered);
     let states = states.map(Stage::as_str).collect();
@@ -203,6 +206,7 @@ pub async fn list(
         may_add,
         may_connect,
         refusal,
+        unlinked,
         may_see_disk,
         indexing,
         draft,
@@ -294,6 +298,7 @@ pub async fn change(visitor: Visitor, uri: Uri, request: Request) -> Result<Resp
             name: Some(form.name.trim().to_owned()),
             branches: Some(globs_of(&form.branches)),
             exclude_paths: form.excluded.as_ref().map(|text| entries_of(text, &['\n'])),
+            public: None,
         };
         return match visitor.patch::<RepositoryReport>(&links::api(&name, ""), &change).await {
             Ok(changed) => Ok(Redirect::to(&links::repository(&changed.name)).into_response()),

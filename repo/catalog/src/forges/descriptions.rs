@@ -63,6 +63,17 @@ impl Catalog {
         tx.commit().await?;
         Ok(is_new)
     }
+
+    /// Marks a repository that no forge describes as public or private, with its parts.
+    pub async fn set_public(&self, id: RepositoryId, is_public: bool) -> Result<(), CatalogError> {
+        let action = "marking a repository as public or private";
+        let (mut tx, family) = self.begin_in_family(action, id).await?;
+        let sql = "UPDATE codesearch_repositories SET public = $2 WHERE id = $1 AND public <> $2";
+        if tx.execute(action, sql, &[&id.0, &is_public]).await? > 0 {
+            tx.change_family(&family, Change::Described).await?;
+        }
+        tx.commit().await
+    }
 }
 
 pub(crate) fn topics(list: &str) -> Vec<String> {

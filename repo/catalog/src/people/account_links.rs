@@ -7,6 +7,7 @@ use std::collections::HashMap;
 
 use aeterna_access::audit::{AuditEvent, Object};
 use aeterna_access::names::folded;
+use aeterna_access::reader::Reader;
 use aeterna_access::{Action, Actor};
 use aeterna_named_enum::named_enum;
 use aeterna_repo_boxed::boxed;
@@ -36,7 +37,7 @@ named_enum! {
 }
 
 impl LinkSource {
-    /// People cannot undo what others have set, since a person without a link is matched by name.
+    /// People cannot undo what others have set, since a person without a link may be matched by name.
     pub fn replaces(self, stored: Self) -> bool {
         match self {
             Self::Person => stored == Self::Person,
@@ -332,14 +333,15 @@ impl Catalog {
     pub async fn forge_reader(
         &self,
         connection: &Connection,
-        principal: &str,
+        person: &Reader,
     ) -> Result<ForgeReader, CatalogError> {
-        let mut reader = ForgeReader { name: Some(folded(principal)), stored: HashMap::new() };
+        let name = person.is_login.then(|| person.name.clone());
+        let mut reader = ForgeReader { name, stored: HashMap::new() };
         if !connection.by_forge {
             return Ok(reader);
         }
         let forge = connection.forge_name();
-        let mut links = self.account_links(&connection.tenant, principal).await?.into_iter();
+        let mut links = self.account_links(&connection.tenant, &person.name).await?.into_iter();
         let link = links.find(|one| one.forge == forge);
         let readers = self.code_readers(connection.id).await?;
         reader.name = reader.name.filter(|_| link.is_none());
@@ -364,7 +366,7 @@ pub(crate) fn parse_ids(list: &str) -> HashMap<String, String> {
 /// A person as a reader of one connection's repositories, also of those that are not added.
 #[derive(Clone, Debug)]
 pub struct ForgeReader {
-    /// `None` for a person with a link.
+    /// `None` for a person with a link, or whose name is no login.
     name: Option<String>,
     /// Whether the person reads each restricted repository, by the forge's id.
     stored: HashMap<String, bool>,

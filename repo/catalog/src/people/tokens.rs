@@ -29,7 +29,7 @@ pub struct TokenFilter {
 macro_rules! token_columns {
     () => {
         "id, tenant, principal, description, roles, groups, scopes, hash, created_at, created_by, \
-         expires_at, last_used_at, revoked_at, made_with, ownership"
+         expires_at, last_used_at, revoked_at, made_with, ownership, repository_grant"
     };
 }
 
@@ -53,6 +53,7 @@ impl Decoded for TokenRecord {
         let hash = Digest::try_from(row.get::<String>("hash")?)
             .map_err(|_| unreadable("the hash of the token", &id.to_string()))?;
         let scopes: Option<String> = row.get("scopes")?;
+        let grant: Option<String> = row.get("repository_grant")?;
         Ok(Self {
             id,
             tenant: row.get("tenant")?,
@@ -61,6 +62,7 @@ impl Decoded for TokenRecord {
             roles: parse_json("the roles or groups", &row.get::<String>("roles")?)?,
             groups: parse_json("the roles or groups", &row.get::<String>("groups")?)?,
             scopes: scopes.map(|text| parse_json("the scopes", &text)).transpose()?,
+            grant: grant.map(|text| parse_json("the token's repositories", &text)).transpose()?,
             hash: hash.0,
             created_at: row.get("created_at")?,
             created_by: row.get("created_by")?,
@@ -104,7 +106,7 @@ impl Catalog {
             "INSERT INTO codesearch_tokens (",
             token_columns!(),
             ") \
-             VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15)"
+             VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16)"
         );
         let values: Values = &[
             &token.id,
@@ -122,6 +124,7 @@ impl Catalog {
             &token.revoked_at.map(millis),
             &origin.and_then(|origin| origin.made_with),
             &origin.map(|origin| json(&origin.ownership)),
+            &token.grant.as_ref().map(json),
         ];
         self.execute("adding a token", sql, values).await.map(drop)
     }

@@ -97,7 +97,7 @@ impl Catalog {
         let sql = "SELECT url_key, url, seen_at, source, origins FROM codesearch_public_evidence WHERE tenant = $1";
         let evidence = self.all(action, sql, &[&tenant]).await?;
         let sql = concat!(
-            "SELECT r.id, r.part_of, r.url, r.url_key, ",
+            "SELECT r.id, r.part_of, r.url, r.url_key, r.public, ",
             is_flagged!(),
             " AS is_flagged, \
              (SELECT MIN(v.created_at) FROM codesearch_public_version v WHERE v.created_at > r.created_at) AS upgraded_at \

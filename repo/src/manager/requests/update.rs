@@ -1,4 +1,4 @@
-//! Changes the name and branches of a repository.
+//! Changes the name, the branches and the publicity of a repository.
 
 use aeterna_index::RepositoryId;
 
@@ -59,6 +59,17 @@ impl Operations<'_> {
             let message = self.event_text(&format!("to be indexed with {}", branches_of(globs)));
             inner.ownership.event(id, EventKind::Queued, &message).await;
         }
+        Ok(())
+    }
+
+    /// Marks a local repository or folder as public or private.
+    pub async fn set_public(&self, id: RepositoryId, is_public: bool) -> Result<(), ManagerError> {
+        let inner = &self.manager.inner;
+        self.owned(id).await?;
+        inner.ownership.catalog_of(id)?.set_public(id, is_public).await?;
+        inner.changed(&inner.catalog.family(id).await?).await?;
+        let message = if is_public { "marked as public" } else { "marked as private" };
+        inner.ownership.event(id, EventKind::Notice, &self.event_text(message)).await;
         Ok(())
     }
 

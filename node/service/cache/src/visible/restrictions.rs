@@ -1,8 +1,8 @@
-//! The restrictions that hold beside the policies: those of visitors, and those from forges.
+//! The restrictions that hold beside the policies: those of visitors, of tokens with a grant, and from forges.
 
 use std::sync::Arc;
 
-use aeterna_access::names::folded;
+use aeterna_access::reader::Reader;
 use aeterna_access::{Actor, SignInMethod};
 use aeterna_index::RepositoryId;
 use aeterna_repo::catalog::Permissions;
@@ -30,15 +30,35 @@ impl PartialEq for Ceiling {
     }
 }
 
-/// Returns whether the forges allow the caller to find a repository. A repository that the catalog
-/// does not list yet is hidden.
+/// Returns whose permissions on forges a caller uses. `None` if it needs none.
+pub fn effective_reader(caller: &Actor) -> Option<Reader> {
+    match caller.grant() {
+        Some(grant) => grant.giver.clone(),
+        None => Some(caller.reader()),
+    }
+}
+
+/// Returns whether a token's grant, if it has one, includes a repository or the code that it belongs to.
+fn is_granted(readers: Option<&Permissions>, caller: &Actor, id: RepositoryId) -> bool {
+    caller.grant().is_none_or(|grant| {
+        let code = readers.and_then(|readers| readers.issues.get(&id)).unwrap_or(&id);
+        grant.repositories.contains(&code.0)
+    })
+}
+
+/// Returns whether the forges, and the grant of a token, allow the caller to find a repository. A repository that the
+/// catalog does not list yet is hidden.
 pub fn forges_allow(readers: Option<&Permissions>, caller: &Actor, id: RepositoryId) -> bool {
+    if !is_granted(readers, caller, id) {
+        return false;
+    }
     let decides = |readers: &&Permissions| {
         readers.by_forge && !matches!(caller.sign_in, SignInMethod::Local | SignInMethod::Node)
     };
     let Some(readers) = readers.filter(decides) else { return true };
     match readers.of.get(&id) {
-        Some(names) => !caller.is_visitor() && names.contains(&folded(&caller.principal)),
+        Some(_) if caller.is_visitor() => false,
+        Some(names) => effective_reader(caller).is_none_or(|reader| names.admits(&reader)),
         None => readers.known.contains(&id),
     }
 }
@@ -46,11 +66,13 @@ pub fn forges_allow(readers: Option<&Permissions>, caller: &Actor, id: Repositor
 /// Returns whether the forges have listed the caller for a repository and for its code, but one of the lists has expired or
 /// is in doubt.
 pub fn forges_withhold(readers: Option<&Permissions>, caller: &Actor, id: RepositoryId) -> bool {
-    let Some(all) = readers.filter(|_| !caller.is_visitor()) else { return false };
-    let (name, both) =
-        (folded(&caller.principal), [id, all.issues.get(&id).copied().unwrap_or(id)]);
+    if caller.is_visitor() || !is_granted(readers, caller, id) {
+        return false;
+    }
+    let Some((all, reader)) = readers.zip(effective_reader(caller)) else { return false };
+    let both = [id, all.issues.get(&id).copied().unwrap_or(id)];
     let is_withheld = |id: &RepositoryId| {
-        all.of.get(id).is_some_and(|names| names.withholds(&name))
+        all.of.get(id).is_some_and(|names| names.withholds(&reader))
             && !forges_allow(readers, caller, *id)
     };
     both.iter().any(is_withheld)

@@ -160,7 +160,7 @@ async fn person_of(visitor: &Visitor, name: &str, form: &PersonForm) -> Result<P
     if name == VISITOR {
         return Ok(person.with(Actor::visitor(None).with_tenant(tenant), "visitors have neither"));
     }
-    let entered = Actor::new(tenant, name, SignInMethod::OpenId).with_groups(form.group_names());
+    let entered = visitor.state.access.caller_named(tenant, name).with_groups(form.group_names());
     if !form.roles.is_empty() {
         return Ok(person.with(entered.with_roles(form.roles.clone()), "as entered"));
     }

@@ -1,7 +1,7 @@
 //! Decides which repositories are open, until when, and whose evidence needs a check.
 //!
-//! A remote repository is open while its evidence is valid and no connected forge calls it private. A local one follows
-//! those of its origins that are known, and is open if none is. Times are in milliseconds.
+//! A remote repository is open while its evidence is valid and no connected forge calls it private. A local one must be
+//! marked as public, and also follows those of its origins that are known. Times are in milliseconds.
 
 use std::collections::{HashMap, HashSet};
 
@@ -25,6 +25,7 @@ row! {
         part_of: Option<Uuid>,
         url: String,
         url_key: String,
+        public: bool,
         /// Whether its last fetch needed no credential, or its forge has marked it as public.
         is_flagged: bool,
         /// The time since which the catalog keeps evidence, if the repository is older.
@@ -191,12 +192,18 @@ impl PublicFacts {
         if self.is_called_private(row) {
             return None;
         }
+        // A forge that lists a path of this server sets the same flag, but cannot vouch for it.
+        let is_marked = row.public && !self.listed.contains_key(&row.id);
+        if row.is_local() {
+            return self.local_until(&row.url).filter(|_| is_marked);
+        }
+        if StoredUrl::read(&row.url).folder().is_some() {
+            return is_marked.then_some(ALWAYS);
+        }
         match self.evidence.get(row.key()) {
-            Some(_) if row.is_local() => self.local_until(&row.url),
             Some(record) => self.valid_until(record),
-            None if StoredUrl::read(&row.url).folder().is_some() => Some(ALWAYS),
             // Nodes of the last release record nothing, so what they showed counts as seen at the upgrade.
-            None if row.is_local() || row.is_flagged => self.end_of(row.upgraded_at?),
+            None if row.is_flagged => self.end_of(row.upgraded_at?),
             None => None,
         }
     }
@@ -359,9 +366,28 @@ mod tests {
     }
 
     #[test]
+    fn a_path_is_open_only_if_it_is_marked() {
+        for url in ["/src/app", "folder:///src/app"] {
+            let rows = |public: bool| {
+                let mut rows = with_repository(url);
+                rows.repositories[0].public = public;
+                rows.repositories[0].upgraded_at = Some(990);
+                rows.evidence.push(seen(url, Source::Disk, 0));
+                rows
+            };
+            assert_eq!(decide(rows(true)).0, Some(ALWAYS), "{url}");
+            assert_eq!(decide(rows(false)).0, None, "{url}");
+            assert_eq!(decide(Rows { evidence: Vec::new(), ..rows(false) }).0, None, "{url}");
+            let listed = vec![ListedRow { repository_id: Some(ID), ..listed(true) }];
+            assert_eq!(decide(Rows { listed, ..rows(true) }).0, None, "{url}");
+        }
+    }
+
+    #[test]
     fn a_clone_follows_what_is_known_of_its_origin() {
         let until = |origin: &str, source: Source, change: &dyn Fn(&mut Rows)| {
             let mut rows = with_repository("/src/app");
+            rows.repositories[0].public = true;
             let origins = format!(r#"["other.example/a/b", "{}"]"#, place(origin).unwrap());
             rows.evidence.push(Evidence { origins, ..seen("/src/app", source, 0) });
             change(&mut rows);

@@ -71,15 +71,16 @@ impl Links {
         self.0.get(tenant)?.get(forge)
     }
 
-    /// Returns the people who are linked to these accounts, and those without a link who have their names.
+    /// Returns the people who are linked to these accounts, and the accounts whose logins are not the names of linked people.
     pub(super) fn people(&self, forge: &Forge, accounts: &Names) -> Names {
-        let Some(linked) = self.on_forge(&forge.tenant, &forge.name) else {
-            return accounts.clone();
-        };
-        let resolve = |grant: &Grant| Grant {
-            list: linked.shared_people(&grant.list),
-            except: grant.except.as_ref().map(|except| linked.people(except)),
-            is_suspended: grant.is_suspended,
+        let linked = self.on_forge(&forge.tenant, &forge.name);
+        let resolve = |grant: &Grant| {
+            let mut grant = Grant { has_same_names: forge.has_same_names, ..grant.clone() };
+            if let Some(linked) = linked {
+                grant.list = linked.shared_people(&grant.list);
+                grant.except = grant.except.map(|except| linked.people(&except));
+            }
+            grant
         };
         Names(accounts.0.iter().map(resolve).collect())
     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Weak};
 
+use aeterna_access::reader::Reader;
 use aeterna_index::RepositoryId;
 use aeterna_repo_model::collection::account;
 use parking_lot::Mutex;
@@ -23,6 +24,11 @@ pub(crate) struct Person {
 impl Person {
     pub(super) fn principal(name: String) -> Arc<Self> {
         Arc::new(Self { name, account_id: None, document: None })
+    }
+
+    /// Returns whether this is an account on the forge, and not a principal who is linked to one.
+    fn is_account(&self) -> bool {
+        self.document.is_some()
     }
 }
 
@@ -47,9 +53,16 @@ pub(super) struct Grant {
     pub(super) except: Option<List>,
     /// Whether the whole list is in doubt, or has expired.
     pub(super) is_suspended: bool,
+    /// Whether people sign in here with their logins on the list's forge.
+    pub(super) has_same_names: bool,
 }
 
 impl Grant {
+    fn has(&self, reader: &Reader) -> bool {
+        let matches_login = reader.is_login || self.has_same_names;
+        find(&self.list, &reader.name).is_some_and(|one| matches_login || !one.is_account())
+    }
+
     fn excepts(&self, name: &str) -> bool {
         self.is_suspended || self.except.as_ref().is_some_and(|except| find(except, name).is_some())
     }
@@ -60,15 +73,19 @@ impl Grant {
 pub struct Names(pub(super) Vec<Grant>);
 
 impl Names {
-    /// `name` is in lower case.
+    /// Returns whether a list has this name in lower case, as a login or as a linked principal.
     pub fn contains(&self, name: &str) -> bool {
         self.0.iter().any(|grant| find(&grant.list, name).is_some() && !grant.excepts(name))
     }
 
-    /// Returns whether a list has this name, but none grants it access until it is read again.
-    pub fn withholds(&self, name: &str) -> bool {
-        self.0.iter().any(|grant| grant.excepts(name) && find(&grant.list, name).is_some())
-            && !self.contains(name)
+    pub fn admits(&self, reader: &Reader) -> bool {
+        self.0.iter().any(|grant| grant.has(reader) && !grant.excepts(&reader.name))
+    }
+
+    /// Returns whether a list has this reader, but none grants access until it is read again.
+    pub fn withholds(&self, reader: &Reader) -> bool {
+        self.0.iter().any(|grant| grant.excepts(&reader.name) && grant.has(reader))
+            && !self.admits(reader)
     }
 
     pub(crate) fn has_account(&self, login: &str, account_id: &str) -> bool {

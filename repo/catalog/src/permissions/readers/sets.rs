@@ -133,6 +133,6 @@ impl Sets {
             }
         }
         let except = (!except.is_empty()).then(|| sorted(except.into_iter()));
-        Grant { list: Arc::clone(list), except, is_suspended }
+        Grant { list: Arc::clone(list), except, is_suspended, has_same_names: false }
     }
 }

@@ -36,6 +36,8 @@ pub(super) struct Forge {
     kind: String,
     /// The forge's name in links of accounts.
     pub(super) name: String,
+    /// Whether people sign in here with their logins there.
+    pub(super) has_same_names: bool,
     pub(super) authority: String,
     pub(super) prefix: Option<String>,
     pub(super) restricts: bool,
@@ -116,6 +118,8 @@ impl Touched {
 #[derive(Default, derive_more::Debug)]
 #[debug("ReaderTables {{ position: {position:?}, .. }}")]
 pub struct ReaderTables {
+    /// See [`Self::new`].
+    same_names: BTreeSet<String>,
     position: Option<Position>,
     loaded_at: Option<Instant>,
     pub(super) forges: BTreeMap<Uuid, Forge>,
@@ -139,6 +143,16 @@ pub struct ReaderTables {
 }
 
 impl ReaderTables {
+    /// `same_names` are the [forges](crate::forge_name) whose logins people sign in with here. On others, they need links.
+    pub fn new(same_names: BTreeSet<String>) -> Self {
+        Self { same_names, ..Self::default() }
+    }
+
+    /// Forgets all rows.
+    pub fn clear(&mut self) {
+        *self = Self::new(std::mem::take(&mut self.same_names));
+    }
+
     pub fn forge_links(&self) -> ForgeLinks {
         let restricting = self.forges.values().filter(|forge| forge.restricts);
         let forges =
@@ -196,7 +210,8 @@ impl ReaderTables {
         let changes = rows.changes.take();
         let is_reload = changes.is_none();
         if is_reload {
-            *self = Self { loaded_at: Some(Instant::now()), ..Self::default() };
+            self.clear();
+            self.loaded_at = Some(Instant::now());
         }
         (self.position, self.link_stamp) = (rows.position, rows.link_stamp);
         let has_other_links = rows.links.is_some();
@@ -236,10 +251,12 @@ impl ReaderTables {
         for row in rows {
             self.has_legacy_restrictions |= row.by_forge != row.restricts;
             let restricts = row.by_forge || row.restricts;
+            let name = forge_below(&row.url, &row.server_path);
             let forge = Forge {
                 tenant: row.tenant.clone(),
                 kind: row.kind.clone(),
-                name: forge_below(&row.url, &row.server_path),
+                has_same_names: self.same_names.contains(&name),
+                name,
                 authority: forge_at(&row.url),
                 prefix: prefix_of(&row.url),
                 restricts,
