@@ -68,11 +68,11 @@ pub use disk::{DiskProbe, DiskSpace};
 pub use error::{ExclusionError, ManagerError, is_disk_full};
 pub use excluded::check_exclusions;
 pub use manager::{
-    ACCOUNT_BRANCHES, Activated, AddRepository, Added, CopyStatus, DOCUMENTS, DocumentSink,
-    DocumentSource, Documents, FileContent, ForgeFacts, Health, ISSUE_BRANCHES, IdleDays,
-    ListFilter, NewUrl, NotIndexed, Operations, PartPlacer, Pause, RemoteAccess, RemoteCall,
-    RemoteObserver, RepoManager, RestoredMirrors, SearchedCopy, ShardSource, ShardState,
-    ShardStatus, TreeEntry, TreeKind, Wiki,
+    ACCOUNT_BRANCHES, Activated, AddRepository, Added, Arrival, CopyStatus, DOCUMENTS,
+    DocumentSink, DocumentSource, Documents, FileContent, ForgeFacts, Health, ISSUE_BRANCHES,
+    IdleDays, ListFilter, NewUrl, NotIndexed, Operations, PartPlacer, Pause, PermissionLoader,
+    RemoteAccess, RemoteCall, RemoteObserver, RepoManager, RestoredMirrors, SearchedCopy,
+    ShardSource, ShardState, ShardStatus, TreeEntry, TreeKind, Wiki,
 };
 pub use repository::{
     DEFAULT_TENANT, Event, EventKind, PartOfRepository, Phase, Progress, Readiness, Repository,

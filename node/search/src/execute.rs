@@ -67,11 +67,19 @@ impl Search<'_> {
         let shared = Arc::clone(state);
         let cancel = request.cancel.clone();
         let (span, ids) = (tracing::Span::current(), current());
+        let is_queued = matches!(entry, Entry::Queued(_));
         let work = move |permit: Permit| {
             let _slot = slots::hold(Box::new(permit));
             shared.metrics.usage(&caller.tenant, "search");
             let _running = shared.metrics.search_running();
             let _entered = span.enter();
+            // Contents that have arrived meanwhile may have come with newer permissions.
+            let request = if is_queued {
+                let visible = shared.access.visible_for(&caller, &request.query());
+                request.with_visible(visible, &shared.manager)
+            } else {
+                request
+            };
             for_request(ids, || run(Search::new(&shared, &caller, &request)))
         };
         let task = match entry {

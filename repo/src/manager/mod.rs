@@ -68,6 +68,7 @@ pub use requests::namesakes::{Relatives, ShardChoice};
 pub use requests::operations::{ForgeFacts, NewUrl, Operations};
 pub use state::counters::RestoredMirrors;
 pub use state::handle::RepoManager;
+pub use state::permission_gate::{Arrival, PermissionLoader};
 #[doc(hidden)]
 pub use state::rates::StageTotals;
 #[doc(hidden)]

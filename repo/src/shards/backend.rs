@@ -117,6 +117,16 @@ pub trait ShardBackend: Send + Sync + 'static {
         lost: Vec<String>,
     ) -> impl Future<Output = Result<(), ManagerError>> + Send;
 
+    /// Waits until this node's permissions are as new as an upload that was just found. A replica stays as it is until then.
+    fn admit_update(&self) -> impl Future<Output = Result<(), ManagerError>> + Send {
+        async { Ok(()) }
+    }
+
+    /// Like [`Self::admit_update`], for a shard that this node begins to hold. It succeeds while the catalog is down.
+    fn admit_restore(&self) -> impl Future<Output = Result<(), ManagerError>> + Send {
+        async { Ok(()) }
+    }
+
     fn show_copy(
         &self,
         held: &ShardHandle,

@@ -156,7 +156,7 @@ pub(super) async fn copy(
     progress: ColdProgress,
 ) -> Result<Option<u64>, ManagerError> {
     if matches!(holder, Holder::StandIn) {
-        let turn = async { Ok(shards.turns.opening().await) };
+        let turn = async { Ok::<_, ManagerError>(shards.turns.opening().await) };
         held.set_opening(interruptible(shards, held, turn).await?);
     }
     shards.check_claim().await?;
@@ -308,6 +308,8 @@ async fn fetch_newer(
         }
         tracing::warn!(shard = held.shard, "a copy is damaged; fetching the damaged files again");
         held.change_copy_state(CopyState::begin_repair);
+    } else {
+        interruptible(shards, held, backend.admit_update()).await?;
     }
     fetch(backend, shards, held, (&content, Holder::Replica), Arc::new(|_, _| {})).await?;
     // Content that the owner has uploaded but not yet recorded in the catalog does not count as

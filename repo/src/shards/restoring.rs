@@ -52,11 +52,14 @@ pub(super) async fn fetch(
     (content, holder): (&ColdManifest, Holder<'_>),
     progress: ColdProgress,
 ) -> Result<Option<Arc<SparseRestore>>, ManagerError> {
+    let is_update = held.has_whole_copy() && matches!(holder, Holder::Replica);
+    if !is_update {
+        interruptible(shards, held, backend.admit_restore()).await?;
+    }
     let restore = match held.restore().filter(|it| it.manifest().origin == content.origin) {
         Some(restore) => restore,
         None => begin(backend, shards, held, (content, holder)).await?,
     };
-    let is_update = held.has_whole_copy() && matches!(holder, Holder::Replica);
     if backend.opens_restoring() && !is_update {
         if held.has_whole_copy() {
             let downloading = download(shards, held, (&restore, holder), progress.clone());
@@ -227,16 +230,16 @@ async fn download(
 }
 
 /// Reads from cold storage until the node stops or another call needs the shard.
-pub(super) async fn interruptible<T>(
+pub(super) async fn interruptible<T, E: Into<ManagerError>>(
     shards: &Shards,
     held: &ShardHandle,
-    reading: impl Future<Output = Result<T, ColdError>>,
+    reading: impl Future<Output = Result<T, E>>,
 ) -> Result<T, ManagerError> {
     tokio::select! {
         biased;
         () = shards.turns.stopped() => Err(ManagerError::ShuttingDown),
         () = held.stop.notified() => Err(IndexError::NotHeld { shard: held.shard }.into()),
-        read = reading => Ok(read?),
+        read = reading => read.map_err(Into::into),
     }
 }
 

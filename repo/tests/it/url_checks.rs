@@ -1,17 +1,30 @@
 //! Tests of the check of a URL on a connected forge before its fetch.
 
-use std::sync::mpsc;
-use std::time::{Duration, Instant};
+use std::sync::{Arc, mpsc};
 
 use aeterna_repo::catalog::resolver::UrlCheck;
-use aeterna_repo::catalog::{NewConnection, now};
+use aeterna_repo::catalog::{CatalogError, NewConnection, now};
 use aeterna_repo::git::RemoteUrl;
-use aeterna_repo::{DEFAULT_TENANT, RemoteAccess, RemoteCall, RemoteObserver, RepoManager};
+use aeterna_repo::{
+    Arrival, DEFAULT_TENANT, PermissionLoader, RemoteAccess, RemoteCall, RemoteObserver,
+    RepoManager,
+};
 use aeterna_testkit::server::{Response, serve};
+use futures_util::future::BoxFuture;
 
 use crate::descriptions::forge;
 use crate::remote::{RUN_LAST, fake_ssh};
 use crate::support::{Node, Origin, add, sync, test_git};
+
+/// Reports each wait for the permissions among the calls of remotes.
+struct Reporting(mpsc::Sender<&'static str>);
+
+impl PermissionLoader for Reporting {
+    fn catch_up(&self, _: Arrival) -> BoxFuture<'_, Result<(), CatalogError>> {
+        _ = self.0.send("permissions");
+        Box::pin(async { Ok(()) })
+    }
+}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_fetch_over_ssh_waits_for_the_readers_after_a_refusal_over_http() {
@@ -19,10 +32,12 @@ async fn a_fetch_over_ssh_waits_for_the_readers_after_a_refusal_over_http() {
     let (mut config, mut remotes) = (node.config(), RemoteAccess::default());
     config.git.ssh_program = fake_ssh(node.data.path(), RUN_LAST);
     let (sender, calls) = mpsc::channel();
+    let loader = Arc::new(Reporting(sender.clone()));
     remotes.observer = RemoteObserver::new(move |call: RemoteCall| {
-        _ = sender.send((call.operation, Instant::now() - call.elapsed));
+        _ = sender.send(call.operation);
     });
     let manager = RepoManager::open_with(config, remotes).await.unwrap();
+    manager.set_permission_loader(Arc::<Reporting>::downgrade(&loader));
     let added = add(&manager, &format!("ssh://git@localhost{}/.git", origin.url()), &[]).await;
 
     // The check is not due, so no round in the background meets the refusal first.
@@ -38,7 +53,6 @@ async fn a_fetch_over_ssh_waits_for_the_readers_after_a_refusal_over_http() {
     let check = catalog.url_check(DEFAULT_TENANT, &url).await.unwrap().unwrap();
     assert_eq!(check.needs_credential, Some(true));
     let calls = Vec::from_iter(calls.try_iter());
-    let [.., ("look", asked), ("fetch", fetched)] = calls[..] else { panic!("{calls:?}") };
-    assert!(fetched - asked >= Duration::from_secs(1), "{calls:?}");
+    assert!(calls.ends_with(&["look", "permissions", "fetch", "permissions"]), "{calls:?}");
     manager.shutdown().await;
 }

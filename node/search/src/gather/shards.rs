@@ -107,15 +107,20 @@ pub fn searchable_shards(
     });
     let mut visible = access.visible_for(caller, query);
     let others = selection.without_replicas();
-    let mut outdated = match selection.has_stale_copy(&table, now)
-        || !manager.outdated_of(&others, &visible).is_empty()
-    {
-        true => Handle::current().block_on(manager.update_copies(&others, &visible)),
-        false => Vec::new(),
-    };
+    let is_behind =
+        selection.has_stale_copy(&table, now) || !manager.outdated_of(&others, &visible).is_empty();
+    let mut outdated = Vec::new();
+    if is_behind {
+        outdated = Handle::current().block_on(manager.update_copies(&others, &visible));
+    }
     let reads_history = query.history_kind().is_some() || query.names_past_revision();
     if reads_history {
         Handle::current().block_on(manager.wait_for_history(&others, &visible, now));
+    }
+    // Contents that have arrived meanwhile may have come with newer permissions.
+    if is_behind || reads_history {
+        visible = access.visible_for(caller, query);
+        outdated.retain(|(_, id)| visible.contains(id));
     }
     let table = manager.shard_table();
     let mut local = selection.finish(&table, are_compared);

@@ -29,6 +29,7 @@ use crate::manager::state::attempts::{Attempt, Work};
 use crate::manager::state::batch_queues::FirstUpdate;
 use crate::manager::state::inner::Inner;
 use crate::manager::state::mirror_queue::Needs;
+use crate::manager::state::permission_gate::Arrival;
 use crate::manager::visibility::reconciler::Occasion;
 use crate::repository::{EventKind, State};
 use crate::{ManagerError, blocking};
@@ -96,6 +97,8 @@ impl SyncJob<'_> {
                 return Ok(None);
             };
             has_redirect_ended = matches!(checked, Checked::RedirectEnded);
+            // The check may have narrowed the readers, and reads find a commit as soon as the mirror has it.
+            self.wait_for_permissions().await?;
             fetch(inner, record, job.kind, checked, cancel).await.map(Some)
         };
         let fetched = match self.apply_rules_during(attempt.download(fetching)).await {
@@ -130,6 +133,12 @@ impl SyncJob<'_> {
             }
         }
         Ok(())
+    }
+
+    async fn wait_for_permissions(&self) -> Result<(), ManagerError> {
+        let is_first = self.record.repository.indexed_at.is_none();
+        let arrival = if is_first { Arrival::First } else { Arrival::Update };
+        self.inner.wait_for_permissions(arrival).await
     }
 
     async fn drop_pins(&self) -> Result<(), ManagerError> {
@@ -300,6 +309,7 @@ impl SyncJob<'_> {
     ) -> Result<(), ManagerError> {
         let Self { inner, cancel, ref wanted, .. } = *self;
         let id = job.repository;
+        self.wait_for_permissions().await?;
         inner.set_state(id, State::Indexing, "indexing started").await?;
         let Some(record) = inner.reconcile(id, Occasion::Indexing).await? else { return Ok(()) };
         let started = Instant::now();

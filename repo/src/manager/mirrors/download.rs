@@ -13,6 +13,7 @@ use crate::ManagerError;
 use crate::catalog::{ArchivePhase, millis};
 use crate::cold_storage::{ColdFile, ColdManifest};
 use crate::git::{self, GitError, Mirror, RefSnapshot, remove_folder, write_durably};
+use crate::manager::state::permission_gate::Arrival;
 use crate::repository::{EventKind, Repository};
 
 /// Reads wait only briefly for a download of more bytes.
@@ -52,6 +53,7 @@ impl MirrorBackup<'_> {
         if position.is_some() && position == self.inner.mirrors.notes(self.id).lost {
             return Ok(false);
         }
+        self.inner.block_on(self.inner.wait_for_permissions(Arrival::Update))?;
         let (folder, new) = (self.temporary_folder("download"), self.temporary_folder("restored"));
         let remove = || [&folder, &new].into_iter().try_for_each(|path| remove_folder(path));
         remove()?;

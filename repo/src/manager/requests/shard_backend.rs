@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use aeterna_index::{IndexError, RemoteFiles};
 
-use crate::catalog::{CatalogError, Fence};
+use crate::catalog::{CatalogError, Fence, without_waiting};
 use crate::manager::background::commit_index;
 use crate::manager::mirrors;
 use crate::manager::reconcile::{comparison, content_check, takeover};
 use crate::manager::state::inner::Inner;
+use crate::manager::state::permission_gate::Arrival;
 use crate::shards::{Exchange, ShardBackend, ShardHandle, ShardPaths};
 use crate::{ManagerError, blocking};
 
@@ -115,6 +116,18 @@ impl ShardBackend for Inner {
         )
         .await?;
         takeover::shard(self, fence.shard, self.catalog.under(fence), lost).await
+    }
+
+    async fn admit_update(&self) -> Result<(), ManagerError> {
+        without_waiting(self.wait_for_permissions(Arrival::Update)).await
+    }
+
+    async fn admit_restore(&self) -> Result<(), ManagerError> {
+        match self.admit_update().await {
+            // Nothing is indexed during an outage, and the shard may have no other holder.
+            Err(_) if !self.catalog.is_available() => Ok(()),
+            admitted => admitted,
+        }
     }
 
     async fn show_copy(&self, held: &ShardHandle) -> Result<(), ManagerError> {

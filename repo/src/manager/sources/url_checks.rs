@@ -30,9 +30,6 @@ const SHARED_MILLIS: i64 = 10_000;
 /// Short, because a request waits for it.
 const ADDITION_TIMEOUT: Duration = Duration::from_secs(5);
 const CHECK_TIMEOUT: Duration = Duration::from_secs(60);
-/// A fetch waits this long if its check may have narrowed the readers. Nodes reload them twice in this time. One whose
-/// reload is late or fails keeps the former readers, as after any other change of permissions.
-const READERS_DELAY: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Occasion {
@@ -134,9 +131,7 @@ impl<'a> ForgeUrl<'a> {
     ) -> Result<Checked<ManagerError>, ManagerError> {
         let (catalog, checked_at) = (&self.inner.catalog, now());
         let limit = if occasion == Occasion::Addition { ADDITION_TIMEOUT } else { CHECK_TIMEOUT };
-        let first = catalog.url_check(self.tenant, &self.url).await?.unwrap_or_default();
         let answer = self.ask(limit, cancel).await;
-        // Another check may have ended meanwhile.
         let before = catalog.url_check(self.tenant, &self.url).await?.unwrap_or_default();
         let mut check = UrlCheck { checked_at, due_at: checked_at + RECHECK_MILLIS, ..before };
         let has_moved = |url: &str| place(url) != place(&self.forge.http_url);
@@ -186,13 +181,6 @@ impl<'a> ForgeUrl<'a> {
             }
         }
         catalog.record_url_check(self.tenant, &self.url, &check).await?;
-        let may_narrow = check.moved_to != first.moved_to
-            || check.needs_credential == Some(true) && first.needs_credential != Some(true);
-        let failure = answer.as_ref().err();
-        let is_fetched = failure.is_none_or(|error| self.is_ssh() && error.is_permanent());
-        if occasion == Occasion::Fetch && is_fetched && may_narrow {
-            tokio::time::sleep(READERS_DELAY).await;
-        }
         Ok(answer.err().map_or(checked, Checked::Failed))
     }
 

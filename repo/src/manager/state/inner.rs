@@ -23,6 +23,7 @@ use super::lineages::Lineages;
 use super::mirror_queue::MirrorQueue;
 use super::ownership::Ownership;
 use super::pauses::Pauses;
+use super::permission_gate::PermissionGate;
 use super::polls::Polls;
 use super::query_cache::QueryCache;
 use super::rewinds::{ForgottenData, ReconciledShards};
@@ -59,6 +60,7 @@ pub(crate) struct Inner {
 
     pub(crate) visibility: Arc<Visibility>,
     pub(crate) reconciler: Reconciler,
+    pub(crate) permission_gate: PermissionGate,
     pub(crate) running: RunningJobs,
     pub(crate) backlog: Backlog,
     pub(crate) batches: Batches,
@@ -105,6 +107,7 @@ impl Inner {
                 Arc::clone(&visibility),
             ),
             visibility,
+            permission_gate: PermissionGate::default(),
             running: RunningJobs::default(),
             backlog: Backlog::default(),
             batches: Batches::new(config.workers),

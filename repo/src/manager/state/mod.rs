@@ -16,6 +16,7 @@ mod lineages;
 pub(super) mod mirror_queue;
 pub(super) mod ownership;
 pub(super) mod pauses;
+pub(super) mod permission_gate;
 mod polls;
 pub(super) mod query_cache;
 pub(super) mod rates;
