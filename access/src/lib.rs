@@ -28,6 +28,7 @@
 //!         id: uuid::Uuid::from_u128(1),
 //!         tenant,
 //!         name: "acme/tools",
+//!         former_names: &[],
 //!         public: false,
 //!         fork: false,
 //!         archived: false,

@@ -14,12 +14,28 @@ pub fn same(one: &str, other: &str) -> bool {
     one == other || folded(one) == folded(other)
 }
 
+/// Returns the groups that a name with commas, such as `a,b`, may have been meant to list. A directory's distinguished
+/// name, such as `CN=leads,DC=corp`, lists none.
+pub fn listed_in(group: &str) -> Vec<&str> {
+    let is_distinguished = group.split(',').next().is_some_and(|first| first.contains('='));
+    if !group.contains(',') || is_distinguished {
+        return Vec::new();
+    }
+    group.split(',').map(str::trim).filter(|part| !part.is_empty()).collect()
+}
+
 /// A name in a policy.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub struct Name {
     pub kind: NameKind,
     pub text: String,
+}
+
+impl Name {
+    pub fn group(text: &str) -> Self {
+        Self { kind: NameKind::Group, text: text.to_owned() }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,6 +1,7 @@
 //! Tests of policy changes: their preview, their warnings, and policies from git.
 
 mod authors;
+mod names;
 mod sets;
 
 use serde_json::{Value, json};

@@ -9,9 +9,11 @@ use cedar_policy::pst::{BinaryOp, Clause, Expr, Literal, Var};
 use cedar_policy::{Policy, ResourceConstraint};
 use uuid::Uuid;
 
+use super::entities::Principal;
 use super::predicate::{Predicate, Text};
 use super::resource::RepositoryAttributes;
 use super::sets::Membership;
+use super::spellings::lowered;
 use crate::caller::Actor;
 
 /// Number of predicates whose results a class can hold. Beyond it, the class holds their attributes.
@@ -27,7 +29,7 @@ impl Reads {
     const PUBLIC: Self = Self(1);
     const FORK: Self = Self(1 << 1);
     const ARCHIVED: Self = Self(1 << 2);
-    /// The repository's name if the policies mention it, and `OTHER_NAME` otherwise.
+    /// The repository's name if the policies mention it in any spelling, and `OTHER_NAME` otherwise.
     const KNOWN_NAME: Self = Self(1 << 3);
     const TENANT: Self = Self(1 << 4);
     const DEFAULT_BRANCH: Self = Self(1 << 5);
@@ -123,9 +125,15 @@ pub(super) struct AttributeView {
     reads: Reads,
     /// `reads` and the attributes of the predicates, which Cedar needs to evaluate them.
     evaluated: Reads,
-    /// String literals in the policies, which include all names of repositories.
+    /// String literals in the policies in lower case, which include all names of repositories.
     names: HashSet<String>,
     predicates: Vec<Predicate>,
+    /// The same predicates as restrictions ask them. Empty unless a policy was rewritten.
+    folded_predicates: Vec<Predicate>,
+    /// Whether folding changes no predicate's result for a repository whose texts are in lower case.
+    is_lower_case: bool,
+    /// Whether a policy may read the records of [`super::spellings`].
+    pub(super) is_rewritten: bool,
     pub(super) membership: Option<Membership>,
 }
 
@@ -135,6 +143,7 @@ impl AttributeView {
         reads: Reads,
         names: HashSet<String>,
         predicates: BTreeSet<Predicate>,
+        is_rewritten: bool,
     ) -> Self {
         let attributes = predicates.iter().map(|one| Reads::attribute(one.attribute()));
         let evaluated = attributes.fold(reads, BitOr::bitor);
@@ -142,7 +151,21 @@ impl AttributeView {
             true => (reads, Vec::from_iter(predicates)),
             false => (evaluated, Vec::new()),
         };
-        Self { reads, evaluated, names, predicates, membership: None }
+        let mut folded_predicates = Vec::new();
+        if is_rewritten {
+            folded_predicates.extend(predicates.iter().map(Predicate::folded));
+        }
+        let reads_caller = predicates.iter().any(Predicate::reads_caller);
+        Self {
+            reads,
+            evaluated,
+            names: names.iter().map(|name| lowered(name).into_owned()).collect(),
+            is_lower_case: folded_predicates == predicates && !reads_caller,
+            predicates,
+            folded_predicates,
+            is_rewritten,
+            membership: None,
+        }
     }
 
     #[cfg(test)]
@@ -150,7 +173,7 @@ impl AttributeView {
         let membership: Membership = std::sync::Arc::new(|_: &RepositoryAttributes<'_>| 0);
         Self {
             membership: Some(membership),
-            ..Self::new(Reads::EVERYTHING, HashSet::new(), BTreeSet::new())
+            ..Self::new(Reads::EVERYTHING, HashSet::new(), BTreeSet::new(), false)
         }
     }
 
@@ -162,21 +185,60 @@ impl AttributeView {
 
     /// Returns whether the classes depend on the caller.
     pub(super) fn reads_caller(&self) -> bool {
-        self.predicates
-            .iter()
-            .any(|one| matches!(one, Predicate::IsGroup(_) | Predicate::HasGroupAsTopic))
+        self.predicates.iter().any(Predicate::reads_caller)
+    }
+
+    /// Returns the former names of a repository, unless the policies cannot tell names apart.
+    #[inline]
+    pub(super) fn former_names<'a>(&self, repository: &RepositoryAttributes<'a>) -> &'a [String] {
+        let named = [Reads::KNOWN_NAME, Reads::OWNER, Reads::SETS, Reads::NAME];
+        let reads_name = named.into_iter().any(|one| self.evaluated.includes(one));
+        if reads_name { repository.former_names } else { &[] }
     }
 
     /// Returns a repository's class. Classes of different callers cannot be compared.
     #[inline]
     pub(super) fn class<'a>(
         &self,
-        caller: &Actor,
+        principal: &Principal,
         repository: &RepositoryAttributes<'a>,
     ) -> Class<&'a str, &'a [String]> {
-        let results = self.predicates.iter().map(|one| one.holds(caller, repository));
-        let predicates = results.fold(0, |bits, holds| bits << 1 | u128::from(holds));
-        Class { predicates, ..self.reduced(self.reads, repository) }
+        let predicates = results(&self.predicates, &principal.exact, repository);
+        let folded = self.folded_results(&principal.folded, repository);
+        let folded_predicates = folded.filter(|folded| *folded != predicates);
+        Class { predicates, folded_predicates, ..self.reduced(self.reads, repository) }
+    }
+
+    /// Returns the class that a repository has under a former name.
+    #[inline]
+    pub(super) fn former_class<'a>(
+        &self,
+        principal: &Principal,
+        repository: &RepositoryAttributes<'a>,
+        name: &'a str,
+    ) -> Class<&'a str, &'a [String]> {
+        self.class(principal, &RepositoryAttributes { name, ..*repository })
+    }
+
+    /// Returns `None` if the results cannot differ from the exact ones.
+    #[inline]
+    fn folded_results(
+        &self,
+        caller: &Actor,
+        repository: &RepositoryAttributes<'_>,
+    ) -> Option<u128> {
+        if self.folded_predicates.is_empty() {
+            return None;
+        }
+        let is_described = self.evaluated.includes(Reads::DESCRIPTION);
+        let written = if is_described { repository.description } else { "" };
+        let name = lowered(repository.name);
+        let description = lowered(written);
+        if self.is_lower_case && name == repository.name && description == written {
+            return None;
+        }
+        let folded = RepositoryAttributes { name: &name, description: &description, ..*repository };
+        Some(results(&self.folded_predicates, caller, &folded))
     }
 
     /// Returns the attributes with which Cedar decides for a repository's class.
@@ -195,7 +257,7 @@ impl AttributeView {
     ) -> Class<&'a str, &'a [String]> {
         let reads = |what| kept.includes(what);
         let owner = || Text::Owner.value(repository);
-        let known_name = || match self.names.contains(repository.name) {
+        let known_name = || match self.names.contains(&*lowered(repository.name)) {
             true => repository.name,
             false => OTHER_NAME,
         };
@@ -216,8 +278,19 @@ impl AttributeView {
             description: reads(Reads::DESCRIPTION).then_some(repository.description),
             default_branch: reads(Reads::DEFAULT_BRANCH).then_some(repository.default_branch),
             predicates: 0,
+            folded_predicates: None,
         }
     }
+}
+
+#[inline]
+fn results(
+    predicates: &[Predicate],
+    caller: &Actor,
+    repository: &RepositoryAttributes<'_>,
+) -> u128 {
+    let results = predicates.iter().map(|one| one.holds(caller, repository));
+    results.fold(0, |bits, holds| bits << 1 | u128::from(holds))
 }
 
 pub(super) fn string_literals(policy: &Policy) -> Vec<String> {
@@ -276,6 +349,8 @@ pub(super) struct Class<T, L> {
     pub(super) default_branch: Option<T>,
     /// One bit for the result of each [`Predicate`].
     predicates: u128,
+    /// The results in lower case, if they differ.
+    folded_predicates: Option<u128>,
 }
 
 impl Class<&str, &[String]> {
@@ -294,6 +369,7 @@ impl Class<&str, &[String]> {
             description: text(self.description),
             default_branch: text(self.default_branch),
             predicates: self.predicates,
+            folded_predicates: self.folded_predicates,
         }
     }
 }

@@ -4,7 +4,6 @@
 //! and the shared ones only on the resources that they have matched. Each policy is evaluated alone, because a single
 //! one divides the repositories into few classes, while a list of them distinguishes every repository that it names.
 
-use std::borrow::Cow;
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Instant;
@@ -57,7 +56,6 @@ struct Match<'a> {
 
 /// A caller with one set of roles and groups, and the policies that are known to match.
 struct Case<'a> {
-    caller: Actor,
     principals: [Principal; 2],
     matches: Vec<Match<'a>>,
 }
@@ -150,9 +148,9 @@ impl<'a> Comparison<'a> {
     /// A narrowed token has several cases. An action is allowed only if every case allows it.
     fn cases(&self, caller: &Actor) -> Result<Vec<Case<'_>>, PolicyError> {
         let mut cases = Vec::new();
-        for caller in caller.cases().map(Cow::into_owned) {
+        for caller in caller.cases() {
             let [before, after] = self.sides.map(|side| side.types.principal(&caller));
-            cases.push(Case { principals: [before?, after?], caller, matches: Vec::new() });
+            cases.push(Case { principals: [before?, after?], matches: Vec::new() });
         }
         Ok(cases)
     }
@@ -173,18 +171,19 @@ impl<'a> Comparison<'a> {
         }
         let (kind, action) = (actions[0].resource(), evaluator.types.action(actions[0]));
         let takes_effect = |resource: &Resource<'_>| -> Result<bool, PolicyError> {
-            let resource = evaluator.types.resource(resource, &rule.layer.view)?;
-            let question = principal.decision_input(&action, resource)?;
-            Ok(rule.layer.evaluate(&evaluator.authorizer, &question).outcome != Outcome::Silent)
+            let verdict = rule.layer.under_all_names(resource, |former_name| {
+                evaluator.evaluate(&rule.layer, principal, &action, resource, former_name)
+            })?;
+            Ok(verdict.outcome != Outcome::Silent)
         };
         let mut places = Vec::new();
         if kind == ResourceKind::Repository {
             let (count, own) = (self.repositories.len(), OnceCell::new());
             let classes = if wanted.len() * SHARE_OF_ALL < count || rule.layer.view.reads_caller() {
-                own.get_or_init(|| self.classes(rule, &case.caller, wanted))
+                own.get_or_init(|| self.classes(rule, principal, wanted))
             } else {
                 rule.classes
-                    .get_or_init(|| self.classes(rule, &case.caller, &Vec::from_iter(0..count)))
+                    .get_or_init(|| self.classes(rule, principal, &Vec::from_iter(0..count)))
             };
             for class in classes {
                 if takes_effect(&Resource::Repository(self.repositories[class[0]]))? {
@@ -204,10 +203,14 @@ impl<'a> Comparison<'a> {
         Ok(())
     }
 
-    fn classes(&self, rule: &Rule, caller: &Actor, places: &[usize]) -> Vec<Vec<usize>> {
+    fn classes(&self, rule: &Rule, principal: &Principal, places: &[usize]) -> Vec<Vec<usize>> {
+        let view = &rule.layer.view;
         let mut classes = HashMap::<_, Vec<usize>>::new();
         for place in places {
-            let class = rule.layer.view.class(caller, &self.repositories[*place]);
+            let repository = &self.repositories[*place];
+            let former_names = view.former_names(repository).iter();
+            let former = former_names.map(|name| view.former_class(principal, repository, name));
+            let class = (view.class(principal, repository), Vec::from_iter(former));
             classes.entry(class).or_default().push(*place);
         }
         classes.into_values().collect()

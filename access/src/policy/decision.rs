@@ -19,6 +19,8 @@ pub struct Decision {
     pub policies: Vec<String>,
     /// Policies that could not be evaluated. A failed `permit` permits nothing; a failed `forbid` forbids.
     pub errors: Vec<String>,
+    /// The former name of the repository to which a denial is due.
+    pub former_name: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,7 +50,8 @@ impl Decision {
         let (mut policies, mut errors) = (verdict.policies, verdict.errors);
         policies.sort_unstable();
         errors.sort_unstable();
-        Self { allowed: reason == Reason::Permitted, action, reason, policies, errors }
+        let former_name = verdict.former_name;
+        Self { allowed: reason == Reason::Permitted, action, reason, policies, errors, former_name }
     }
 
     pub fn hidden(action: Action) -> Self {
@@ -56,7 +59,14 @@ impl Decision {
     }
 
     pub(super) fn denied(action: Action, reason: Reason) -> Self {
-        Self { allowed: false, action, reason, policies: Vec::new(), errors: Vec::new() }
+        Self {
+            allowed: false,
+            action,
+            reason,
+            policies: Vec::new(),
+            errors: Vec::new(),
+            former_name: None,
+        }
     }
 
     pub(super) fn failed(action: Action, error: &PolicyError) -> Self {
@@ -99,6 +109,12 @@ impl Decision {
                 "{action} is denied: the forge does not show the repository to this caller."
             ),
         };
+        if let Some(name) = &self.former_name {
+            text.push_str(&format!(
+                " The restrictions of the repository's former name {name:?} apply until an administrator runs \
+                 `aeterna policy release`."
+            ));
+        }
         if !self.errors.is_empty() {
             // Writing to a string does not fail.
             let _ = write!(text, " Errors: {}.", self.errors.join("; "));

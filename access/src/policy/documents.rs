@@ -1,6 +1,6 @@
 //! Parsing and validation of policy documents.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use cedar_policy::ffi::DetailedError;
@@ -36,8 +36,8 @@ pub(super) struct Documents {
     pub(super) warnings: Vec<Finding>,
     /// Values that cannot occur, with the warnings about them.
     pub(super) impossible: Vec<(String, Finding)>,
-    /// Full names of the repository sets in the policies.
-    pub(super) sets: BTreeSet<String>,
+    /// Full names of the repository sets in the policies, each with the error for the case that it does not exist.
+    pub(super) sets: BTreeMap<String, Finding>,
 }
 
 impl Documents {
@@ -91,7 +91,11 @@ impl Documents {
                 self.impossible.push((impossible.value, finding));
             }
             let refused = |message: String| invalid(vec![Finding::at(id, text, start, message)]);
-            self.sets.extend(sets::named_by(policy).map_err(refused)?);
+            for name in sets::named_by(policy).map_err(refused)? {
+                let at = source.find(&format!("\"{name}\"")).unwrap_or(0);
+                let message = format!("no set `{}`", name.escape_debug());
+                self.sets.entry(name).or_insert_with(|| Finding::at(id, text, start + at, message));
+            }
             if self.sets.len() > MAX_SETS {
                 return Err(refused(format!("policies can name at most {MAX_SETS} sets")));
             }

@@ -4,6 +4,7 @@
 //! groups are folded. A condition that compares the principal with a literal is repeated for that user, with the
 //! literal folded. A `forbid` applies if either version says so, and a `permit` only if both do, so the rewriting never
 //! allows more. It works on Cedar's [JSON format](https://docs.cedarpolicy.com/policies/json-format.html).
+//! [`spellings`] rewrites the comparisons with the resource.
 
 use std::collections::BTreeSet;
 
@@ -12,6 +13,7 @@ use serde_json::{Value, json};
 
 use super::error::PolicyError;
 use super::layer::subject_of;
+use super::spellings;
 use crate::names::{Name, NameKind, folded};
 
 /// The schema lacks this attribute, so written policies cannot read it.
@@ -26,18 +28,19 @@ pub(super) fn folded_user(name: &str) -> String {
 pub(super) struct Folding {
     /// The names that the policies compare with the principal, as they are written.
     pub(super) names: BTreeSet<Name>,
-    /// Whether any policy reads [`FOLDED`].
+    /// Whether any policy was rewritten, and may read [`FOLDED`].
     pub(super) is_used: bool,
 }
 
 impl Folding {
-    pub(super) fn rewrite(&mut self, policy: &Policy) -> Result<Policy, PolicyError> {
+    /// Returns `None` if the policy stays as it is.
+    pub(super) fn rewrite(&mut self, policy: &Policy) -> Result<Option<Policy>, PolicyError> {
         let forbids = policy.effect() == Effect::Forbid;
         let in_scope = subject_of(policy);
         let folds_scope = forbids && in_scope.is_some();
         self.names.extend(in_scope);
         if !folds_scope && !policy.has_non_scope_constraint() {
-            return Ok(policy.clone());
+            return Ok(None);
         }
         let written = policy.to_json().map_err(PolicyError::internal)?;
         let (mut tree, mut clauses) = (written.clone(), Vec::new());
@@ -48,21 +51,23 @@ impl Folding {
             tree["principal"] = json!({"op": "All"});
         }
         for clause in written["conditions"].as_array().into_iter().flatten() {
-            let (kind, exact) = (&clause["kind"], &clause["body"]);
+            let kind = &clause["kind"];
+            let denies = forbids == (kind == "when");
+            let exact = spellings::rewritten(&clause["body"], policy.effect(), denies);
             let mut body = exact.clone();
             self.fold(&mut body);
-            if body != *exact {
-                let operator = if forbids == (kind == "when") { "||" } else { "&&" };
+            if body != exact {
+                let operator = if denies { "||" } else { "&&" };
                 body = json!({operator: {"left": exact, "right": body}});
             }
             clauses.push(json!({"kind": kind, "body": body}));
         }
         tree["conditions"] = Value::Array(clauses);
         if tree == written {
-            return Ok(policy.clone());
+            return Ok(None);
         }
         self.is_used = true;
-        Policy::from_json(Some(policy.id().clone()), tree).map_err(PolicyError::internal)
+        Policy::from_json(Some(policy.id().clone()), tree).map(Some).map_err(PolicyError::internal)
     }
 
     fn fold(&mut self, expression: &mut Value) {

@@ -15,6 +15,7 @@ use super::entities::{DecisionInput, EntityTypes, Principal};
 use super::error::PolicyError;
 use super::folding::Folding;
 use super::predicate::Predicate;
+use super::resource::Resource;
 use crate::action::{Action, ResourceKind};
 use crate::names::{Name, NameKind, folded};
 
@@ -46,6 +47,14 @@ pub(super) enum Outcome {
     Forbidden,
 }
 
+impl Outcome {
+    /// Joins a layer's outcomes for two names of a repository.
+    #[inline]
+    pub(super) fn under_both(self, other: Self) -> Self {
+        if self.max(other) == Self::Forbidden { Self::Forbidden } else { self.min(other) }
+    }
+}
+
 /// Outcome of one or more layers, with the reasons.
 #[derive(Clone, Debug)]
 pub(super) struct Verdict {
@@ -54,12 +63,15 @@ pub(super) struct Verdict {
     pub(super) policies: Vec<String>,
     /// Errors of policies that could not be evaluated.
     pub(super) errors: Vec<String>,
+    /// The former name of the repository to which a denial is due.
+    pub(super) former_name: Option<String>,
 }
 
 /// A policy with what its conditions read. Cedar parses a policy again for each look at its tree, so all actions share
 /// one analysis.
 pub(super) struct AnalysedPolicy {
     policy: Policy,
+    is_rewritten: bool,
     subject: Option<Name>,
     reads: Reads,
     literals: Vec<String>,
@@ -71,9 +83,16 @@ impl AnalysedPolicy {
         let reads = Reads::of(written);
         let predicates =
             if reads.includes(Reads::PREDICATES) { predicates(written) } else { Vec::new() };
-        let policy = folding.rewrite(written)?;
+        let rewritten = folding.rewrite(written)?;
         let subject = subject_of(written).map(|name| Name { text: folded(&name.text), ..name });
-        Ok(Self { policy, subject, reads, literals: string_literals(written), predicates })
+        Ok(Self {
+            is_rewritten: rewritten.is_some(),
+            policy: rewritten.unwrap_or_else(|| written.clone()),
+            subject,
+            reads,
+            literals: string_literals(written),
+            predicates,
+        })
     }
 
     pub(super) fn text(&self) -> String {
@@ -158,7 +177,8 @@ impl Layer {
         let names = policies.policies().map(|policy| (policy.id().clone(), name(policy))).collect();
         let literals = all.iter().flat_map(|one| one.literals.iter().cloned()).collect();
         let predicates = all.iter().flat_map(|one| one.predicates.iter().cloned()).collect();
-        let view = AttributeView::new(reads, literals, predicates);
+        let is_rewritten = all.iter().any(|one| one.is_rewritten);
+        let view = AttributeView::new(reads, literals, predicates, is_rewritten);
         Ok(Self { subject, view, strongest, policies, names })
     }
 
@@ -173,6 +193,23 @@ impl Layer {
 
     pub(super) fn has_permit(&self) -> bool {
         self.policies.policies().any(|policy| policy.effect() == Effect::Permit)
+    }
+
+    /// Returns the strictest verdict under the current name of a resource, which is `None`, and its former names.
+    pub(super) fn under_all_names(
+        &self,
+        resource: &Resource<'_>,
+        under: impl Fn(Option<&str>) -> Result<Verdict, PolicyError>,
+    ) -> Result<Verdict, PolicyError> {
+        let mut verdict = under(None)?;
+        let Resource::Repository(repository) = resource else { return Ok(verdict) };
+        for name in self.view.former_names(repository) {
+            let former = under(Some(name.as_str()))?;
+            if verdict.outcome.under_both(former.outcome) != verdict.outcome {
+                verdict = Verdict { former_name: Some(name.clone()), ..former };
+            }
+        }
+        Ok(verdict)
     }
 
     pub(super) fn evaluate(&self, authorizer: &Authorizer, question: &DecisionInput) -> Verdict {
@@ -202,7 +239,7 @@ impl Layer {
                 if policies.is_empty() { Outcome::Silent } else { Outcome::Forbidden }
             }
         };
-        Verdict { outcome, policies, errors }
+        Verdict { outcome, policies, errors, former_name: None }
     }
 
     fn name(&self, id: &PolicyId) -> String {
@@ -235,15 +272,26 @@ pub(super) fn subject_of(policy: &Policy) -> Option<Name> {
 
 impl Verdict {
     pub(super) fn silent() -> Self {
-        Self { outcome: Outcome::Silent, policies: Vec::new(), errors: Vec::new() }
+        Self {
+            outcome: Outcome::Silent,
+            policies: Vec::new(),
+            errors: Vec::new(),
+            former_name: None,
+        }
     }
 
     pub(super) fn and(mut self, other: Self) -> Self {
         if other.outcome > self.outcome {
             self.policies = other.policies;
             self.outcome = other.outcome;
+            self.former_name = other.former_name;
         } else if other.outcome == self.outcome {
             self.policies.extend(other.policies);
+            // One `permit` is enough to allow, whereas every `forbid` must end.
+            self.former_name = match self.outcome {
+                Outcome::Silent => self.former_name.or(other.former_name),
+                Outcome::Permitted | Outcome::Forbidden => self.former_name.and(other.former_name),
+            };
         }
         self.errors.extend(other.errors);
         self

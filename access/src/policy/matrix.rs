@@ -189,6 +189,7 @@ impl<'a> Samples<'a> {
                 id: Uuid::from_u128(number),
                 tenant: self.tenant,
                 name,
+                former_names: &[],
                 public,
                 fork,
                 archived,

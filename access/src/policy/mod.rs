@@ -19,15 +19,17 @@ mod predicate;
 mod resource;
 mod restricting;
 mod sets;
+mod spellings;
 #[cfg(test)]
 mod tests;
 mod verdict_cache;
 
+use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::OnceLock;
 use std::thread;
 
-use cedar_policy::Authorizer;
+use cedar_policy::{Authorizer, EntityUid};
 use uuid::Uuid;
 
 #[doc(hidden)]
@@ -44,9 +46,9 @@ pub use self::sets::{MAX_SETS, Membership};
 pub use crate::compat::policy::*;
 
 use self::documents::{Documents, STACK_BYTES};
-use self::entities::EntityTypes;
+use self::entities::{EntityTypes, Principal};
 use self::folding::Folding;
-use self::layer::{ActionPolicies, AnalysedPolicy, Outcome, Verdict};
+use self::layer::{ActionPolicies, AnalysedPolicy, Layer, Outcome, Verdict};
 use self::matrix::Vocabulary;
 use self::restricting::Restricting;
 use self::verdict_cache::{ResourceKey, VerdictCache};
@@ -70,6 +72,7 @@ pub struct PolicyEvaluator {
     fingerprint: String,
     warnings: Vec<Finding>,
     impossible: Vec<(String, Finding)>,
+    set_errors: BTreeMap<String, Finding>,
     types: EntityTypes,
     authorizer: Authorizer,
     policies: Vec<AnalysedPolicy>,
@@ -108,7 +111,7 @@ impl PolicyEvaluator {
     fn read(documents: &BTreeMap<String, String>) -> Result<Self, PolicyError> {
         let Documents { policies, warnings, impossible, sets } = Documents::read(documents)?;
         let mut types = EntityTypes::new()?;
-        types.sets = sets.into_iter().collect();
+        types.sets = sets.keys().cloned().collect();
         let mut folding = Folding::default();
         let analysed = policies.iter().map(|policy| AnalysedPolicy::new(policy, &mut folding));
         let analysed = analysed.collect::<Result<Vec<_>, _>>()?;
@@ -119,6 +122,7 @@ impl PolicyEvaluator {
             fingerprint: documents::fingerprint(documents),
             warnings,
             impossible,
+            set_errors: sets,
             actions: Action::ALL.iter().map(of_action).collect::<Result<_, _>>()?,
             policies: analysed,
             types,
@@ -145,9 +149,14 @@ impl PolicyEvaluator {
 
     /// Supplies the members of [`Self::sets`]. Without the members, a policy that reads `resource.sets` cannot be
     /// evaluated, and permits nothing. `revision` must change whenever the members change, and becomes part of the
-    /// fingerprint.
+    /// fingerprint. Restrictions take every repository for a member of the `missing` sets, and grants none.
     #[must_use]
-    pub fn with_sets(mut self, revision: u128, membership: Membership) -> Self {
+    pub fn with_sets(
+        mut self,
+        revision: u128,
+        membership: Membership,
+        missing: Vec<String>,
+    ) -> Self {
         if self.sets().is_empty() {
             return self;
         }
@@ -158,8 +167,34 @@ impl PolicyEvaluator {
         self.known = VerdictCache::default();
         self.permits_visitors = OnceLock::new();
         self.membership = Some(membership);
+        self.types.missing_sets = missing;
         self.sets_revision = Some(revision);
         self
+    }
+
+    /// Returns the sets that do not exist, as given to [`Self::with_sets`].
+    pub fn missing_sets(&self) -> &[String] {
+        &self.types.missing_sets
+    }
+
+    /// Rejects sets that do not exist, except those that the policies `before` already lack. `similar` suggests a name.
+    pub fn check_sets(
+        &self,
+        before: &Self,
+        similar: impl Fn(&str) -> Option<String>,
+    ) -> Result<(), PolicyError> {
+        let is_new = |name: &String| {
+            self.missing_sets().contains(name) && !before.missing_sets().contains(name)
+        };
+        let mut new = self.set_errors.iter().filter(|(name, _)| is_new(name));
+        let Some((name, finding)) = new.next() else { return Ok(()) };
+        let advice = match similar(name) {
+            Some(meant) => format!("did you mean `{meant}`?"),
+            None => "correct the name, or create the set first".to_owned(),
+        };
+        let message = format!("{}; {advice}", finding.message);
+        let first = Finding { message, ..finding.clone() };
+        Err(PolicyError::Invalid { first, others: new.count() })
     }
 
     /// Returns the revision given to [`Self::with_sets`], if the policies name sets.
@@ -234,21 +269,34 @@ impl PolicyEvaluator {
             if !layer.applies_to(&known.principal) {
                 continue;
             }
-            let judge = || {
-                let resource = self.types.resource(resource, &layer.view)?;
-                let question = known.principal.decision_input(&policies.uid, resource)?;
-                Ok(layer.evaluate(&self.authorizer, &question))
-            };
-            let verdict = match ResourceKey::of(caller, resource, &layer.view) {
-                Some(key) => known.verdict((action, number, key), judge),
-                None => judge(),
-            };
+            let principal = &known.principal;
+            let verdict = layer.under_all_names(resource, |former_name| {
+                let judge =
+                    || self.evaluate(layer, principal, &policies.uid, resource, former_name);
+                match ResourceKey::of(principal, resource, former_name, &layer.view) {
+                    Some(key) => known.verdict((action, number, key), judge),
+                    None => judge(),
+                }
+            });
             match verdict {
                 Ok(verdict) => all = all.and(verdict),
                 Err(error) => return Decision::failed(action, &error),
             }
         }
         Decision::new(action, all, &policies.permits)
+    }
+
+    fn evaluate(
+        &self,
+        layer: &Layer,
+        principal: &Principal,
+        action: &EntityUid,
+        resource: &Resource<'_>,
+        former_name: Option<&str>,
+    ) -> Result<Verdict, PolicyError> {
+        let resource = self.types.resource(resource, former_name, &layer.view)?;
+        let question = principal.decision_input(action, resource)?;
+        Ok(layer.evaluate(&self.authorizer, &question))
     }
 
     /// Returns the repositories for which [`Self::decide`] allows the action. Each layer of policies decides only once
@@ -300,27 +348,35 @@ impl PolicyEvaluator {
     ) -> Result<VisibleRepositories, PolicyError> {
         let principal = self.types.principal(caller)?;
         let layers = policies.layers.iter().filter(|layer| layer.applies_to(&principal));
-        let mut layers: Vec<_> = layers.map(|layer| (layer, HashMap::new())).collect();
+        let mut layers: Vec<_> =
+            layers.map(|layer| (layer, HashMap::new(), HashMap::new())).collect();
         let mut visible = VisibleRepositories::default();
         for repository in repositories {
             let mut outcome = Outcome::Silent;
-            for (layer, decided) in &mut layers {
+            for (layer, decided, decided_renamed) in &mut layers {
                 if layer.strongest <= outcome {
                     continue;
                 }
-                let class = layer.view.class(caller, &repository);
-                let known = match decided.get(&class) {
-                    Some(known) => *known,
-                    None => {
-                        let resource =
-                            self.types.resource(&Resource::Repository(repository), &layer.view)?;
-                        let question = principal.decision_input(&policies.uid, resource)?;
-                        let verdict = layer.evaluate(&self.authorizer, &question);
-                        visible.report(verdict.errors);
-                        decided.insert(class, verdict.outcome);
-                        verdict.outcome
-                    }
+                let mut judge = |former_name: Option<&str>| -> Result<Outcome, PolicyError> {
+                    let resource = Resource::Repository(repository);
+                    let verdict =
+                        self.evaluate(layer, &principal, &policies.uid, &resource, former_name)?;
+                    visible.report(verdict.errors);
+                    Ok(verdict.outcome)
                 };
+                let class = layer.view.class(&principal, &repository);
+                let mut known = match decided.entry(class) {
+                    Entry::Occupied(entry) => *entry.get(),
+                    Entry::Vacant(entry) => *entry.insert(judge(None)?),
+                };
+                for name in layer.view.former_names(&repository) {
+                    let former_class = layer.view.former_class(&principal, &repository, name);
+                    let former = match decided_renamed.entry((class, former_class)) {
+                        Entry::Occupied(entry) => *entry.get(),
+                        Entry::Vacant(entry) => *entry.insert(judge(Some(name.as_str()))?),
+                    };
+                    known = known.under_both(former);
+                }
                 outcome = outcome.max(known);
             }
             if outcome == Outcome::Permitted {

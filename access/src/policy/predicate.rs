@@ -6,6 +6,7 @@
 use cedar_policy::pst::{BinaryOp, Expr, Literal, PatternElem, Var};
 
 use super::resource::RepositoryAttributes;
+use super::spellings::lowered;
 use crate::caller::Actor;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -61,6 +62,19 @@ impl Predicate {
         match self {
             Self::Like(text, _) | Self::IsGroup(text) => text.attribute(),
             Self::HasTopic(_) | Self::HasGroupAsTopic => "topics",
+        }
+    }
+
+    pub(super) fn reads_caller(&self) -> bool {
+        matches!(self, Self::IsGroup(_) | Self::HasGroupAsTopic)
+    }
+
+    pub(super) fn folded(&self) -> Self {
+        let fold = |text: &String| lowered(text).into_owned();
+        match self {
+            Self::Like(text, pieces) => Self::Like(*text, pieces.iter().map(fold).collect()),
+            Self::HasTopic(topic) => Self::HasTopic(fold(topic)),
+            Self::IsGroup(_) | Self::HasGroupAsTopic => self.clone(),
         }
     }
 

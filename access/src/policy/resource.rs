@@ -21,6 +21,8 @@ pub struct RepositoryAttributes<'a> {
     pub tenant: &'a str,
     /// `owner/name`.
     pub name: &'a str,
+    /// Earlier names, whose restrictions still apply.
+    pub former_names: &'a [String],
     /// Whether anyone may read the repository at its origin.
     pub public: bool,
     pub fork: bool,

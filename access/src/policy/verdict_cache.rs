@@ -30,9 +30,13 @@ pub(super) struct CachedCaller {
 /// reads.
 type VerdictKey = (Action, usize, ResourceKey);
 
+type StoredClass = Class<String, Vec<String>>;
+
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum ResourceKey {
-    Repository(Class<String, Vec<String>>),
+    Repository(StoredClass),
+    /// The classes under the current name and under a former one.
+    Renamed(Box<[StoredClass; 2]>),
     Tenant(String),
     Cluster,
 }
@@ -40,13 +44,19 @@ pub(super) enum ResourceKey {
 impl ResourceKey {
     /// Returns `None` for resources that are seldom looked up twice.
     pub(super) fn of(
-        caller: &Actor,
+        principal: &Principal,
         resource: &Resource<'_>,
+        former_name: Option<&str>,
         view: &AttributeView,
     ) -> Option<Self> {
         match resource {
             Resource::Repository(_) if view.distinguishes_all() => None,
-            Resource::Repository(one) => Some(Self::Repository(view.class(caller, one).to_owned())),
+            Resource::Repository(one) => {
+                let current = view.class(principal, one).to_owned();
+                let Some(name) = former_name else { return Some(Self::Repository(current)) };
+                let former = view.former_class(principal, one, name).to_owned();
+                Some(Self::Renamed(Box::new([current, former])))
+            }
             Resource::Tenant(name) => Some(Self::Tenant((*name).to_owned())),
             Resource::Cluster => Some(Self::Cluster),
             Resource::Request(_) => None,

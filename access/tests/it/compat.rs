@@ -67,6 +67,7 @@ fn may_search(caller: &dyn AsActor) -> bool {
         id: Uuid::from_u128(1),
         tenant: "acme",
         name: "acme/tools",
+        former_names: &[],
         public: false,
         fork: false,
         archived: false,

@@ -47,6 +47,7 @@ mod decoded;
 pub mod definitions;
 pub mod dependencies;
 pub mod facets;
+pub mod former_names;
 pub mod frames;
 mod gaps;
 pub mod history;

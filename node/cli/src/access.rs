@@ -9,6 +9,7 @@ use aeterna_node_api::access::{
     PolicyChanged, PolicyRequest, PolicyVersionList, SignOutCounts, SignOutRequest, Token,
     TokenList, TokenRequest,
 };
+use aeterna_node_api::former_names::ReleaseRequest;
 use reqwest::Method;
 
 use super::access_args::{
@@ -18,7 +19,7 @@ use super::client::{Client, ClientError, PAGE};
 use super::output::{print_answer, print_done, print_json, print_line};
 use super::preview::preview_text;
 use super::terminal::{print_headed_table, print_table, printable};
-use super::{CommandError, Exit};
+use super::{CommandError, Exit, former_names};
 
 /// Collects the values of a repeated flag; `None` if there are none.
 fn given<T: FromIterator<String>>(names: &[String]) -> Option<T> {
@@ -154,6 +155,12 @@ pub async fn policy(args: &PolicyArgs) -> Result<Exit, CommandError> {
                 dry_run: *dry_run,
             };
             replace(&client, &request, args.json).await?;
+        }
+        PolicyCommand::FormerNames => return former_names::list(&client, args.json).await,
+        PolicyCommand::Release { repository, former_name } => {
+            let request =
+                ReleaseRequest { repository: repository.clone(), former_name: former_name.clone() };
+            return former_names::release(&client, &request, args.json).await;
         }
         PolicyCommand::Check { principal, roles, groups, action, resource, policies } => {
             let others = (!policies.is_empty()).then(|| documents(policies)).transpose()?;

@@ -132,6 +132,15 @@ pub enum PolicyCommand {
         #[arg(long)]
         dry_run: bool,
     },
+    /// List the former names of repositories, under which restrictions still apply.
+    FormerNames,
+    /// End the restrictions of a repository's former names.
+    Release {
+        /// Current name of the repository.
+        repository: String,
+        /// Former name to release. Default: all of them.
+        former_name: Option<String>,
+    },
     /// Print whether a caller may do something, and which policies decide it. Exit status: 0 allowed, 1 denied.
     Check {
         /// Name of the caller.

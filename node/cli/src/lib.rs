@@ -47,6 +47,7 @@ mod counts;
 mod credential_args;
 pub mod credentials;
 pub mod folders;
+mod former_names;
 mod git_credentials;
 pub mod grep_args;
 mod listing;

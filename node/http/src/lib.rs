@@ -47,6 +47,7 @@ mod connections;
 mod credentials;
 mod file_json;
 mod files;
+mod former_names;
 mod forward;
 mod github_login;
 pub mod grpc;
@@ -195,6 +196,8 @@ fn described(state: &RouteState) -> OpenApiRouter<RouteState> {
         .routes(routes!(policies::show, policies::replace))
         .routes(routes!(policies::versions))
         .routes(routes!(policies::check))
+        .routes(routes!(former_names::list))
+        .routes(routes!(former_names::release))
         .routes(routes!(agent::alive))
         .routes(routes!(agent::list))
         .routes(routes!(agent::store, agent::remove))

@@ -18,7 +18,7 @@ use aeterna_node_api::time_of;
 use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::problem::{Problem, invalid_policies};
 use aeterna_node_request::tried::TriedRepository;
-use aeterna_node_search::saved::{policy_warnings, repository_warnings};
+use aeterna_node_search::saved::{missing_set_error, policy_warnings, repository_warnings};
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::{PolicyChange, PolicyChangeError, Preview};
 use axum::Json;
@@ -93,8 +93,11 @@ pub async fn replace(
     JsonBody(request): JsonBody<PolicyRequest>,
 ) -> Result<Json<PolicyChanged>, Problem> {
     let Call { state, caller, .. } = &call;
-    let new = evaluator(&request.documents)?;
+    let new = state.access.with_sets(evaluator(&request.documents)?).await?;
     state.access.check_values(&new).map_err(invalid_policies)?;
+    if let Some(error) = missing_set_error(state, caller, &new).await? {
+        return Err(invalid_policies(error));
+    }
     let mut warnings = policy_warnings(state, caller, &new).await?;
     if let Some(in_force) = state.access.policies_in_force() {
         warnings.extend(repository_warnings(state, caller, &new, in_force.mentions()).await?);

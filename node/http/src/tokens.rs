@@ -126,6 +126,12 @@ pub async fn create(
         Some(names) => Some(grant_of(&call, &new.tenant, &names).await?),
         None => caller.grant().cloned(),
     };
+    for group in new.groups.difference(&caller.groups) {
+        call.state
+            .access
+            .check_group(group)
+            .map_err(|detail| Problem::parameter("groups", detail))?;
+    }
     let origin = origin_of(caller, &new, named);
     if let Some(parent) = origin.made_with {
         let latest = expiry_of_parent(&call, parent).await?;

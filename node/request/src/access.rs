@@ -171,6 +171,8 @@ const ROUTES: &[(&str, &str, Requirement)] = &[
     ("PUT", "/api/v1/policies", Requirement::For(Action::ChangePolicies)),
     ("GET", "/api/v1/policies/versions", Requirement::For(Action::ViewPolicies)),
     ("POST", "/api/v1/policies/check", Requirement::For(Action::ViewPolicies)),
+    ("GET", "/api/v1/policies/former-names", Requirement::For(Action::ChangePolicies)),
+    ("POST", "/api/v1/policies/former-names/release", Requirement::For(Action::ChangePolicies)),
     // OPAL's client probes this path without a token.
     ("GET", "/v1/", Requirement::Everyone),
     ("GET", "/v1/policies", Requirement::For(Action::ViewPolicies)),
@@ -416,9 +418,10 @@ async fn check_route(
         ResourceKind::Repository | ResourceKind::Request => return Ok(request),
     };
     let is_allowed = state.access().allows(&by.caller, action, &resource);
-    // These handlers record the decision themselves, because only they know which token or link is affected.
+    // These handlers record the decision themselves, because only they know which token, link or name is affected.
     let is_recorded_later = by.is_recorded.load(Ordering::Relaxed)
         || route.starts_with("/api/v1/tokens")
+        || route == "/api/v1/policies/former-names/release"
         || matches!(route, "/api/v1/sign-out" | "/api/v1/account-links");
     if is_allowed && is_recorded_later {
         return Ok(request);

@@ -33,6 +33,7 @@ pub struct Names {
     roles: Option<BTreeSet<String>>,
     action: Option<String>,
     resource: Option<String>,
+    repository: Option<String>,
     documents: Option<BTreeMap<String, IgnoredAny>>,
     comment: Option<String>,
     dry_run: bool,
@@ -62,7 +63,7 @@ pub async fn names(request: Request) -> (Request, Result<Names, Problem>) {
 
 /// Returns the name of a route's operation in the audit log. The action is not enough, since several routes share one.
 pub fn operation(method: &Method, route: &str) -> &'static str {
-    const NAMED: [&str; 16] = [
+    const NAMED: [&str; 17] = [
         "sync",
         "reindex",
         "archive",
@@ -78,6 +79,7 @@ pub fn operation(method: &Method, route: &str) -> &'static str {
         "move",
         "rebalance",
         "recover",
+        "release",
         "sign-out",
     ];
     let last = route.rsplit('/').next().unwrap_or_default();
@@ -169,6 +171,10 @@ pub async fn object(
                 let comment = comment.map(|comment| format!(": {comment}")).unwrap_or_default();
                 format!("{trial}policies {}{comment}", documents.join(", ")).into()
             }
+            None => path(),
+        },
+        ("/api/v1/policies/former-names/release", None) => match names.repository {
+            Some(name) => format!("{}: former names", without_secrets(&name)).into(),
             None => path(),
         },
         ("/v1/policies/{id}", Some(id)) => format!("policy document {id}").into(),

@@ -93,6 +93,7 @@ impl TriedRepository {
                 id: Uuid::nil(),
                 tenant,
                 name: &self.name,
+                former_names: &[],
                 public,
                 fork: false,
                 archived: false,

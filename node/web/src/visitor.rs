@@ -230,6 +230,8 @@ impl Visitor {
             id,
             tenant: &self.caller.tenant,
             name: &repository.name,
+            // This only chooses the buttons to show. The API knows the former names, and decides.
+            former_names: &[],
             public: repository.public,
             fork: repository.fork,
             archived: repository.archived,

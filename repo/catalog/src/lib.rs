@@ -95,6 +95,7 @@ pub use permissions::readers::{ForgeLinks, ReaderTables, Readers, ReadersUpdate,
 pub use permissions::readers::{Permissions, lists::Names};
 pub use permissions::restrictions::Restrictions;
 pub use repositories::archives::{Archive, ArchiveStatus};
+pub use repositories::former_names::RenamedRepository;
 pub use repositories::jobs::{Job, JobKind, QuietRepository};
 pub use repositories::naming;
 pub use repositories::parts::PartLayout;

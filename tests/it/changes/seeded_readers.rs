@@ -20,6 +20,7 @@ use crate::access::{ADMINISTRATOR, signed, token_file};
 use crate::credentials::{PLAIN, SECRETS, add_password};
 use crate::forges::succeeded;
 use crate::harness::{Ran, Request, SETTLED, Server, ServerOptions, back_off, run};
+use crate::requests::wait_until;
 
 /// `forges.interval_seconds` and `forges.permissions_seconds`.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -274,8 +275,14 @@ impl Run {
             added.stderr.trim()
         ));
         self.settle();
-        self.expected.extend(readers.iter().map(|grant| (*grant, Expected::Arriving)));
         self.forge.rename(hidden, "app");
+        let name = format!("acme/{}", self.forge.name(hidden));
+        self.output(&["connect", "sync", &self.forge.api.url("acme"), "--wait"]);
+        wait_until("the rename arrives", || self.cli(&["repo", "show", &name]).code == 0);
+        self.settle();
+        self.note("its former names are released");
+        self.expected.extend(readers.iter().map(|grant| (*grant, Expected::Arriving)));
+        self.output(&["policy", "release", &name]);
         self.settle();
     }
 

@@ -1,10 +1,26 @@
-//! Tests that a repository whose name is taken does not escape the policies under another.
+//! Tests that a repository does not escape the policies under another name.
 
 use serde_json::{Value, json};
 
 use super::World;
 use crate::access::ADMINISTRATOR;
 use crate::forges::soon;
+
+#[test]
+fn a_restriction_follows_renames_on_the_forge_even_before_the_repository_is_added() {
+    let world = World::start(r#"resource.name == "acme/pay""#);
+    let is_named = |name: &str| world.found(ADMINISTRATOR, "salary") == [name];
+    world.forge.has(&[world.listed(1, "acme/pay", &[])]);
+    let connection = world.connect(ADMINISTRATOR, &world.request(json!({"exclude": ["acme/pay"]})));
+    for name in ["acme/payroll", "acme/payments"] {
+        world.forge.has(&[world.listed(1, name, &[])]);
+        world.poll(&connection);
+        soon("it has its new name", || is_named(name));
+        assert!(world.found(&world.developer, "salary").is_empty(), "{name}");
+    }
+    world.guarded.output(ADMINISTRATOR, &["policy", "release", "acme/payments", "acme/pay"]);
+    assert_eq!(world.found(&world.developer, "salary"), ["acme/payments"]);
+}
 
 #[test]
 fn a_repository_whose_name_is_taken_is_left_out_until_the_name_is_free() {

@@ -120,6 +120,8 @@ pub const OTHERS: &[(&str, &[&str])] = &[
             "PUT /api/v1/policies",
             "GET /api/v1/policies/versions",
             "POST /api/v1/policies/check",
+            "GET /api/v1/policies/former-names",
+            "POST /api/v1/policies/former-names/release",
             "GET /v1/policies",
             "PUT /v1/policies/{id}",
             "DELETE /v1/policies/{id}",

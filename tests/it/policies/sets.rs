@@ -22,20 +22,20 @@ fn with_file(guarded: &Guarded, arguments: &[&str], condition: &str) -> Ran {
     guarded.cli(ADMINISTRATOR, &[arguments, &[file.to_str().unwrap()]].concat())
 }
 
-fn wait_for_warning(guarded: &Guarded, set: &str) {
-    let warning = format!("policies: no set `{set}`");
-    wait_until(&warning, || guarded.server.log().contains(&warning));
+fn wait_for_log(guarded: &Guarded, text: &str) {
+    wait_until(text, || guarded.server.log().contains(text));
 }
 
 #[test]
-fn a_slip_in_the_name_of_a_set_is_reported() {
+fn a_slip_in_the_name_of_a_set_is_refused() {
     let guarded = Guarded::start();
     let [ann, stranger] =
         ["default", "other"].map(|tenant| guarded.token(tenant, "ann", "developer"));
     guarded.output(&ann, &["set", "save", "payments", "payments/*", "--share-everyone"]);
     guarded.output(&ann, &["set", "save", "merger", "bank/*"]);
     guarded.output(&stranger, &["set", "save", "foreign", "bank/*", "--share-everyone"]);
-    let (meant, create) = ("did you mean `@ann/payments`?", "correct the name or create the set");
+    let (meant, create) =
+        ("did you mean `@ann/payments`?", "correct the name, or create the set first");
     for command in [&["policy", "set", "--dry-run"][..], &["policy", "set"]] {
         for (condition, name, advice) in [
             (r#"sets.contains("@ann/payment")"#, "@ann/payment", meant),
@@ -43,18 +43,16 @@ fn a_slip_in_the_name_of_a_set_is_reported() {
             (r#"sets.contains("@/payments")"#, "@/payments", meant),
             (r#"sets.containsAny(["@ann/merger", "@ann/paymnets"])"#, "@ann/paymnets", meant),
             (r#"sets.containsAll(["@ann/payments", "@an/payments"])"#, "@an/payments", meant),
-            // Neither private sets nor those of other tenants are revealed.
+            // Private sets are not revealed.
             (r#"sets.contains("@ann/mergers")"#, "@ann/mergers", create),
-            (r#"sets.contains("@ann/foreign")"#, "@ann/foreign", create),
         ] {
             let ran = with_file(&guarded, command, condition);
-            let expected = format!(
-                "warning: no set `{name}` in tenant `default`, so it counts as empty; {advice}"
-            );
-            let warnings: Vec<&str> =
-                ran.stderr.lines().filter(|line| line.contains("no set")).collect();
-            assert_eq!((ran.code, warnings), (0, vec![expected.as_str()]), "{ran:?}");
+            let expected = format!("no set `{name}`; {advice}");
+            assert!(ran.code == 2 && ran.stderr.contains(&expected), "{ran:?}");
         }
+        let ran = with_file(&guarded, command, r#"sets.contains("@ann/foreign")"#);
+        let warning = "warning: no set `@ann/foreign` in tenant `default`";
+        assert!(ran.code == 0 && ran.stderr.contains(warning), "{ran:?}");
         for condition in [
             r#"sets.contains("payments")"#,
             r#"sets.contains("ann/payments")"#,
@@ -72,33 +70,27 @@ fn a_slip_in_the_name_of_a_set_is_reported() {
 }
 
 #[test]
-fn a_deleted_set_is_reported_on_the_page_and_in_the_log() {
+fn a_set_cannot_be_deleted_while_a_policy_names_it() {
     let guarded = Guarded::start();
     let ann = guarded.token("default", "ann", "developer");
     guarded.output(&ann, &["set", "save", "payments", "payments/*"]);
     let stored = with_file(&guarded, &["policy", "set"], r#"sets.contains("@ann/payments")"#);
     assert_eq!(stored.code, 0, "{stored:?}");
-    let cookie = guarded.sign_in(&guarded.token("default", "root", "administrator"));
-    let page_warns = || {
-        let page = guarded.send("GET", "/policies", &cookie, "");
-        assert_eq!(page.status, 200, "{}", page.text());
-        page.text().contains("No set <code>@ann/payments</code>")
-    };
     let delete = |token: &str| {
         signed("DELETE", "/api/v1/sets/%40ann%2Fpayments", token).send(guarded.server.address)
     };
     delete(&ann).assert_problem(403, "not-permitted");
-    assert!(!page_warns() && !guarded.server.log().contains("policies: no set"));
+    delete(ADMINISTRATOR).assert_problem(409, "set-in-policy");
 
-    assert_eq!(delete(ADMINISTRATOR).status, 204);
-    assert!(page_warns());
-    wait_for_warning(&guarded, "@ann/payments");
-    guarded.output(ADMINISTRATOR, &["set", "save", "@ann/payments", "payments/*"]);
-    assert!(!page_warns());
+    guarded.output(ADMINISTRATOR, &["policy", "rollback", "0"]);
+    assert_eq!(delete(&ann).status, 204);
+    let ran = guarded.cli(ADMINISTRATOR, &["policy", "rollback", "1"]);
+    assert!(ran.code == 2 && ran.stderr.contains("no set `@ann/payments`"), "{ran:?}");
 }
 
 #[test]
-fn a_missing_set_in_a_policy_file_is_logged_once() {
+fn a_set_that_is_missing_at_the_start_restricts_everything_and_a_later_one_is_refused() {
+    let shop = Git::with_files("shop", &[("a.txt", b"needle\n")]);
     let folder = tempfile::tempdir().unwrap();
     let (file, draft) = (folder.path().join("all.cedar"), folder.path().join("draft"));
     let write = |set: &str| {
@@ -106,20 +98,42 @@ fn a_missing_set_in_a_policy_file_is_logged_once() {
         std::fs::rename(&draft, &file).unwrap();
     };
     write("@ann/first");
-    let guarded = Guarded::start_with(&[&format!("access.policies={}", file.display())]);
-    wait_for_warning(&guarded, "@ann/first");
-    write("@ann/second");
-    wait_for_warning(&guarded, "@ann/second");
+    let setting = format!("access.policies={}", file.display());
+    let guarded = Guarded::start_with(&["git.allow_local_paths=true", &setting]);
+    guarded.add(ADMINISTRATOR, &shop.url());
+    let create = "token create test --principal cy --role developer --group contractors";
+    let cy = guarded.output(ADMINISTRATOR, &Vec::from_iter(create.split(' ')));
+    let finds = || !guarded.found(cy.trim(), "needle").is_empty();
+    let cookie = guarded.sign_in(&guarded.token("default", "root", "administrator"));
+    let page_warns = || {
+        let page = guarded.send("GET", "/policies", &cookie, "");
+        page.text().contains("No set <code>@ann/first</code>")
+    };
+    wait_for_log(&guarded, "policies: no set `@ann/first`");
+    assert!(!finds() && page_warns());
+    guarded.output(ADMINISTRATOR, &["set", "save", "@ann/first", "owner/other"]);
+    assert!(finds() && !page_warns());
     assert_eq!(guarded.server.log().matches("no set `@ann/first`").count(), 1);
+
+    write("@ann/second");
+    wait_for_log(&guarded, "no set `@ann/second`; correct the name");
+    guarded.output(ADMINISTRATOR, &["set", "save", "@ann/first", "owner/shop"]);
+    assert!(!finds(), "the previous policies stay in force, and follow their set");
+    guarded.output(ADMINISTRATOR, &["set", "save", "@ann/second", "owner/other"]);
+    wait_until("the files are accepted", finds);
 }
 
 #[test]
-fn a_missing_set_from_a_policy_store_is_logged() {
+fn a_missing_set_from_a_policy_store_is_refused() {
     let guarded = Guarded::start();
     let document = json!({"content": forbidding(r#"sets.contains("@ann/payment")"#)});
     let stored = signed("PUT", "/v1/policies/default.cedar", ADMINISTRATOR).json(&document);
-    assert_eq!(stored.send(guarded.server.address).status, 200);
-    wait_for_warning(&guarded, "@ann/payment");
+    let reply = stored.send(guarded.server.address);
+    assert!(
+        reply.status == 400 && reply.text().contains("no set `@ann/payment`"),
+        "{}",
+        reply.text()
+    );
 }
 
 #[test]

@@ -31,7 +31,11 @@ const RULES: [&str; 8] = [
 
 fn with_rules(rules: [&str; 2]) -> PolicyEvaluator {
     let policies = evaluator(&format!("{DEFAULT_POLICIES}\n{}", rules.join("\n"))).unwrap();
-    policies.with_sets(1, Arc::new(|one: &RepositoryAttributes<'_>| u64::from(one.fork)))
+    policies.with_sets(
+        1,
+        Arc::new(|one: &RepositoryAttributes<'_>| u64::from(one.fork)),
+        Vec::new(),
+    )
 }
 
 fn callers() -> [Actor; 5] {
@@ -72,9 +76,11 @@ fn by_single_decisions(
 #[test]
 fn a_comparison_agrees_with_single_decisions() {
     let names = Vec::from_iter((0..12).map(|at| format!("{}/{at}", ["payments", "shop"][at % 2])));
+    let renamed = ["Shop/7".to_owned(), "payments/1".to_owned()];
     let repositories = Vec::from_iter(names.iter().zip(0..).map(|(name, number)| {
         let (id, fork) = (Uuid::from_u128(number), number % 3 == 1);
-        RepositoryAttributes { id, name, fork, ..repository("acme") }
+        let former_names: &[String] = if number % 5 == 0 { &renamed } else { &[] };
+        RepositoryAttributes { id, name, former_names, fork, ..repository("acme") }
     }));
     let resources = Vec::from_iter(repositories.iter().copied().map(Resource::Repository));
     let request = |host, requested_by| {

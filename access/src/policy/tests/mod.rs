@@ -6,6 +6,7 @@ mod defaults;
 mod documents;
 mod matrix;
 mod names;
+mod spellings;
 mod tokens;
 mod visible;
 
@@ -46,6 +47,7 @@ fn repository(tenant: &'static str) -> RepositoryAttributes<'static> {
         id: Uuid::from_u128(1),
         tenant,
         name: "payments/api",
+        former_names: &[],
         public: false,
         fork: false,
         archived: false,

@@ -135,6 +135,7 @@ pub(super) fn repositories() -> impl Strategy<Value = Vec<RepositoryAttributes<'
                 id,
                 tenant,
                 name,
+                former_names: &[],
                 public: flags[0],
                 fork: flags[1],
                 archived: flags[2],
@@ -297,7 +298,8 @@ fn any_number_of_patterns_tells_repositories_apart() {
         let visible = policies.visible(&ada(&[]), Action::SearchRepository, all.iter().copied());
         assert_eq!(visible.ids, Vec::from_iter(all[140 - patterns..].iter().map(|one| one.id)));
         let view = &policies.actions[&Action::SearchRepository].layers[0].view;
-        let found: HashSet<_> = all.iter().map(|one| view.class(&ada(&[]), one)).collect();
+        let principal = policies.types.principal(&ada(&[])).unwrap();
+        let found: HashSet<_> = all.iter().map(|one| view.class(&principal, one)).collect();
         assert_eq!(found.len(), classes);
     }
 }

@@ -19,7 +19,7 @@ use aeterna_index::search::{
     Gap, GapItem, GapReason, Limits, PreparedQuery, SearchFailure, SearchOutcome, SearchRequest,
     Visible, affects_dependencies, decides_dependencies, new_query,
 };
-use aeterna_index::{FileEntry, ForgeTexts, Maintenance, Scratch};
+use aeterna_index::{FileEntry, Maintenance, Scratch};
 use aeterna_node_search::saved::resolve_sets;
 use aeterna_node_search::state::ServerState;
 use aeterna_query::Qualifier;
@@ -162,11 +162,8 @@ impl Watch {
 }
 
 fn watches(alerts: Vec<Alert>, queries: &Queries, record: &Record, push: &Push) -> Vec<Watch> {
-    let (info, repository) = (record.info(), &record.repository);
-    let texts = ForgeTexts {
-        topics: repository.topics.clone(),
-        description: repository.description.clone(),
-    };
+    let info = record.info();
+    let texts = record.texts();
     let watch = |alert: Alert| {
         let invalid = |_: &SearchFailure| {
             // The error is not logged, because it may quote the repositories of a set.

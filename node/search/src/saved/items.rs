@@ -256,6 +256,11 @@ impl<'a> SavedItems<'a> {
     pub async fn delete(&self, name: &str) -> Result<(), Problem> {
         let reference = Reference::parse(name).ok_or_else(|| not_found(self.kind, name))?;
         let owner = self.authorize(&reference, "remove").await?;
+        let full_name = format!("@{owner}/{}", reference.name);
+        if self.is_in_policy(&full_name).await? {
+            let detail = format!("a policy names `{full_name}`; remove it from the policies first");
+            return Err(Problem::new(StatusCode::CONFLICT, "set-in-policy", detail));
+        }
         let tenant = &self.caller.tenant;
         if !self.catalog().delete_saved_item(self.kind, tenant, &owner, &reference.name).await? {
             return Err(not_found(self.kind, name));

@@ -6,7 +6,7 @@ mod policies;
 mod queries;
 
 pub use self::defaults::DefaultSets;
-pub use self::policies::{policy_warnings, repository_warnings};
+pub use self::policies::{missing_set_error, policy_warnings, repository_warnings};
 pub use self::queries::resolve_sets;
 pub(crate) use self::queries::{replace_sets, unknown_set};
 pub use crate::compat::saved::*;

@@ -1,31 +1,53 @@
-//! Warnings about policies that name a set or a repository that does not exist.
+//! Checks of policies that name a set or a repository that does not exist.
 //!
-//! Such policies are accepted, because an administrator can create another person's set only once a
-//! policy names it, and a repository should be restricted before it is added.
+//! A missing set is an error. A missing repository only causes a warning, because a repository should be restricted
+//! before it is added.
 
 use std::collections::BTreeSet;
 
-use aeterna_access::policy::{Mention, Mentioned, PolicyEvaluator};
+use aeterna_access::policy::{Mention, Mentioned, PolicyError, PolicyEvaluator};
 use aeterna_access::{Actor, Scope, any_actor};
 use aeterna_node_api::similar::nearest;
 use aeterna_node_request::access::check_scope;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::tried::TriedRepository;
-use aeterna_node_service::sets::names::full_name;
+use aeterna_node_service::sets::names::{full_name, missing_set_warning};
 use aeterna_repo::catalog::saved::SavedKind;
 
 use super::items::{SavedItems, candidates};
 use crate::state::ServerState;
 
-/// Maximum number of missing sets for which a similar name is looked for.
+/// Maximum number of missing repositories for which a similar name is looked for.
 const MAX_SUGGESTIONS: usize = 8;
 /// Maximum number of names and patterns that are looked up.
 const MAX_NAMES: usize = 200;
 /// Maximum number of repositories with which a name is compared.
 const MAX_CANDIDATES: usize = 1_000;
 
-/// Returns the warnings of policies, including one for each named set that the caller's tenant
-/// lacks. The caller must be allowed to view or change the policies.
+/// Returns the error of new policies that name a set which no tenant has. They must have their sets.
+pub async fn missing_set_error(
+    state: &ServerState,
+    caller: &Actor,
+    policies: &PolicyEvaluator,
+) -> Result<Option<PolicyError>, Problem> {
+    let in_force = state.access.policies_in_force();
+    let Some(in_force) = in_force.filter(|_| !policies.missing_sets().is_empty()) else {
+        return Ok(None);
+    };
+    let visible = visible_sets(state, caller).await?;
+    Ok(policies.check_sets(&in_force, |name| nearest(name, &visible).map(str::to_owned)).err())
+}
+
+async fn visible_sets(state: &ServerState, caller: &Actor) -> Result<Vec<String>, Problem> {
+    if check_scope(caller, Scope::Search).is_err() {
+        return Ok(Vec::new());
+    }
+    let sets = SavedItems::new(state, caller, SavedKind::Set).list().await?;
+    Ok(sets.iter().map(|set| set.summary.full_name()).collect())
+}
+
+/// Returns the warnings of policies that have their sets, including one for each named set that the
+/// caller's tenant lacks. The caller must be allowed to view or change the policies.
 pub async fn policy_warnings(
     state: &ServerState,
     caller: &any_actor!(),
@@ -39,22 +61,15 @@ pub async fn policy_warnings(
     let stored = candidates(state.manager.catalog(), SavedKind::Set, &named).await?;
     let stored = stored.iter().filter(|item| item.tenant == caller.tenant);
     let stored: Vec<String> = stored.map(full_name).collect();
-    let missing: Vec<&String> =
-        policies.sets().iter().filter(|name| !stored.contains(name)).collect();
-    let mut visible = Vec::new();
-    if !missing.is_empty() && check_scope(caller, Scope::Search).is_ok() {
-        let sets = SavedItems::new(state, caller, SavedKind::Set).list().await?;
-        visible.extend(sets.iter().map(|set| set.summary.full_name()));
-    }
-    for (number, name) in missing.into_iter().enumerate() {
-        let near = if number < MAX_SUGGESTIONS { nearest(name, &visible) } else { None };
-        let advice = near.map_or_else(
-            || "correct the name or create the set".to_owned(),
-            |near| format!("did you mean `{near}`?"),
-        );
-        let tenant = &caller.tenant;
-        warnings
-            .push(format!("no set `{name}` in tenant `{tenant}`, so it counts as empty; {advice}"));
+    for name in policies.sets().iter().filter(|name| !stored.contains(name)) {
+        if policies.missing_sets().contains(name) {
+            warnings.push(missing_set_warning(name));
+        } else {
+            let tenant = &caller.tenant;
+            warnings.push(format!(
+                "no set `{name}` in tenant `{tenant}`, so it contains only repositories of another tenant"
+            ));
+        }
     }
     Ok(warnings)
 }
@@ -124,8 +139,7 @@ pub async fn repository_warnings(
         };
         match meant {
             Some(meant) => warnings.push(format!("{fault}; did you mean `{}`?", shown(&meant))),
-            None => uncorrected
-                .push(format!("{fault}; a policy needs the exact name, with its capitals")),
+            None => uncorrected.push(format!("{fault}; check the spelling")),
         }
     }
     warnings.extend(uncorrected);

@@ -45,7 +45,7 @@ impl Access {
         id: &str,
         text: Option<&str>,
     ) -> Result<(), PolicyChangeError> {
-        self.stored_policies()?;
+        let in_force = self.stored_policies()?;
         let mut attempt = 1;
         loop {
             let (version, mut documents) = self.newest_documents().await?;
@@ -61,7 +61,9 @@ impl Access {
                 (Some(before), Some(text)) if before == text => return Ok(()),
                 _ => {}
             }
-            self.check_values(&PolicyEvaluator::new(&documents)?)?;
+            let policies = self.with_sets(PolicyEvaluator::new(&documents)?).await?;
+            self.check_values(&policies)?;
+            policies.check_sets(&in_force.now(), |_| None)?;
             let comment = agent_comment(verb, id);
             let catalog = self.manager.catalog();
             match catalog.replace_policies(version, &documents, by, &comment).await {

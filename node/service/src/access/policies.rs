@@ -14,6 +14,7 @@ use parking_lot::{Mutex, RwLock};
 use super::policy_sets::PolicySets;
 use super::{Access, Control};
 use crate::compat::may_be_incomplete;
+use crate::sets::names::missing_set_warning;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Time without further versions after which a series of changes counts as complete.
@@ -88,8 +89,8 @@ impl Policies {
     pub async fn load(path: Option<PathBuf>, catalog: &Catalog) -> Result<Self, LoadError> {
         let rewinds = catalog.rewinds();
         let (version, documents) = read(path.as_deref(), catalog, None).await?;
-        let (policies, missing) = evaluator(documents.as_ref(), catalog).await?;
-        log_missing_sets(&missing);
+        let policies = evaluator(documents.as_ref(), catalog).await?;
+        log_missing_sets(&policies);
         let now = RwLock::new(Arc::new(policies));
         let unsettled = Mutex::new((version, Instant::now()));
         let files = Mutex::new(documents.filter(|_| path.is_some()));
@@ -147,14 +148,35 @@ impl Policies {
             }
             wanted = wanted.or(Some(version));
         }
+        let replaced = self.replace(catalog, wanted, rewinds).await;
+        // While the files are refused, the sets of the policies in force may still change.
+        if replaced.is_err() && self.path.is_some() && !self.has_current_sets(catalog).await? {
+            let documents = self.files.lock().clone();
+            let policies = evaluator(documents.as_ref(), catalog).await?;
+            self.set(Version { rewinds, number: 0 }, Arc::new(policies));
+        }
+        replaced
+    }
+
+    /// Puts the files in force, or the `wanted` version.
+    async fn replace(
+        &self,
+        catalog: &Catalog,
+        wanted: Option<u64>,
+        rewinds: u64,
+    ) -> Result<(), LoadError> {
         let (version, documents) = read(self.path.as_deref(), catalog, wanted).await?;
-        let (policies, missing) = evaluator(documents.as_ref(), catalog).await?;
+        let policies = evaluator(documents.as_ref(), catalog).await?;
+        // A version was checked when it was stored.
+        if self.path.is_some() && *self.files.lock() != documents {
+            policies.check_sets(&self.now(), |_| None)?;
+        }
         if policies.fingerprint() != self.now().fingerprint() {
             tracing::info!(version, fingerprint = policies.fingerprint(), "policies changed");
             for warning in policies.warnings() {
                 tracing::warn!("policies: {warning}");
             }
-            log_missing_sets(&missing);
+            log_missing_sets(&policies);
         }
         self.set(Version { rewinds, number: version }, Arc::new(policies));
         *self.files.lock() = documents.filter(|_| self.path.is_some());
@@ -182,23 +204,18 @@ impl Policies {
     }
 }
 
-/// Returns the policies with the members of their sets, and the names of the sets that do not exist.
+/// Returns the policies with the members of their sets.
 async fn evaluator(
     documents: Option<&BTreeMap<String, String>>,
     catalog: &Catalog,
-) -> Result<(PolicyEvaluator, Vec<String>), LoadError> {
+) -> Result<PolicyEvaluator, LoadError> {
     let policies = documents.map_or_else(PolicyEvaluator::builtin, PolicyEvaluator::new)?;
-    let sets = PolicySets::read(&policies, catalog).await?;
-    let missing = sets.missing(&policies);
-    Ok((sets.apply(policies)?, missing))
+    Ok(PolicySets::read(&policies, catalog).await?.apply(policies)?)
 }
 
-fn log_missing_sets(names: &[String]) {
-    for name in names {
-        tracing::warn!(
-            "policies: no set `{}`, so it counts as empty; correct the name or create the set",
-            name.escape_debug()
-        );
+fn log_missing_sets(policies: &PolicyEvaluator) {
+    for name in policies.missing_sets() {
+        tracing::warn!("policies: {}", missing_set_warning(name));
     }
 }
 
@@ -312,6 +329,7 @@ impl Access {
     ) -> Result<u64, PolicyChangeError> {
         let in_force = self.stored_policies()?;
         let policies = self.with_sets(PolicyEvaluator::new(&change.documents)?).await?;
+        policies.check_sets(&in_force.now(), |_| None)?;
         let catalog = self.manager.catalog();
         let expected = match change.expected {
             Some(expected) => expected,
@@ -354,7 +372,7 @@ impl Access {
             return Ok(false);
         }
         let (_, documents) = read(policies.path.as_deref(), catalog, None).await?;
-        Ok(names_it(&evaluator(documents.as_ref(), catalog).await?.0))
+        Ok(names_it(&evaluator(documents.as_ref(), catalog).await?))
     }
 
     /// Applies a changed set to the policies of this node at once.

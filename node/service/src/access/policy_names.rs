@@ -2,7 +2,7 @@
 //! give any name to an API token.
 
 use aeterna_access::caller::{ADMINISTRATOR, DEVELOPER, LEAD, OPERATOR, VISITOR};
-use aeterna_access::names::{Name, NameKind, folded};
+use aeterna_access::names::{Name, NameKind, folded, listed_in};
 use aeterna_access::policy::PolicyEvaluator;
 
 use super::Access;
@@ -13,6 +13,20 @@ impl Access {
     pub fn name_warnings(&self, policies: &PolicyEvaluator) -> Vec<String> {
         let Some(control) = &self.control else { return Vec::new() };
         policies.names().iter().filter_map(|name| warning(&control.methods, name)).collect()
+    }
+
+    /// Refuses a group for a token that looks like a list of groups, unless the policies name it as one group.
+    pub fn check_group(&self, group: &str) -> Result<(), String> {
+        let Some(control) = &self.control else { return Ok(()) };
+        let name = Name::group(group);
+        if listed_in(group).is_empty() || control.policies.now().names().contains(&name) {
+            return Ok(());
+        }
+        Err(format!(
+            "`{}` would be one group with a comma in its name, which no policy names; give each group separately, \
+             as in `--group a --group b`",
+            group.escape_debug()
+        ))
     }
 }
 
@@ -27,6 +41,12 @@ fn warning(methods: &SignInMethods, name: &Name) -> Option<String> {
     if !is_built_in && let Some(reason) = impossible(methods, name) {
         return Some(format!(
             "the {kind} `{written}` matches only API tokens that are given this name: {reason}"
+        ));
+    }
+    if !listed_in(&name.text).is_empty() {
+        return Some(format!(
+            "`{written}` is one {kind} with a comma in its name; to name several, write \
+             `when {{ principal in [A, B] }}`"
         ));
     }
     let is_always_lower = is_built_in || methods.github.is_some() && name.kind != NameKind::Role;

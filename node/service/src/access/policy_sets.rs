@@ -30,7 +30,7 @@ impl PolicySets {
     }
 
     /// Returns the names of the sets that the policies name, and that no tenant has.
-    pub fn missing(&self, policies: &PolicyEvaluator) -> Vec<String> {
+    fn missing(&self, policies: &PolicyEvaluator) -> Vec<String> {
         let exists = |wanted: usize| self.0.iter().any(|(place, _)| *place == wanted);
         let named = policies.sets().iter().enumerate();
         named.filter(|(place, _)| !exists(*place)).map(|(_, name)| name.clone()).collect()
@@ -42,9 +42,10 @@ impl PolicySets {
     }
 
     /// Attaches the members of the sets to the policies. A set contains only repositories of its
-    /// own tenant, and a set that does not exist is empty.
+    /// own tenant.
     pub fn apply(self, policies: PolicyEvaluator) -> Result<PolicyEvaluator, PolicyError> {
         let revision = self.revision();
+        let missing = self.missing(&policies);
         let mut of_tenants: HashMap<String, Vec<(usize, Members)>> = HashMap::new();
         for (place, item) in self.0 {
             let definition = serde_json::from_str(&item.definition).ok();
@@ -59,6 +60,6 @@ impl PolicySets {
             let containing = sets.filter(|(_, members)| members.contains(repository));
             containing.fold(0_u64, |bits, (place, _)| bits | (1_u64 << *place))
         };
-        Ok(policies.with_sets(revision, Arc::new(membership)))
+        Ok(policies.with_sets(revision, Arc::new(membership), missing))
     }
 }

@@ -71,7 +71,7 @@ impl Subject {
 
 impl Access {
     /// Returns the effects that new policies would have on the caller's tenant, or on all tenants
-    /// for the administrator token.
+    /// for the administrator token. The policies must have [their sets](Self::with_sets).
     pub async fn preview(
         &self,
         caller: &any_actor!(),
@@ -79,7 +79,6 @@ impl Access {
     ) -> Result<Preview, PolicyChangeError> {
         let caller = &*caller.to_actor();
         let control = self.control.as_ref().ok_or(PolicyChangeError::Off)?;
-        let others = self.with_sets(others).await?;
         let (policies, catalog) = (control.policies.now(), self.manager.catalog());
         let mut chains = catalog.audit_chains().await?;
         if caller.sign_in != SignInMethod::AdministratorToken {

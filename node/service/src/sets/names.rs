@@ -36,6 +36,14 @@ pub fn is_name(text: &str) -> bool {
     !text.is_empty() && is_text(text)
 }
 
+/// Describes a set that the policies in force name, and that no tenant has.
+pub fn missing_set_warning(full_name: &str) -> String {
+    format!(
+        "no set `{}`, so the restrictions that name it apply to every repository; correct the name or create the set",
+        full_name.escape_debug()
+    )
+}
+
 pub fn full_name(item: &SavedItem) -> String {
     format!("@{}/{}", item.owner, item.name)
 }

@@ -8,6 +8,7 @@ mod exclusions;
 pub mod failures;
 pub(crate) mod fair_order;
 pub(crate) mod family;
+pub(crate) mod former_names;
 mod history_archives;
 pub(crate) mod jobs;
 mod locations;

@@ -101,21 +101,6 @@ impl Catalog {
         Ok(if updated > 0 { UpdateOutcome::Changed } else { UpdateOutcome::Same })
     }
 
-    /// Makes the name and the former names of a copy, which is about to be removed, former names of its original.
-    #[doc(hidden)]
-    pub async fn pass_names(
-        &self,
-        copy: RepositoryId,
-        original: RepositoryId,
-    ) -> Result<(), CatalogError> {
-        let sql = "INSERT INTO codesearch_former_names (tenant, name, repository_id) \
-             SELECT n.tenant, n.name, o.id FROM codesearch_repositories o, \
-               (SELECT tenant, name FROM codesearch_repositories WHERE id = $1 \
-                UNION SELECT tenant, name FROM codesearch_former_names WHERE repository_id = $1) AS n \
-             WHERE o.id = $2 ON CONFLICT (tenant, name) DO UPDATE SET repository_id = excluded.repository_id";
-        self.execute("keeping the names of a copy", sql, &[&copy.0, &original.0]).await.map(drop)
-    }
-
     /// Returns the tenant's repository with this name, or else the repository that last had the name.
     pub async fn find_named(
         &self,

@@ -96,6 +96,7 @@ impl Unfollowed<'_> {
             Target::Added(original) => {
                 tracing::info!(repository = %id, %original, "removing a copy under a former URL");
                 inner.catalog.pass_names(id, original).await?;
+                inner.changed(&inner.catalog.family(original).await?).await?;
                 let message = format!("replaces a copy that was added from its former URL {url}");
                 inner.catalog.add_event(original, EventKind::Added, &message).await?;
                 inner.remove_family(id).await?;

@@ -1,12 +1,14 @@
 //! Changes the name, the branches and the publicity of a repository.
 
 use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
 
 use super::operations::{HIDDEN_REPOSITORY, Operations, branches_of};
 use crate::ManagerError;
 use crate::catalog::PendingRepository;
 use crate::catalog::naming::{RepositoryChanges, UpdateOutcome};
 use crate::manager::model::validation::{check_globs, check_name};
+use crate::manager::state::handle::RepoManager;
 use crate::repository::{EventKind, Repository, State};
 
 impl Operations<'_> {
@@ -107,5 +109,20 @@ impl Operations<'_> {
             inner.ownership.event(id, EventKind::Queued, &message).await;
         }
         Ok(())
+    }
+}
+
+#[boxed]
+impl RepoManager {
+    /// Ends the restrictions that policies place on former names of a repository. Any node may do this: the holders of
+    /// the repository's shards follow the catalog.
+    pub async fn release_former_names(
+        &self,
+        id: RepositoryId,
+        names: &[String],
+    ) -> Result<(), ManagerError> {
+        let inner = &self.inner;
+        inner.catalog.release_former_names(id, names).await?;
+        inner.changed(&inner.catalog.family(id).await?).await
     }
 }

@@ -8,7 +8,7 @@ use aeterna_access::policy::{DEFAULT_DOCUMENT, Finding, PolicyError, PolicyEvalu
 use aeterna_node_api::access::{PolicyChanged, PolicyRequest};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::{Problem, invalid_policies};
-use aeterna_node_search::saved::{policy_warnings, repository_warnings};
+use aeterna_node_search::saved::{missing_set_error, policy_warnings, repository_warnings};
 use aeterna_node_service::access::PolicyChangeError;
 use askama::Template;
 use axum::http::StatusCode;
@@ -82,10 +82,19 @@ impl Editor {
         let parsed = tokio::task::spawn_blocking(move || PolicyEvaluator::new(&documents)).await;
         let parsed = parsed.map_err(|_| Problem::internal())?;
         let checked = parsed.and_then(|policies| access.check_values(&policies).map(|()| policies));
-        if let Err(PolicyError::Invalid { first, .. }) = &checked {
+        let policies = access.with_sets(checked.map_err(|error| self.refuse(error))?).await?;
+        match missing_set_error(&visitor.state, &visitor.caller, &policies).await? {
+            Some(error) => Err(self.refuse(error)),
+            None => Ok(policies),
+        }
+    }
+
+    /// Marks the place of an error in the draft.
+    fn refuse(&mut self, error: PolicyError) -> Problem {
+        if let PolicyError::Invalid { first, .. } = &error {
             self.finding = Some(first.clone());
         }
-        Ok(access.with_sets(checked.map_err(invalid_policies)?).await?)
+        invalid_policies(error)
     }
 
     /// Saves the draft and returns its version, or else checks it.

@@ -1,0 +1,109 @@
+//! The former names of a repository, under which the restrictions of policies still apply.
+//!
+//! A trigger adds a name in the statement that renames the repository, so nobody reads the new name without the old one.
+//! Links and commands use `codesearch_former_names` instead, where a name belongs to the last repository that had it.
+
+use aeterna_index::RepositoryId;
+use aeterna_repo_boxed::boxed;
+
+use super::family::{Change, Family};
+use super::rows::parse_json;
+use crate::database::sql::{Sql, Transaction, Values, row};
+use crate::database::text::{check_text, json};
+use crate::{Catalog, CatalogError};
+
+row! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    pub struct RenamedRepository {
+        pub name: String,
+        pub former_names: Vec<String>,
+    }
+}
+
+impl Transaction<'_> {
+    /// Changes the former names of a family. `change` also gets the current name.
+    async fn change_former_names(
+        &mut self,
+        id: RepositoryId,
+        family: &Family,
+        change: impl FnOnce(&mut Vec<String>, &str) + Send,
+    ) -> Result<(), CatalogError> {
+        let action = "changing the former names of a repository";
+        // Locks the connection before the repository, as a fetch does; otherwise the two could deadlock.
+        self.count_repositories().await?;
+        // The lock keeps a concurrent rename from being lost.
+        let sql = "UPDATE codesearch_repositories SET public = public WHERE id = $1";
+        self.execute(action, sql, &[&id.0]).await?;
+        let Some((name, mut former_names)) = self.names_of(id).await? else { return Ok(()) };
+        change(&mut former_names, &name);
+        let sql = "UPDATE codesearch_repositories SET former_names = $2 WHERE id = $1";
+        self.execute(action, sql, &[&id.0, &json(&former_names)]).await?;
+        self.change_family(family, Change::Described).await
+    }
+
+    /// Returns the current name of a repository, and its former names.
+    async fn names_of(
+        &mut self,
+        id: RepositoryId,
+    ) -> Result<Option<(String, Vec<String>)>, CatalogError> {
+        let action = "reading the former names of a repository";
+        let sql = "SELECT name, former_names FROM codesearch_repositories WHERE id = $1";
+        let row: Option<(String, String)> = self.optional(action, sql, &[&id.0]).await?;
+        let Some((name, former_names)) = row else { return Ok(None) };
+        Ok(Some((name, parse_json("the former names", &former_names)?)))
+    }
+}
+
+#[boxed]
+impl Catalog {
+    /// Returns a page of the tenant's repositories that have former names, by name.
+    pub async fn renamed_repositories(
+        &self,
+        tenant: &str,
+        after: &str,
+        limit: u32,
+    ) -> Result<Vec<RenamedRepository>, CatalogError> {
+        check_text("the cursor", after)?;
+        let sql = "SELECT name, former_names FROM codesearch_repositories \
+             WHERE tenant = $1 AND name > $2 AND former_names <> '[]' AND removed_at IS NULL AND part = 0 \
+             ORDER BY name LIMIT $3";
+        self.all("listing renamed repositories", sql, &[&tenant, &after, &i64::from(limit)]).await
+    }
+
+    /// Ends the restrictions of former names for a repository, its parts, its issues and its pull requests.
+    pub async fn release_former_names(
+        &self,
+        id: RepositoryId,
+        names: &[String],
+    ) -> Result<(), CatalogError> {
+        let (mut tx, family) = self.begin_in_family("releasing former names", id).await?;
+        let release = |all: &mut Vec<String>, _: &str| all.retain(|name| !names.contains(name));
+        tx.change_former_names(id, &family, release).await?;
+        tx.commit().await
+    }
+
+    /// Makes the name and the former names of a copy, which is about to be removed, former names of its original.
+    pub async fn pass_names(
+        &self,
+        copy: RepositoryId,
+        original: RepositoryId,
+    ) -> Result<(), CatalogError> {
+        let action = "keeping the names of a copy";
+        let (mut tx, family) = self.begin_in_family(action, original).await?;
+        let Some((name, mut passed)) = tx.names_of(copy).await? else { return Ok(()) };
+        passed.push(name);
+        let add = |all: &mut Vec<String>, current: &str| {
+            passed.retain(|name| name != current && !all.contains(name));
+            all.append(&mut passed);
+        };
+        tx.change_former_names(original, &family, add).await?;
+        let sql = "INSERT INTO codesearch_former_names (tenant, name, repository_id) \
+             SELECT n.tenant, n.name, o.id FROM codesearch_repositories o, \
+               (SELECT tenant, name FROM codesearch_repositories WHERE id = $1 \
+                UNION SELECT tenant, name FROM codesearch_former_names WHERE repository_id = $1) AS n \
+             WHERE o.id = $2 ON CONFLICT (tenant, name) DO UPDATE SET repository_id = excluded.repository_id";
+        let values: Values = &[&copy.0, &original.0];
+        tx.execute(action, sql, values).await?;
+        tx.commit().await
+    }
+}
