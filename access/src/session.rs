@@ -1,21 +1,24 @@
-//! Sessions of browsers. The cookie holds a random value, of which only the SHA-256 is stored.
+//! Sessions of browsers, and the grants with which sign-ins are checked. A cookie holds a random value, of which only the
+//! SHA-256 is stored.
 
 use serde::{Deserialize, Serialize};
 use time::{Duration, OffsetDateTime};
+use uuid::Uuid;
 
 use crate::audit::Digest;
-use crate::caller::Actor;
+use crate::caller::{Actor, SignInMethod};
 pub use crate::compat::session::*;
-use crate::oauth::Grant;
 use crate::token::{RandomnessError, Secret, sha256};
 
 /// Lifetime of a session: a working day.
 pub const SESSION_TIME: Duration = Duration::hours(12);
-/// GitHub is asked again about a session that is used this long after its last answer.
+/// Lifetime of a sign-in with `aeterna login`.
+pub const COMMAND_SESSION_TIME: Duration = Duration::days(30);
+/// The provider is asked again about a grant that is needed this long after its last answer.
 const RECHECK_AFTER: Duration = Duration::minutes(10);
 /// Time until the next attempt after a check that failed, or that a node did not finish.
 const RETRY_AFTER: Duration = Duration::minutes(1);
-/// How long GitHub's last answer counts while no new one can be had.
+/// How long the provider's last answer counts while no new one can be had.
 const TRUSTED_FOR: Duration = Duration::hours(1);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,7 +32,7 @@ pub struct StoredSession {
     pub administrator: Option<Digest>,
     #[serde(with = "time::serde::timestamp")]
     pub expires_at: OffsetDateTime,
-    /// Only a sign-in with GitHub has this.
+    /// For nodes of 0.6.0, which know no [`StoredGrant`]: a copy of a grant from GitHub, encrypted with the cookie.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recheck: Option<Recheck>,
     /// The tenant and name of the person at the proxy who uses the session. The catalog expects this field last.
@@ -38,11 +41,42 @@ pub struct StoredSession {
     pub proxied: Option<(String, String)>,
 }
 
-/// The state of a session that GitHub has to confirm regularly. Times are whole seconds, as they are stored.
+/// The means to ask GitHub or the identity provider about a person who has signed in there.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredGrant {
+    pub id: Digest,
+    pub tenant: String,
+    pub principal: String,
+    pub method: SignInMethod,
+    pub recheck: Recheck,
+}
+
+impl StoredGrant {
+    pub fn new(id: Digest, person: &Actor, recheck: Recheck) -> Self {
+        let (tenant, principal) = (person.tenant.clone(), person.principal.clone());
+        Self { id, tenant, principal, method: person.sign_in, recheck }
+    }
+
+    /// Returns the owner for which the tokens of a grant are encrypted, so that they cannot pass to another grant.
+    pub fn key_owner(id: Digest) -> Uuid {
+        Uuid::from_bytes(std::array::from_fn(|at| id.0[at]))
+    }
+}
+
+/// What a provider has refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Refusal {
+    /// One sign-in, which may have been revoked or may have expired.
+    Grant,
+    /// The person, with all of their sign-ins.
+    Account,
+}
+
+/// The state of a grant that the provider has to confirm regularly. Times are whole seconds, as they are stored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Recheck {
-    /// GitHub's tokens, encrypted with the session's cookie.
+    /// The provider's tokens, encrypted.
     sealed_grant: String,
     #[serde(with = "time::serde::timestamp")]
     confirmed_at: OffsetDateTime,
@@ -53,10 +87,14 @@ pub struct Recheck {
 }
 
 impl Recheck {
-    /// Returns the state after GitHub's answer. `sealed_grant` is `grant`, encrypted.
-    pub fn confirmed(sealed_grant: String, grant: &Grant, at: OffsetDateTime) -> Self {
+    /// Returns the state after the provider's answer. The tokens have to be renewed from `renewal_due_at` on.
+    pub fn confirmed(
+        sealed_grant: String,
+        renewal_due_at: Option<OffsetDateTime>,
+        at: OffsetDateTime,
+    ) -> Self {
         let usual = at + RECHECK_AFTER;
-        let due_at = grant.renewal_due_at().map_or(usual, |renewal| renewal.min(usual));
+        let due_at = renewal_due_at.map_or(usual, |renewal| renewal.min(usual));
         let (confirmed_at, due_at) = (at.truncate_to_second(), due_at.truncate_to_second());
         Self { sealed_grant, confirmed_at, due_at, is_running: false }
     }
@@ -79,15 +117,24 @@ impl Recheck {
         &self.sealed_grant
     }
 
+    pub fn confirmed_at(&self) -> OffsetDateTime {
+        self.confirmed_at
+    }
+
     pub fn is_due(&self, now: OffsetDateTime) -> bool {
         self.due_at <= now
+    }
+
+    /// Returns whether no check is due or running.
+    pub fn is_current(&self, now: OffsetDateTime) -> bool {
+        !self.is_due(now) && !self.is_running
     }
 
     pub fn is_running(&self) -> bool {
         self.is_running
     }
 
-    /// Returns whether GitHub's last answer still counts without a new one.
+    /// Returns whether the provider's last answer still counts without a new one.
     pub fn is_trusted(&self, now: OffsetDateTime) -> bool {
         now - self.confirmed_at < TRUSTED_FOR
     }

@@ -275,6 +275,7 @@ async fn run_opened(
     let mut tasks = manager.watched_tasks();
     tasks.spawn("policies", Arc::clone(&access).follow());
     tasks.spawn("audit-expiry", Arc::clone(&access).expire_audit());
+    tasks.spawn("grants", Arc::clone(&access).maintain_grants());
     tasks.spawn("credentials", identities::keep(Arc::clone(&manager)));
     tasks.spawn("catalog", Arc::clone(&manager).monitor_catalog());
     if cluster.is_some() {

@@ -289,13 +289,13 @@ fn an_alert_sees_what_its_owner_may_see_at_that_moment() {
     guarded.with_policy("");
 
     let mut session = database.session();
-    session.execute("ALTER TABLE codesearch_policies RENAME TO away".to_owned());
+    session.execute("ALTER TABLE codesearch_tokens RENAME TO away".to_owned());
     push("second");
     wait_for("a failure", || {
         administrator.metric("code_search_alert_evaluation_failures_total") > 0.0
     });
     assert_eq!(session.run("SELECT COUNT(*) FROM codesearch_alert_events"), [1]);
-    session.execute("ALTER TABLE away RENAME TO codesearch_policies".to_owned());
+    session.execute("ALTER TABLE away RENAME TO codesearch_tokens".to_owned());
     assert_eq!(lines(&bob.events("lines", 1)), ["second:1:needle in second"]);
 
     session

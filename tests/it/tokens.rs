@@ -1,5 +1,6 @@
 //! Tests of tokens: their owners, and mistyped and replaced secrets.
 
+mod checks;
 mod owners;
 pub mod provider;
 

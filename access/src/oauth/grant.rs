@@ -12,8 +12,9 @@ use crate::token::Secret;
 /// A token is renewed this long before it expires, so that it lasts for the requests that follow.
 const RENEW_AHEAD: Duration = Duration::minutes(1);
 
-/// Permission to call a forge's API as a person.
-#[derive(Clone, Debug)]
+/// Permission to call a forge's API as a person. It is serialised with its secrets, so store it only encrypted.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(transparent)]
 pub struct Grant(pub(super) Tokens);
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

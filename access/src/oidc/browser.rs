@@ -6,12 +6,17 @@ use url::Url;
 
 use super::Provider;
 use super::error::SignInError;
+use super::settings::OFFLINE;
 use super::tokens::Login;
 use crate::oauth::PendingAuthorization;
 use crate::token::Secret;
 
 /// Time that a person has for a sign-in.
 pub const BROWSER_DEADLINE: Duration = Duration::minutes(15);
+
+/// Google has no scope `offline_access`. It gives a refresh token only for these parameters.
+const GOOGLE: &str = "https://accounts.google.com";
+const OFFLINE_AT_GOOGLE: [(&str, &str); 2] = [("access_type", "offline"), ("prompt", "consent")];
 
 /// State of a pending sign-in. Store its JSON in a cookie of the same browser (`HttpOnly`, `Secure`, `SameSite=Lax`):
 /// any node can then handle the callback, and a forged callback link fails.
@@ -45,6 +50,11 @@ impl Provider {
             PendingAuthorization::start(page, &self.settings.client_id, &scope, redirect)?;
         let nonce = Secret::random()?;
         url.query_pairs_mut().append_pair("nonce", nonce.expose());
+        if self.settings.issuer == GOOGLE
+            && self.settings.scopes.iter().any(|scope| scope == OFFLINE)
+        {
+            url.query_pairs_mut().extend_pairs(OFFLINE_AT_GOOGLE);
+        }
         Ok((url, BrowserSignIn { nonce, pending }))
     }
 

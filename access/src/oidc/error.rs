@@ -30,6 +30,29 @@ pub enum SignInError {
     Randomness(#[from] RandomnessError),
 }
 
+/// OAuth 2.0 error codes that concern the provider or this server's registration there.
+const IMPERSONAL_CODES: [&str; 5] =
+    ["invalid_client", "server_error", "temporarily_unavailable", "slow_down", "too_many_requests"];
+
+impl SignInError {
+    /// Returns the refusal of a renewal that lacks a claim of the person's last sign-in.
+    pub fn lost_claim(claim: &str) -> Self {
+        let reason = "the renewed sign-in lacks it, although the last one had it; sign in again";
+        TokenRefusal::Claim { claim: claim.to_owned(), reason }.into()
+    }
+
+    /// Returns whether the provider or the configuration is at fault, so that nothing is known about the person.
+    pub fn is_provider_failure(&self) -> bool {
+        match self {
+            Self::Refused { code, .. } => IMPERSONAL_CODES.contains(&code.as_str()),
+            Self::Provider(_) | Self::ClientSecret { .. } | Self::Randomness(_) => true,
+            // The clocks differ.
+            Self::Token(TokenRefusal::Expired | TokenRefusal::NotYetValid) => true,
+            Self::Token(_) | Self::StateMismatch | Self::TimedOut => false,
+        }
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProviderError {
     /// The connection failed, or the provider returned a server error.

@@ -16,7 +16,7 @@ pub const CLOCK_SKEW: Duration = Duration::from_secs(60);
 pub const MAX_CLOCK_SKEW: Duration = Duration::from_secs(300);
 
 /// Scope that many providers require for refresh tokens.
-const OFFLINE: &str = "offline_access";
+pub(super) const OFFLINE: &str = "offline_access";
 
 #[derive(Clone, Debug)]
 pub struct Settings {

@@ -5,9 +5,10 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use aeterna_access::Actor;
 use aeterna_access::audit::Digest;
 use aeterna_access::oidc::{
-    CLOCK_SKEW, DeviceSignIn, Provider, ProviderError, SignInError, Tokens,
+    CLOCK_SKEW, DeviceSignIn, Login, Provider, ProviderError, SignInError, Tokens,
 };
 use aeterna_access::session::StoredSession;
 use aeterna_node_api::access::{Credential, LoginPoll, LoginSession, LoginStarted};
@@ -15,15 +16,15 @@ use aeterna_node_api::{json, time_of};
 use aeterna_node_request::extract::JsonBody;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::state::ServerState;
-use aeterna_node_service::access::SignInFailure;
+use aeterna_node_service::access::{CheckFailure, SignInFailure};
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use parking_lot::Mutex;
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use tokio::sync::OnceCell;
 
 use super::call::NoParameters;
@@ -66,7 +67,7 @@ fn failed(error: SignInError) -> Problem {
         SignInError::Provider(_) => {
             Problem::new(StatusCode::BAD_GATEWAY, "identity-provider-failed", error.to_string())
         }
-        _ => Problem::new(StatusCode::UNAUTHORIZED, "not-signed-in", error.to_string()),
+        _ => not_signed_in(error.to_string()),
     }
 }
 
@@ -74,11 +75,40 @@ fn unavailable(failure: SignInFailure) -> Problem {
     Problem::unavailable("sign-in-unavailable", failure.to_string())
 }
 
-fn credential(tokens: &Tokens) -> Credential {
-    Credential {
-        token: tokens.id_token.expose().to_owned(),
-        expires_at: time_of(tokens.expires_at),
-        session: packed(tokens),
+fn not_signed_in(detail: impl Into<String>) -> Problem {
+    Problem::new(StatusCode::UNAUTHORIZED, "not-signed-in", detail.into())
+}
+
+fn not_renewed(failure: CheckFailure) -> Problem {
+    match failure {
+        CheckFailure::OpenId(error) => failed(error),
+        CheckFailure::Server(failure) => unavailable(failure),
+        CheckFailure::GitHub(_) | CheckFailure::Ended => not_signed_in(failure.to_string()),
+    }
+}
+
+/// What the client keeps of a sign-in.
+#[derive(Serialize, Deserialize)]
+struct ClientLogin {
+    #[serde(flatten)]
+    tokens: Tokens,
+    /// Names the grant in the catalog, whose refresh token may be newer than that in `tokens`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    grant_key: Option<String>,
+}
+
+impl ClientLogin {
+    async fn keep(state: &ServerState, login: &Login) -> Self {
+        let key = state.access.keep_login(login).await;
+        Self { tokens: login.tokens.clone(), grant_key: key.map(|key| key.expose().to_owned()) }
+    }
+
+    fn credential(&self) -> Credential {
+        Credential {
+            token: self.tokens.id_token.expose().to_owned(),
+            expires_at: time_of(self.tokens.expires_at),
+            session: packed(self),
+        }
     }
 }
 
@@ -126,7 +156,7 @@ pub async fn poll(
         Ok(login) => {
             let id_token = login.tokens.id_token.expose();
             state.access.link_by_id_token(&login.caller, id_token).await.map_err(unavailable)?;
-            LoginPoll::SignedIn { credential: credential(&login.tokens) }
+            LoginPoll::SignedIn { credential: ClientLogin::keep(&state, &login).await.credential() }
         }
         Err(after) => {
             LoginPoll::Pending { poll_after_seconds: after.as_secs(), session: packed(&started) }
@@ -152,27 +182,48 @@ pub async fn refresh(
 }
 
 async fn renew(state: &ServerState, session: &LoginSession) -> Result<Credential, Problem> {
-    let tokens: Tokens = unpacked(session)?;
-    let renewed = provider(state)?.refresh_login(&tokens).await.map_err(failed)?;
-    if state.access.is_signed_out(&renewed.caller, tokens.id_token.expose()).await {
-        let detail = "an administrator has signed you out; sign in again with `aeterna login`";
-        return Err(Problem::new(StatusCode::UNAUTHORIZED, "not-signed-in", detail));
-    }
-    let mut credential = credential(&renewed.tokens);
-    let previous = tokens.id_token.expose();
+    let provider = provider(state)?;
+    let ClientLogin { tokens: before, grant_key } = unpacked(session)?;
+    let previous = before.id_token.expose();
+    let stored = match &grant_key {
+        Some(key) => state.access.renew_login(key).await.map_err(not_renewed)?,
+        None => None,
+    };
+    let (person, renewed) = if let Some((person, tokens)) = stored {
+        check_not_signed_out(state, &person, previous).await?;
+        (person, ClientLogin { tokens, grant_key })
+    } else {
+        let login = provider.refresh_login(&before).await.map_err(failed)?;
+        check_not_signed_out(state, &login.caller, previous).await?;
+        let id_token = login.tokens.id_token.expose();
+        if id_token != previous
+            && let Some(claim) =
+                state.access.lost_claim(id_token, previous).await.map_err(unavailable)?
+        {
+            return Err(failed(SignInError::lost_claim(claim)));
+        }
+        let renewed = ClientLogin::keep(state, &login).await;
+        (login.caller, renewed)
+    };
+    let mut credential = renewed.credential();
     if credential.token == previous {
         let expires_at = renewed.tokens.expires_at + CLOCK_SKEW;
-        let session = state.access.begin_command_session(&renewed.caller, expires_at).await;
+        let session = state.access.begin_command_session(&person, expires_at).await;
         credential.token = session.map_err(unavailable)?.expose().to_owned();
-    } else if let Some(claim) =
-        state.access.lost_claim(&credential.token, previous).await.map_err(unavailable)?
-    {
-        let detail = format!(
-            "the renewed sign-in lacks the claim {claim}, which the last one had; sign in again with `aeterna login`"
-        );
-        return Err(Problem::new(StatusCode::UNAUTHORIZED, "not-signed-in", detail));
     }
     Ok(credential)
+}
+
+async fn check_not_signed_out(
+    state: &ServerState,
+    person: &Actor,
+    id_token: &str,
+) -> Result<(), Problem> {
+    if state.access.is_signed_out(person, id_token).await {
+        let detail = "an administrator has signed you out; sign in again with `aeterna login`";
+        return Err(not_signed_in(detail));
+    }
+    Ok(())
 }
 
 /// Recent renewals. Concurrent commands renew the same sign-in, but many providers accept a refresh

@@ -523,7 +523,9 @@ pub fn refused_at(access: &Access, failure: &SignInFailure) -> Response {
         SignInFailure::Missing => {
             not_signed_in(format!("sign in first: {}", access.sign_in_advice()))
         }
-        SignInFailure::Invalid | SignInFailure::Unavailable => refused(failure),
+        SignInFailure::Invalid | SignInFailure::Paused | SignInFailure::Unavailable => {
+            refused(failure)
+        }
     }
 }
 

@@ -87,7 +87,7 @@ macro_rules! with_id {
     ($($(#[$attribute:meta])* fn $name:ident($($parameter:ident: $type:ty),*) -> $output:ty;)*) => {$(
         $(#[$attribute])*
         pub async fn $name(&self, $($parameter: $type),*) -> Result<$output, ManagerError> {
-            self.operations().$name(self.id, $($parameter),*).await
+            self.unless_hidden(self.operations().$name(self.id, $($parameter),*).await)
         }
     )*};
 }
@@ -148,6 +148,14 @@ impl CheckedRepository {
         self.state.manager().for_caller(&self.caller)
     }
 
+    /// A read may wait for contents that come with newer permissions, so these are checked again after it.
+    fn unless_hidden<T>(&self, outcome: Result<T, ManagerError>) -> Result<T, ManagerError> {
+        if !self.state.access().may_find(&self.caller, &self.repository) {
+            return Err(not_found(&self.repository.name));
+        }
+        outcome
+    }
+
     pub async fn update_repository(&self, to: RepositoryChanges) -> Result<(), ManagerError> {
         self.operations().update_repository(self.id, to, may_find(&self.state, &self.caller)).await
     }
@@ -180,7 +188,7 @@ impl CheckedRepository {
         revision: Option<&str>,
         work: impl FnOnce(&mut CommitFiles<'_>) -> T + Send + 'static,
     ) -> Result<T, ManagerError> {
-        self.operations().with_files(self.id, revision, work).await
+        self.unless_hidden(self.operations().with_files(self.id, revision, work).await)
     }
 
     /// Lists the SCIP indexes, the newest first.

@@ -160,6 +160,7 @@ fn failed(state: &ServerState, to: &str, failure: &SignInFailure) -> Response {
         SignInFailure::Unavailable => {
             Failure::Other(StatusCode::SERVICE_UNAVAILABLE, failure.to_string())
         }
+        SignInFailure::Paused => Failure::Other(StatusCode::UNAUTHORIZED, failure.to_string()),
         SignInFailure::Missing | SignInFailure::Invalid => Failure::WrongToken,
     };
     shown(state, to, Some(failure))

@@ -119,7 +119,7 @@ pub async fn admit(
             return Problem::unavailable("sign-in-unavailable", failure.to_string())
                 .into_response();
         }
-        Err(SignInFailure::Missing | SignInFailure::Invalid) => {
+        Err(SignInFailure::Missing | SignInFailure::Invalid | SignInFailure::Paused) => {
             match client::visitor(&state.access, request.extensions()).filter(|_| is_open(&request))
             {
                 Some(caller) => caller,

@@ -174,11 +174,6 @@ impl Catalog {
         let values: Values = &[&id, &crate::millis(until), &readers_at.map(crate::millis)];
         self.execute("keeping a connection", sql, values).await.map(drop)
     }
-
-    #[deprecated(note = "use `stored_session`")]
-    pub async fn session(&self, hash: Digest) -> Result<Option<Session>, CatalogError> {
-        Ok(self.stored_session(hash).await?.map(Session::from))
-    }
 }
 
 #[doc(hidden)]

@@ -2,14 +2,17 @@
 
 use std::fs;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use aeterna_index::search::NotInIndex;
 use aeterna_index::{IndexError, RepositoryId};
 use aeterna_repo::catalog::naming::RepositoryChanges;
 use aeterna_repo::catalog::{Catalog, CatalogError, Fence, ForgeDescription, IndexedFacts};
-use aeterna_repo::{DEFAULT_TENANT, RepoManager, State};
+use aeterna_repo::{Arrival, DEFAULT_TENANT, PermissionLoader, RepoManager, State};
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
 
 use crate::catalog::{inserted, new, postgres};
@@ -306,4 +309,41 @@ async fn only_the_counters_of_changed_shards_are_returned() {
         assert!(catalog.changes_other_than(&[0, 2, 0]).await.unwrap().is_empty());
         catalog.close().await;
     }
+}
+
+/// Permissions whose reload ends when the semaphore is closed.
+struct LatePermissions {
+    is_awaited: AtomicBool,
+    reload: Semaphore,
+}
+
+impl PermissionLoader for LatePermissions {
+    fn catch_up(&self, _: Arrival) -> BoxFuture<'_, Result<(), CatalogError>> {
+        self.is_awaited.store(true, Ordering::Relaxed);
+        self.reload.acquire().map(|_| Ok(())).boxed()
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copy_gets_neither_index_nor_mirror_of_a_push_before_the_permissions() {
+    let pair = Pair::start().await;
+    let late = Arc::new(LatePermissions { is_awaited: false.into(), reload: Semaphore::new(0) });
+    pair.replica.set_permission_loader(Arc::<LatePermissions>::downgrade(&late));
+    pair.origin.write("more.rs", b"fn pushed() {}\n");
+    pair.origin.commit("more");
+    sync(&pair.owner, pair.id).await;
+    settled(&pair.owner).await;
+    pair.replica.request_poll(pair.shard);
+    until("waiting", async || late.is_awaited.load(Ordering::Relaxed)).await;
+    let read = pair.replica.file(pair.id, None, b"more.rs").await;
+    assert!(read.is_err() && !pair.are_equal().await);
+    assert_eq!(
+        [search(&pair.replica, "needle").len(), search(&pair.replica, "pushed").len()],
+        [1, 0]
+    );
+
+    late.reload.close();
+    pair.catch_up().await;
+    assert_eq!(search(&pair.replica, "pushed").len(), 1);
+    pair.stop().await;
 }

@@ -30,7 +30,8 @@ async fn the_former_caller_is_stored_and_acts_in_its_tenant() {
     assert_eq!(last, ann);
     let session = Session::new(ann, None, OffsetDateTime::now_utc().truncate_to_second());
     catalog.insert_session(Session::hash("cookie"), &session).await.unwrap();
-    assert_eq!(catalog.session(Session::hash("cookie")).await.unwrap(), Some(session));
+    let (stored, _) = catalog.stored_session(Session::hash("cookie")).await.unwrap().unwrap();
+    assert_eq!(Session::from(stored), session);
     manager.shutdown().await;
 }
 

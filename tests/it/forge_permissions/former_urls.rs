@@ -5,6 +5,7 @@ use serde_json::json;
 use super::Fixture;
 use crate::access::ADMINISTRATOR;
 use crate::forges::{soon, succeeded};
+use crate::harness::Database;
 
 const IN_PARENT: &str = "repo:acme/parent+submodules:yes+plan";
 
@@ -226,4 +227,38 @@ fn a_former_url_does_not_reveal_the_name_of_a_private_repository_that_is_left_ou
     let refused = fixture.guarded.cli(&fixture.bob, &["repo", "add", &fixture.url_of("old/keys")]);
     assert!(refused.stderr.contains("may not find"), "{refused:?}");
     assert!(!format!("{refused:?}").contains("merger"), "{refused:?}");
+}
+
+#[test]
+fn contents_wait_for_the_readers_of_a_repository_that_has_turned_private() {
+    let database = Database::new();
+    let fixture = Fixture::start(&[&format!("database_url={}", database.url())]);
+    let Fixture { forge, guarded, bob, .. } = &fixture;
+    fixture.repository(0, "acme/keys");
+    forge.host.guard("/acme/keys.git", Some(""));
+    guarded.add(ADMINISTRATOR, &fixture.url_of("acme/keys"));
+    fixture.follow_app();
+    soon("Bob finds it", || fixture.found(bob) == ["acme/keys"]);
+
+    // Only the reload of the readers needs this table.
+    let mut session = database.session();
+    session.execute("ALTER TABLE codesearch_reader_clocks RENAME TO away".to_owned());
+    forge.host.guard("/acme/keys.git", None);
+    forge.git.write("later.txt", b"afterwards\n");
+    let commit = forge.git.commit("later");
+    guarded.output(ADMINISTRATOR, &["repo", "sync", "acme/keys"]);
+    let show = || guarded.get(ADMINISTRATOR, "/api/v1/repos/acme%2Fkeys").json();
+    soon("the job ends", || {
+        show()["lastError"].is_string() || show().to_string().contains(commit.trim())
+    });
+    assert!(guarded.found(bob, "afterwards").is_empty());
+    let page = format!("/r/acme/keys/-/commit/{}", commit.trim());
+    let read = guarded.send("GET", &page, &guarded.sign_in(bob), "");
+    assert!(!read.text().contains("afterwards"));
+
+    session.execute("ALTER TABLE away RENAME TO codesearch_reader_clocks".to_owned());
+    guarded.output(ADMINISTRATOR, &["repo", "sync", "acme/keys"]);
+    let has_it = || guarded.found(ADMINISTRATOR, "afterwards").contains(&"acme/keys".to_owned());
+    soon("the push is indexed", has_it);
+    assert!(fixture.found(bob).is_empty());
 }

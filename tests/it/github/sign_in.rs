@@ -3,7 +3,7 @@
 use std::process::Stdio;
 
 use serde_json::{Value, json};
-use sqlx::{Connection, SqliteConnection};
+use sqlx::{AssertSqlSafe, Connection, SqliteConnection};
 use tempfile::NamedTempFile;
 
 use super::model::{CLIENT_ID, CLIENT_SECRET, Model, SECRET_MARK, USER_CODE};
@@ -66,15 +66,20 @@ impl Fixture {
         signed("GET", "/api/v1/me", token).send(self.guarded.server.address)
     }
 
-    /// Moves GitHub's last answers about all sessions into the past.
+    /// Moves GitHub's last answers about all sign-ins into the past.
     fn pass(&self, seconds: i64) {
+        self.execute(format!(
+            "UPDATE codesearch_sign_in_grants SET state = json_replace(state, \
+             '$.recheck.dueAt', json_extract(state, '$.recheck.dueAt') - {seconds}, \
+             '$.recheck.confirmedAt', json_extract(state, '$.recheck.confirmedAt') - {seconds})"
+        ));
+    }
+
+    fn execute(&self, statement: impl Into<String>) {
         let url = format!("sqlite://{}", self.guarded.server.data().join("catalog.db").display());
-        let statement = "UPDATE codesearch_sessions SET session = json_replace(session, \
-             '$.recheck.dueAt', json_extract(session, '$.recheck.dueAt') - $1, \
-             '$.recheck.confirmedAt', json_extract(session, '$.recheck.confirmedAt') - $1)";
         tokio::runtime::Runtime::new().unwrap().block_on(async {
             let mut connection = SqliteConnection::connect(&url).await.unwrap();
-            sqlx::query(statement).bind(seconds).execute(&mut connection).await.unwrap();
+            sqlx::query(AssertSqlSafe(statement.into())).execute(&mut connection).await.unwrap();
         });
     }
 
@@ -222,6 +227,7 @@ fn sessions_tokens_and_alerts_follow_the_membership() {
     // A session that was made with the token confirms nothing.
     guarded.sign_in(&token);
     github.state().tokens.clear();
+    fixture.pass(11 * MINUTE);
     assert_eq!(fixture.me(&last).status, 401);
     soon("the token pauses", || fixture.me(&token).status == 401);
 
@@ -238,6 +244,50 @@ fn sessions_tokens_and_alerts_follow_the_membership() {
     guarded.output(ADMINISTRATOR, &["token", "revoke-all", "github:Ann"]);
     assert_eq!([&session, &again, &token].map(|one| fixture.me(one).status), [401; 3]);
     fixture.assert_no_secret_is_stored();
+}
+
+#[test]
+fn the_owner_of_a_token_or_an_alert_is_checked_without_a_session() {
+    for is_app in [false, true] {
+        let fixture = Fixture::start("acme");
+        let Fixture { github, guarded, .. } = &fixture;
+        github.state().is_app = is_app;
+        let session = fixture.sign_in(7, "ann", &["Acme"]);
+        let token = guarded.output(&session, &["token", "create", "x"]);
+        let further = guarded.output(&token, &["token", "create", "y"]);
+        let feed = fixture.feed(&session);
+        fixture.execute("DELETE FROM codesearch_sessions");
+
+        github.set_person(7, "ann", &["Acme", "Acme/leads"]);
+        fixture.pass(11 * MINUTE);
+        let roles = json!(["developer", "lead"]);
+        soon("the token follows", || fixture.me(&further).json()["roles"] == roles);
+
+        github.set_person(7, "ann", &["Other"]);
+        fixture.pass(11 * MINUTE);
+        assert_eq!(guarded.server.get(&feed).status, 404);
+        soon("the tokens stop", || {
+            [&token, &further].map(|one| fixture.me(one).status) == [401; 2]
+        });
+        fixture.assert_no_secret_is_stored();
+    }
+}
+
+#[test]
+fn a_session_of_the_last_release_gives_its_grant_to_the_persons_tokens() {
+    let fixture = Fixture::start("acme");
+    let session = fixture.sign_in(7, "ann", &["Acme"]);
+    let token = fixture.guarded.output(&session, &["token", "create", "x"]);
+    fixture.execute("DELETE FROM codesearch_sign_in_grants");
+    fixture.execute("UPDATE codesearch_people SET signed_in_at = signed_in_at - 86400000");
+    soon("the token pauses", || fixture.me(&token).status == 401);
+    assert_eq!(fixture.me(&session).status, 200);
+    soon("the token works again", || fixture.me(&token).status == 200);
+
+    fixture.github.set_person(7, "ann", &[]);
+    fixture.pass(11 * MINUTE);
+    soon("the token stops", || fixture.me(&token).status == 401);
+    assert_eq!(fixture.me(&session).status, 401);
 }
 
 #[test]

@@ -11,24 +11,33 @@ use serde_json::Value;
 pub struct ApiHost {
     address: SocketAddr,
     answers: Arc<Mutex<HashMap<String, Response>>>,
+    /// The last body that each path has received.
+    bodies: Arc<Mutex<HashMap<String, Vec<u8>>>>,
 }
 
 impl ApiHost {
     pub fn start() -> Self {
         let answers = Arc::<Mutex<HashMap<String, Response>>>::default();
         let shared = Arc::clone(&answers);
+        let bodies = Arc::<Mutex<HashMap<String, Vec<u8>>>>::default();
+        let received = Arc::clone(&bodies);
         let address = serve(move |request| {
+            received.lock().unwrap().insert(request.path().to_owned(), request.body.clone());
             let answers = shared.lock().unwrap();
             let found = answers.get(&request.target).or_else(|| answers.get(request.path()));
             Some(found.cloned().unwrap_or_else(|| Response::new(404, "null")))
         });
-        Self { address: address.unwrap(), answers }
+        Self { address: address.unwrap(), answers, bodies }
     }
 
     /// Sets the answer for a path. An answer for a path with a query takes precedence.
     pub fn set_answer(&self, target: &str, status: u16, header: &str, body: Value) {
         let answer = Response::new(status, body.to_string()).headers(header);
         self.answers.lock().unwrap().insert(target.to_owned(), answer);
+    }
+
+    pub fn last_body(&self, path: &str) -> String {
+        String::from_utf8_lossy(&self.bodies.lock().unwrap()[path]).into_owned()
     }
 
     pub fn url(&self, path: &str) -> String {

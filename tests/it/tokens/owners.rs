@@ -25,7 +25,7 @@ fn wait_for(what: &str, holds: impl Fn() -> bool) {
     }
 }
 
-fn execute(guarded: &Guarded, statement: &'static str) {
+pub(super) fn execute(guarded: &Guarded, statement: &'static str) {
     let url = format!("sqlite://{}", guarded.server.data().join("catalog.db").display());
     tokio::runtime::Runtime::new().unwrap().block_on(async {
         let mut connection = SqliteConnection::connect(&url).await.unwrap();
@@ -176,7 +176,8 @@ fn tokens_and_sessions_follow_their_owners_last_sign_in() {
 
 #[test]
 fn own_tokens_and_alerts_need_a_recent_sign_in() {
-    let (provider, guarded) = Provider::with_server(&["access.sign_in_days=2"]);
+    let (provider, guarded) =
+        Provider::with_server(&["access.sign_in_days=2", "access.unchecked_hours=1000"]);
     let ann = provider.token("ann", &[], 100);
     let own = create(&guarded, &ann, &[]);
     let program = guarded.token("default", "ann", "developer");

@@ -1,5 +1,6 @@
 //! An identity provider whose claims the tests choose.
 
+use std::sync::Mutex;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use aws_lc_rs::rand::SystemRandom;
@@ -14,6 +15,7 @@ use crate::harness::ApiHost;
 pub struct Provider {
     host: ApiHost,
     key: EcdsaKeyPair,
+    refresh_token: Mutex<Option<String>>,
 }
 
 impl Provider {
@@ -26,7 +28,12 @@ impl Provider {
             "authorization_endpoint": host.url("authorize"),
             "token_endpoint": host.url("token"),
             "jwks_uri": host.url("keys"),
+            "device_authorization_endpoint": host.url("device"),
         });
+        let code = json!({
+            "device_code": "d", "user_code": "ABCD", "verification_uri": host.url("confirm"), "expires_in": 600,
+        });
+        host.set_answer("/device", 200, "", code);
         host.set_answer("/idp/.well-known/openid-configuration", 200, "", metadata);
         // The first byte says that the point is not compressed.
         let (x, y) = key.public_key().as_ref()[1..].split_at(32);
@@ -43,7 +50,7 @@ impl Provider {
             "git.allow_local_paths=true",
         ];
         let guarded = Guarded::start_with(&[&own[..], settings].concat());
-        (Self { host, key }, guarded)
+        (Self { host, key, refresh_token: Mutex::default() }, guarded)
     }
 
     /// Returns an ID token that was issued `age` seconds ago.
@@ -62,7 +69,23 @@ impl Provider {
 
     /// Makes the token endpoint answer with this ID token.
     pub fn renew_with(&self, id_token: &str) {
-        self.host.set_answer("/token", 200, "", json!({"id_token": id_token}));
+        let refresh_token = self.refresh_token.lock().unwrap().clone();
+        let answer = json!({"id_token": id_token, "refresh_token": refresh_token});
+        self.host.set_answer("/token", 200, "", answer);
+    }
+
+    /// Adds this refresh token to the answers that are set from now on.
+    pub fn give_refresh_token(&self, token: &str) {
+        *self.refresh_token.lock().unwrap() = Some(token.to_owned());
+    }
+
+    /// Makes the token endpoint answer with an OAuth 2.0 error.
+    pub fn refuse(&self, status: u16, error: &str) {
+        self.host.set_answer("/token", status, "", json!({"error": error}));
+    }
+
+    pub fn last_token_request(&self) -> String {
+        self.host.last_body("/token")
     }
 
     /// Signs in as a browser does, and returns the session's cookie.
@@ -84,7 +107,7 @@ impl Provider {
             |name: &str| location.split('&').find_map(|pair| pair.strip_prefix(name)).unwrap();
         let cookie = |header: Option<&str>| header.unwrap().split(';').next().unwrap().to_owned();
         claims["nonce"] = parameter("nonce=").into();
-        self.host.set_answer("/token", 200, "", json!({"id_token": self.sign(&claims)}));
+        self.renew_with(&self.sign(&claims));
         let callback = format!("/auth/callback?code=c&state={}", parameter("state="));
         let finished = guarded.send("GET", &callback, &cookie(started.header("set-cookie")), "");
         assert_eq!(finished.status, 303, "{}", finished.text());

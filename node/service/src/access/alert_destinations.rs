@@ -9,8 +9,11 @@ use aeterna_access::Actor;
 
 use super::Access;
 use super::alert_owners::{AlertCredential, PermissionsUnavailable, StoredSignIn};
+use super::callers::Ended;
+use super::credential_cache::Freshness;
 
 const ENDED: &str = "the sign-in that set this destination has ended; set the destination again";
+const UNCONFIRMED: &str = "the account of the person who set this destination is not confirmed; that person must sign in again";
 
 /// The sign-in of each destination; `None` for the alert's own.
 pub(super) type Destinations = BTreeMap<String, Option<StoredSignIn>>;
@@ -56,7 +59,14 @@ impl Access {
         let Some(sign_in) = credential.as_ref().and_then(|all| all.sign_in_of(destination)) else {
             return Ok(Err(ENDED));
         };
-        Ok(self.caller_of_stored(sign_in).await?.map_err(|_| ENDED))
+        let Some(control) = &self.control else { return Ok(Ok(sign_in.caller.clone())) };
+        let (catalog, credential) = (self.manager.catalog(), sign_in.credential());
+        match control.current_caller(catalog, credential, Freshness::Current).await? {
+            Ok(owner) => Ok(Ok(owner)),
+            Err(Ended::NoAnswer) => Err(PermissionsUnavailable::Provider),
+            Err(Ended::Inactive | Ended::Unchecked) => Ok(Err(UNCONFIRMED)),
+            Err(_) => Ok(Err(ENDED)),
+        }
     }
 }
 

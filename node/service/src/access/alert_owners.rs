@@ -15,7 +15,6 @@ use time::OffsetDateTime;
 use super::alert_destinations::Destinations;
 use super::callers::{Credential, Ended};
 use super::credential_cache::Freshness;
-use super::policies::LoadError;
 use super::{Access, Control};
 
 const TOKEN_ENDED: &str = "the token that created the alert was revoked or has expired; \
@@ -23,7 +22,7 @@ const TOKEN_ENDED: &str = "the token that created the alert was revoked or has e
 const ADMINISTRATOR_REPLACED: &str = "the administrator token that created the alert was replaced; \
     set its destinations again, and resume it";
 const SIGN_IN_EXPIRED: &str = "the alert's owner has not signed in within `access.sign_in_days`, \
-    or has left the GitHub organisations that may sign in";
+    or their provider no longer confirms the sign-in";
 const SIGNED_OUT: &str = "an administrator signed the alert's owner out";
 const SIGN_IN_UNKNOWN: &str = "the server no longer accepts the sign-in that created the alert";
 const CLAIM_UNKNOWN: &str = "the roles or groups of the alert's owner are unknown; sign in with a browser or `aeterna login`";
@@ -42,6 +41,8 @@ pub enum PermissionsUnavailable {
     Catalog(#[from] CatalogError),
     #[error("the permissions from the repository's forge have expired or changed")]
     Outdated,
+    #[error("the owner's identity provider cannot be asked now")]
+    Provider,
 }
 
 /// A sign-in that is used outside of its request. It holds no secret.
@@ -52,6 +53,13 @@ pub(super) struct StoredSignIn {
     administrator: Option<Digest>,
     #[serde(with = "time::serde::timestamp")]
     created_at: OffsetDateTime,
+}
+
+impl StoredSignIn {
+    pub(super) fn credential(&self) -> Credential<'_> {
+        let Self { caller, administrator, created_at } = self;
+        Credential::Stored { caller, administrator: *administrator, since: Some(*created_at) }
+    }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -90,6 +98,9 @@ impl Access {
 
     /// Returns an alert's owner with their current roles and groups. The inner error is the reason
     /// why the alert must be paused.
+    ///
+    /// This asks no provider, so that its outage delays no evaluation. [`Self::destination_owner`] does, before an event leaves
+    /// the server.
     pub async fn alert_actor(
         &self,
         credential: &str,
@@ -97,24 +108,17 @@ impl Access {
         let Ok(sign_in) = serde_json::from_str::<StoredSignIn>(credential) else {
             return Ok(Err(SIGN_IN_UNKNOWN));
         };
-        Ok(self.caller_of_stored(&sign_in).await?.map_err(|ended| match ended {
+        let Some(control) = &self.control else { return Ok(Ok(sign_in.caller)) };
+        let (catalog, credential) = (self.manager.catalog(), sign_in.credential());
+        let recorded = control.recorded_caller(catalog, credential, Freshness::Current).await?;
+        Ok(recorded.map(|recorded| recorded.caller).map_err(|ended| match ended {
             Ended::Token => TOKEN_ENDED,
             Ended::AdministratorReplaced => ADMINISTRATOR_REPLACED,
-            Ended::Inactive => SIGN_IN_EXPIRED,
+            Ended::Inactive | Ended::Unchecked | Ended::NoAnswer => SIGN_IN_EXPIRED,
             Ended::SignedOut => SIGNED_OUT,
             Ended::Method | Ended::ReservedName => SIGN_IN_UNKNOWN,
             Ended::UnknownClaim | Ended::JoinedGroups => CLAIM_UNKNOWN,
         }))
-    }
-
-    pub(super) async fn caller_of_stored(
-        &self,
-        StoredSignIn { caller, administrator, created_at }: &StoredSignIn,
-    ) -> Result<Result<Actor, Ended>, CatalogError> {
-        let Some(control) = &self.control else { return Ok(Ok(caller.clone())) };
-        let (administrator, since) = (*administrator, Some(*created_at));
-        let stored = Credential::Stored { caller, administrator, since };
-        control.current_caller(self.manager.catalog(), stored, Freshness::Current).await
     }
 
     /// Decides whether the owner of an alert may see a repository, by the current permissions. The
@@ -155,14 +159,7 @@ impl Access {
         let catalog = self.manager.catalog();
         let record = catalog.record(id).await?.filter(|record| !record.removed);
         if let Some(control) = &self.control {
-            // Only errors of the catalog fail the check. If new policies are invalid, the old
-            // policies stay in force, and `follow` logs the error.
-            if control.policies.version().is_some()
-                && let Err(LoadError::Catalog(error)) = control.policies.refresh(catalog).await
-            {
-                return Err(error.into());
-            }
-            control.readers.refresh(catalog).await?;
+            control.load_current(catalog).await?;
         }
         Ok(record.map(|record| record.repository))
     }

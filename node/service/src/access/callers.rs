@@ -17,13 +17,18 @@ use time::{Duration, OffsetDateTime};
 use uuid::Uuid;
 
 use super::credential_cache::{CredentialCache, Freshness};
+use super::rechecks::{Trigger, Verdict};
 use super::{Access, Control};
+use crate::config::NodeConfig;
 
 /// An unchanged sign-in is recorded again after this time.
 pub const RECORD_EVERY: Duration = Duration::minutes(10);
 /// Maximum number of tokens, valid or not, that are read for a list of callers.
 const MAX_LISTED_TOKENS: u32 = 10_000;
+/// Maximum number of a person's grants that one request tries. The next request goes on with the older ones.
+const MAX_TRIED_GRANTS: usize = 8;
 
+#[derive(Clone, Copy)]
 pub enum Credential<'a> {
     /// An API token whose secret is not checked yet.
     ApiToken(&'a PresentedToken),
@@ -49,9 +54,16 @@ pub enum Ended {
     #[error("the administrator token was replaced")]
     AdministratorReplaced,
     #[error(
-        "the person has not signed in within `access.sign_in_days`, or since GitHub refused them"
+        "the person has not signed in within `access.sign_in_days`, or since their provider refused them"
     )]
     Inactive,
+    #[error(
+        "the server has no grant with which to check the person, who has not signed in within `access.unchecked_hours`"
+    )]
+    Unchecked,
+    /// Unlike the others, this ends by itself.
+    #[error("the person's provider cannot be asked now, and its last answer is too old")]
+    NoAnswer,
     #[error("an administrator has signed the person out")]
     SignedOut,
     #[error("the server no longer accepts this sign-in method")]
@@ -75,14 +87,28 @@ pub struct Callers {
     /// By tenant and principal.
     people: CredentialCache<(String, String), Arc<PersonRecord>>,
     /// How long a person's tokens and alerts work after their last sign-in; `None` is unlimited.
-    /// Identity providers do not report removed accounts.
-    sign_in_lifetime: Option<Duration>,
+    pub(super) sign_in_lifetime: Option<Duration>,
+    /// The same for a person without a grant, whose removal nothing would reveal.
+    unchecked_lifetime: Duration,
+}
+
+/// A caller as the catalog records them.
+pub(super) struct RecordedCaller {
+    pub(super) caller: Actor,
+    /// The person for whom a token or an alert acts.
+    owner: Option<Arc<PersonRecord>>,
+}
+
+impl From<Actor> for RecordedCaller {
+    fn from(caller: Actor) -> Self {
+        Self { caller, owner: None }
+    }
 }
 
 struct KnownToken {
     lineage: Lineage,
     /// The owner, if that is a person of the identity provider.
-    person: Option<PersonRecord>,
+    person: Option<Arc<PersonRecord>>,
     is_use_noted: AtomicBool,
 }
 
@@ -92,13 +118,20 @@ impl Callers {
         self.people.clear();
     }
 
-    pub fn new(sign_in_days: u64) -> Self {
-        let days = u32::try_from(sign_in_days).ok().filter(|days| *days > 0);
+    pub fn new(config: &NodeConfig) -> Self {
+        let days = u32::try_from(config.sign_in_days).ok().filter(|days| *days > 0);
+        let hours = u32::try_from(config.unchecked_hours).unwrap_or(u32::MAX);
         Self {
             tokens: CredentialCache::default(),
             people: CredentialCache::default(),
             sign_in_lifetime: days.map(|days| Duration::days(days.into())),
+            unchecked_lifetime: Duration::hours(hours.into()),
         }
+    }
+
+    fn is_unchecked(&self, person: &PersonRecord) -> bool {
+        let is_old = |at: OffsetDateTime| OffsetDateTime::now_utc() - at >= self.unchecked_lifetime;
+        person.grant.is_none() && person.last_sign_in.as_ref().is_none_or(|(_, at)| is_old(*at))
     }
 
     async fn token(
@@ -142,7 +175,7 @@ impl KnownToken {
         let Some(lineage) = catalog.token_lineage(id).await? else { return Ok(None) };
         let TokenRecord { tenant, principal, .. } = lineage.token();
         let person = match lineage.is_of_person() {
-            true => Some(catalog.person_record(tenant, principal).await?),
+            true => Some(Arc::new(catalog.person_record(tenant, principal).await?)),
             false => None,
         };
         Ok(Some(Self { lineage, person, is_use_noted: AtomicBool::new(false) }))
@@ -208,16 +241,56 @@ impl Access {
 }
 
 impl Control {
-    /// Returns a credential's caller with their current roles and groups, or the reason why the
-    /// sign-in does not hold.
+    /// Returns a credential's caller with their current roles and groups, or the reason why the sign-in does not hold.
+    /// The owner of a token or an alert is checked at their provider when that is due.
     pub(super) async fn current_caller(
         &self,
         catalog: &Catalog,
         credential: Credential<'_>,
-        freshness: Freshness,
+        mut freshness: Freshness,
     ) -> Result<Result<Actor, Ended>, CatalogError> {
+        for _ in 0..MAX_TRIED_GRANTS {
+            let is_outage = matches!(freshness, Freshness::Outage(_));
+            let (caller, owner) = match self.recorded_caller(catalog, credential, freshness).await?
+            {
+                Ok(RecordedCaller { caller, owner: Some(owner) }) => (caller, owner),
+                other => return Ok(other.map(|recorded| recorded.caller)),
+            };
+            let verdict = match &owner.grant {
+                None if self.callers.is_unchecked(&owner) => return Ok(Err(Ended::Unchecked)),
+                None => Verdict::Unchanged,
+                Some(grant) if is_outage || grant.recheck.is_current(OffsetDateTime::now_utc()) => {
+                    Verdict::without_asking(grant)
+                }
+                Some(grant) => {
+                    Box::pin(self.grants.recheck(grant.clone(), Trigger::TokenOrAlert)).await
+                }
+            };
+            match verdict {
+                Verdict::Unchanged => return Ok(Ok(caller)),
+                Verdict::Renewed => {
+                    let renewed = self.recorded_caller(catalog, credential, Freshness::Current);
+                    return Ok(renewed.await?.map(|recorded| recorded.caller));
+                }
+                Verdict::Refused => freshness = Freshness::Current,
+                Verdict::Unknown => break,
+            }
+        }
+        Ok(Err(Ended::NoAnswer))
+    }
+
+    /// The part of [`Self::current_caller`] that asks no provider. It is enough only for work that discloses nothing.
+    pub(super) async fn recorded_caller(
+        &self,
+        catalog: &Catalog,
+        credential: Credential<'_>,
+        freshness: Freshness,
+    ) -> Result<Result<RecordedCaller, Ended>, CatalogError> {
         let callers = &self.callers;
-        let current = match credential {
+        let of_token = |known: &KnownToken| -> Result<RecordedCaller, Ended> {
+            Ok(RecordedCaller { caller: self.caller_of_token(known)?, owner: known.person.clone() })
+        };
+        let recorded = match credential {
             Credential::ApiToken(presented) => {
                 let known = callers.token(catalog, presented.id(), freshness).await?;
                 known.ok_or(Ended::Token).and_then(|known| {
@@ -226,38 +299,44 @@ impl Control {
                         tracing::info!(%error, "an API token is not valid");
                         Ended::Token
                     })?;
-                    let caller = self.caller_of_token(&known)?;
+                    let recorded = of_token(&known)?;
                     known.note_use(catalog, now);
-                    Ok(caller)
+                    Ok(recorded)
                 })
             }
             Credential::ProviderToken { identity, issued_at } => {
-                self.accept_provider_token(catalog, identity, issued_at, freshness).await?
+                let accepted = self.accept_provider_token(catalog, identity, issued_at, freshness);
+                accepted.await?.map(RecordedCaller::from)
             }
             Credential::Proxied(proxied) => {
-                self.accept_proxied(catalog, proxied, freshness).await?
+                self.accept_proxied(catalog, proxied, freshness).await?.map(RecordedCaller::from)
             }
             Credential::Stored { caller, administrator, since } => match caller.sign_in {
                 SignInMethod::Token(id) => {
                     let known = callers.token(catalog, id, freshness).await?;
-                    known.ok_or(Ended::Token).and_then(|known| self.caller_of_token(&known))
+                    known.ok_or(Ended::Token).and_then(|known| of_token(&known))
                 }
                 SignInMethod::AdministratorToken => {
                     let is_same = administrator.is_some() && administrator == self.administrator();
-                    is_same.then(|| caller.clone()).ok_or(Ended::AdministratorReplaced)
+                    is_same
+                        .then(|| RecordedCaller::from(caller.clone()))
+                        .ok_or(Ended::AdministratorReplaced)
                 }
                 method if method.is_person() => {
                     let person = callers.person(catalog, caller, freshness).await?;
-                    let person = person.ok_or(Ended::Method);
-                    person.and_then(|person| self.caller_of_person(&person, caller, since))
+                    person.ok_or(Ended::Method).and_then(|person| {
+                        let caller = self.caller_of_person(&person, caller, since)?;
+                        // A session is checked with the grant of its own sign-in.
+                        Ok(RecordedCaller { caller, owner: since.is_some().then_some(person) })
+                    })
                 }
                 _ => Err(Ended::Method),
             },
         };
-        Ok(current.and_then(|caller| match caller.principal == VISITOR {
-            true => Err(Ended::ReservedName),
-            false => Ok(caller),
-        }))
+        if recorded.as_ref().is_ok_and(|recorded| recorded.caller.principal == VISITOR) {
+            return Ok(Err(Ended::ReservedName));
+        }
+        Ok(recorded)
     }
 
     /// A provider's token has its own claims until it expires. Those that it leaves unknown come from the person's last
@@ -298,7 +377,7 @@ impl Control {
         let has_borrowed = caller != *own.0 || unknown.groups != own.1.groups;
         // A token without groups must not outrank an earlier one that has them.
         let issued_at = match unknown.groups {
-            true => person.issued_at.unwrap_or(OffsetDateTime::UNIX_EPOCH),
+            true => issued_at.min(person.issued_at.unwrap_or(OffsetDateTime::UNIX_EPOCH)),
             false => issued_at,
         };
         let is_recorded = last.is_some_and(|(last, at)| {
@@ -363,7 +442,9 @@ impl Control {
         Ok(match self.caller_of_token(&known) {
             Ok(caller) => {
                 let current = caller.memberships();
-                (TokenRecord { roles: current.roles, groups: current.groups, ..token }, false)
+                let is_paused =
+                    known.person.as_ref().is_some_and(|one| self.callers.is_unchecked(one));
+                (TokenRecord { roles: current.roles, groups: current.groups, ..token }, is_paused)
             }
             Err(ended) => (token, ended != Ended::Token),
         })
@@ -374,7 +455,9 @@ impl Control {
             return Err(Ended::Token);
         }
         let mut owner = None;
-        if let Some(PersonRecord { last_sign_in: Some((last, at)), unknown, .. }) = &known.person {
+        if let Some(PersonRecord { last_sign_in: Some((last, at)), unknown, .. }) =
+            known.person.as_deref()
+        {
             self.check_sign_in(last, *at)?;
             self.check_known((last, *unknown))?;
             owner = Some(last);
@@ -407,7 +490,9 @@ impl Control {
         let age = OffsetDateTime::now_utc() - at;
         if !self.methods.accepts(last.sign_in) {
             Err(Ended::Method)
-        } else if self.callers.sign_in_lifetime.is_some_and(|lifetime| age >= lifetime) {
+        } else if at == OffsetDateTime::UNIX_EPOCH
+            || self.callers.sign_in_lifetime.is_some_and(|lifetime| age >= lifetime)
+        {
             Err(Ended::Inactive)
         } else {
             Ok(())

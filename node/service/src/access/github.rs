@@ -1,4 +1,4 @@
-//! Sign-in with GitHub: reads its settings and creates sessions. `rechecks.rs` confirms these sessions regularly.
+//! Sign-in with GitHub: reads its settings and creates sessions. `rechecks.rs` confirms them regularly.
 //!
 //! A principal never passes to another numeric id. Groups that cannot be read whole refuse the sign-in.
 
@@ -8,21 +8,21 @@ use std::sync::Arc;
 use aeterna_access::Actor;
 use aeterna_access::caller::DEFAULT_TENANT;
 use aeterna_access::oauth::github::{GitHub, GitHubError, GitHubSettings};
-use aeterna_access::oauth::{ClientSecret, Grant, OAuthError};
+use aeterna_access::oauth::{ClientSecret, ForgeAccount, Grant, OAuthError};
 use aeterna_access::oidc::SettingsError;
-use aeterna_access::session::{Recheck, SESSION_TIME, StoredSession};
+use aeterna_access::session::{
+    COMMAND_SESSION_TIME, Recheck, SESSION_TIME, StoredGrant, StoredSession,
+};
 use aeterna_access::token::Secret;
 use aeterna_repo::catalog::{Catalog, CatalogError};
-use time::{Duration, OffsetDateTime};
+use time::OffsetDateTime;
 
 use super::credential_cache::Freshness;
+use super::grants::{GrantedTokens, Grants};
 use super::sessions::{SESSION_PREFIX, unavailable};
 use super::settings::{group_roles, read, words};
 use super::{Access, AccessError, SignInFailure};
 use crate::config::{Fault, NodeConfig};
-
-/// Lifetime of a sign-in with `aeterna login`.
-const COMMAND_SESSION_TIME: Duration = Duration::days(30);
 
 /// Reason why a sign-in with GitHub has failed. The message is safe to show to the person.
 #[derive(Debug, thiserror::Error)]
@@ -86,14 +86,13 @@ pub(super) fn open(config: &NodeConfig) -> Result<Option<Arc<GitHub>>, AccessErr
     Ok(Some(Arc::new(github)))
 }
 
-/// Asks GitHub for the person behind a grant and for their groups, records the answer as their last sign-in, and links
-/// them to the account. If they are no longer a member, their last sign-in ends with its sessions, tokens and alerts.
-pub(super) async fn confirm(
+/// Asks GitHub for the person behind a grant and for their groups. If they are no longer a member, their last sign-in ends
+/// with its sessions, tokens and alerts.
+pub(super) async fn identify(
     github: &GitHub,
     catalog: &Catalog,
     grant: &Grant,
-) -> Result<Actor, GitHubFailure> {
-    let asked_at = OffsetDateTime::now_utc();
+) -> Result<(Actor, ForgeAccount), GitHubFailure> {
     let account = github.client().account(grant).await?;
     let groups = github.groups(grant, &account).await;
     if groups.as_ref().is_err_and(GitHubError::is_no_member)
@@ -105,11 +104,17 @@ pub(super) async fn confirm(
     let candidates = github.possible_principals(&account);
     let principal =
         catalog.assign_github_principal(github.server(), account.id, &candidates).await?;
-    let caller = github.actor(principal, groups);
-    catalog.record_sign_in_issued(&caller, asked_at).await?;
+    Ok((github.actor(principal, groups), account))
+}
+
+pub(super) async fn link(
+    github: &GitHub,
+    catalog: &Catalog,
+    person: &Actor,
+    account: &ForgeAccount,
+) -> Result<(), CatalogError> {
     let url = github.client().url().as_str();
-    catalog.link_signed_in(&caller, url, account.id, &account.login).await?;
-    Ok(caller)
+    catalog.link_signed_in(person, url, account.id, &account.login).await
 }
 
 impl Access {
@@ -141,7 +146,10 @@ impl Access {
             return Err(SignInFailure::Invalid.into());
         };
         let catalog = self.manager.catalog();
-        let caller = confirm(github, catalog, grant).await?;
+        let asked_at = OffsetDateTime::now_utc();
+        let (caller, account) = identify(github, catalog, grant).await?;
+        catalog.record_sign_in_issued(&caller, asked_at).await?;
+        link(github, catalog, &caller, &account).await?;
         // Replaces this node's cached record of the person, which predates this sign-in.
         control.callers.person(catalog, &caller, Freshness::Current).await?;
         if let Err(error) = self.refresh_readers().await {
@@ -151,15 +159,32 @@ impl Access {
         let now = OffsetDateTime::now_utc();
         let mut session = StoredSession::new(caller, None, now);
         session.expires_at = expires_at;
-        session.recheck = Some(Recheck::confirmed(seal(grant, &key)?, grant, now));
+        let copy = grant.seal(&key).ok_or_else(|| {
+            tracing::error!("cannot encrypt a token of GitHub");
+            SignInFailure::Unavailable
+        })?;
+        session.recheck = Some(Recheck::confirmed(copy, grant.renewal_due_at(), now));
+        let tokens = GrantedTokens::GitHub(grant.clone());
+        control.grants.keep(hash, &session.caller, &tokens, expires_at).await?;
         catalog.store_session(hash, &session).await?;
         Ok(key)
     }
 }
 
-pub(super) fn seal(grant: &Grant, key: &Secret) -> Result<String, SignInFailure> {
-    grant.seal(key).ok_or_else(|| {
-        tracing::error!("cannot encrypt a token of GitHub");
-        SignInFailure::Unavailable
-    })
+impl Grants {
+    /// Stores the grant of a session that a node of 0.6.0 has begun, from the copy that its cookie decrypts.
+    pub(super) async fn adopt(
+        &self,
+        cookie: &str,
+        session: &StoredSession,
+        copy: &Recheck,
+    ) -> Result<StoredGrant, SignInFailure> {
+        let id = StoredSession::hash(cookie);
+        let tokens = Grant::open(copy.sealed_grant(), &Secret::new(cookie));
+        let tokens = GrantedTokens::GitHub(tokens.ok_or(SignInFailure::Invalid)?);
+        let state = copy.with_sealed_grant(self.seal(id, &tokens).await?);
+        let grant = StoredGrant::new(id, &session.caller, state);
+        let stored = self.catalog().store_grant(&grant, session.expires_at).await;
+        stored.map(|()| grant).map_err(|error| unavailable(&error))
+    }
 }

@@ -7,13 +7,16 @@ mod accounts;
 mod administrator;
 mod alert_destinations;
 mod alert_owners;
+mod arrivals;
 mod callers;
 mod credential_cache;
 mod documents;
 mod github;
+mod grants;
 pub mod identities;
 mod limits;
 mod links;
+mod logins;
 mod policies;
 mod policy_names;
 mod policy_sets;
@@ -34,7 +37,7 @@ use std::time::{Duration, Instant};
 use aeterna_access::audit::{AuditEvent, Digest, Object};
 use aeterna_access::networks::Networks;
 use aeterna_access::policy::{Decision, RepositoryAttributes, Resource};
-use aeterna_access::session::StoredSession;
+use aeterna_access::session::{StoredGrant, StoredSession};
 use aeterna_access::{Action, Actor, SignInMethod, any_actor};
 use aeterna_index::RepositoryId;
 use aeterna_index::search::{EVERY_ACCOUNT, Visible};
@@ -55,6 +58,7 @@ use self::callers::Callers;
 use self::credential_cache::CredentialCache;
 pub use self::github::GitHubFailure;
 pub(crate) use self::github::github_settings;
+use self::grants::Grants;
 use self::limits::Limits;
 #[doc(hidden)]
 pub use self::limits::network;
@@ -65,6 +69,7 @@ use self::policies::Policies;
 pub use self::policies::{PolicyChange, PolicyChangeError};
 pub use self::proxy::ProxyFailure;
 use self::readers::ForgeReaders;
+pub use self::rechecks::CheckFailure;
 pub use self::replay::Preview;
 pub use self::settings::AccessError;
 use self::sign_in::SignInMethods;
@@ -97,7 +102,8 @@ struct Control {
     trusted_proxies: Networks,
     limits: Limits,
     /// Sessions by the hash of their cookie, for outages of the catalog.
-    sessions: CredentialCache<Digest, StoredSession>,
+    sessions: CredentialCache<Digest, (StoredSession, Option<StoredGrant>)>,
+    grants: Grants,
     callers: Callers,
     /// Days to keep audit records; 0 keeps them forever.
     audit_days: u64,

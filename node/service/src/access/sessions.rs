@@ -3,16 +3,17 @@
 use std::sync::Arc;
 
 use aeterna_access::oidc::{Login, MissingClaims, issued_at};
-use aeterna_access::session::StoredSession;
+use aeterna_access::session::{StoredGrant, StoredSession};
 use aeterna_access::token::Secret;
 use aeterna_access::{Actor, SignInMethod, any_actor};
 use aeterna_repo::catalog::CatalogError;
 use time::OffsetDateTime;
 
-use super::callers::Credential;
+use super::callers::{Credential, Ended};
 use super::credential_cache::Freshness;
-use super::rechecks::{check_trusted, recheck};
-use super::{Access, SignInFailure};
+use super::grants::GrantedTokens;
+use super::rechecks::{Trigger, Verdict};
+use super::{Access, Control, SignInFailure};
 
 /// Prefix that distinguishes session tokens of the command line from other tokens.
 pub(super) const SESSION_PREFIX: &str = "aes_";
@@ -50,8 +51,16 @@ impl Access {
     ) -> Result<Secret, SignInFailure> {
         self.record_sign_in(caller, issued_at(tokens.id_token.expose())).await?;
         self.link_by_id_token(caller, tokens.id_token.expose()).await?;
-        self.store_session(&StoredSession::new(caller.clone(), None, OffsetDateTime::now_utc()))
-            .await
+        let session = StoredSession::new(caller.clone(), None, OffsetDateTime::now_utc());
+        let cookie = self.store_session(&session).await?;
+        if let Some(control) = self.control.as_ref().filter(|_| tokens.refresh_token.is_some()) {
+            let id = StoredSession::hash(cookie.expose());
+            let tokens = GrantedTokens::OpenId(tokens.clone());
+            if let Err(error) = control.grants.keep(id, caller, &tokens, session.expires_at).await {
+                tracing::warn!(%error, "a sign-in has no grant, so `access.unchecked_hours` applies");
+            }
+        }
+        Ok(cookie)
     }
 
     /// Creates a session for the command line, and returns its token. This is needed for providers
@@ -123,11 +132,10 @@ impl Access {
                 (Some(kept.ok_or_else(|| unavailable(&error))?), Freshness::Outage(error))
             }
         };
-        let session = session.filter(|session| session.expires_at > OffsetDateTime::now_utc());
-        let StoredSession { caller, administrator, recheck: state, proxied, .. } =
-            session.ok_or(SignInFailure::Invalid)?;
-        match (proxied, person) {
-            (Some(owner), person) if person.as_ref() != Some(&owner) => {
+        let session = session.filter(|(session, _)| session.expires_at > OffsetDateTime::now_utc());
+        let (session, grant) = session.ok_or(SignInFailure::Invalid)?;
+        match (&session.proxied, person) {
+            (Some(owner), person) if person.as_ref() != Some(owner) => {
                 return Err(SignInFailure::Invalid);
             }
             (None, Some(person)) if !matches!(freshness, Freshness::Outage(_)) => {
@@ -136,25 +144,15 @@ impl Access {
             }
             _ => {}
         }
-        let freshness = match (state, &control.methods.github, freshness) {
-            (None, _, freshness) => freshness,
-            (Some(_), None, _) => return Err(SignInFailure::Invalid),
-            (Some(state), Some(_), outage @ Freshness::Outage(_)) => {
-                check_trusted(&state).map(|()| outage)?
-            }
-            (Some(state), Some(github), _) => {
-                let checked = Box::pin(recheck(github, catalog, cookie, state)).await;
-                if matches!(checked, Err(SignInFailure::Invalid)) {
-                    control.sessions.forget(&hash);
-                }
-                checked?
-            }
-        };
-        let stored = Credential::Stored { caller: &caller, administrator, since: None };
+        let freshness = Box::pin(control.check_session(cookie, &session, grant, freshness)).await?;
+        let (caller, administrator) = (&session.caller, session.administrator);
+        let stored = Credential::Stored { caller, administrator, since: None };
         let current = control.current_caller(catalog, stored, freshness).await;
-        let caller =
-            current.map_err(|error| unavailable(&error))?.map_err(|_| SignInFailure::Invalid)?;
-        Ok(Arc::new(caller.in_request(request_id)))
+        match current.map_err(|error| unavailable(&error))? {
+            Ok(caller) => Ok(Arc::new(caller.in_request(request_id))),
+            Err(Ended::NoAnswer) => Err(SignInFailure::Unavailable),
+            Err(_) => Err(SignInFailure::Invalid),
+        }
     }
 
     /// Ends the session with this cookie. If the catalog is unavailable, the session remains valid.
@@ -166,6 +164,41 @@ impl Access {
             control.sessions.forget(&hash);
         }
         Ok(())
+    }
+}
+
+impl Control {
+    /// Checks a session with the grant of its sign-in, if it has one. Returns how fresh the person's last sign-in must then
+    /// be read.
+    async fn check_session(
+        &self,
+        cookie: &str,
+        session: &StoredSession,
+        grant: Option<StoredGrant>,
+        freshness: Freshness,
+    ) -> Result<Freshness, SignInFailure> {
+        let is_outage = matches!(freshness, Freshness::Outage(_));
+        let grant = match (grant, &session.recheck) {
+            (Some(grant), _) => grant,
+            (None, Some(_)) if is_outage => return Err(SignInFailure::Unavailable),
+            (None, Some(copy)) => self.grants.adopt(cookie, session, copy).await?,
+            (None, None) => return Ok(freshness),
+        };
+        let id = grant.id;
+        let verdict = if is_outage {
+            Verdict::without_asking(&grant)
+        } else {
+            self.grants.recheck(grant, Trigger::Person).await
+        };
+        match verdict {
+            Verdict::Unchanged => Ok(freshness),
+            Verdict::Renewed => Ok(Freshness::Current),
+            Verdict::Refused => {
+                self.sessions.forget(&id);
+                Err(SignInFailure::Invalid)
+            }
+            Verdict::Unknown => Err(SignInFailure::Unavailable),
+        }
     }
 }
 

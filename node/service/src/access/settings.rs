@@ -8,12 +8,13 @@ use std::sync::Arc;
 use aeterna_access::oidc::{ClaimNames, Provider, Settings, SettingsError};
 use aeterna_access::token::AdministratorTokenError;
 use aeterna_node_service_cache::visible::VisibleSets;
-use aeterna_repo::RepoManager;
+use aeterna_repo::{Arrival, PermissionLoader, RepoManager};
 
 use super::accounts::VisibleAccounts;
 use super::administrator::AdministratorFile;
 use super::callers::Callers;
 use super::credential_cache::CredentialCache;
+use super::grants::Grants;
 use super::limits::Limits;
 use super::links::LinkOptions;
 use super::policies::{LoadError, Policies};
@@ -58,7 +59,7 @@ impl Access {
             config.administrator_token_file.0.as_deref().map(AdministratorFile::open);
         let methods = SignInMethods {
             administrator: administrator.transpose()?,
-            provider: provider(config)?,
+            provider: provider(config)?.map(Arc::new),
             github: super::github::open(config)?,
             proxy: TrustedProxy::open(config)?,
         };
@@ -90,6 +91,7 @@ impl Access {
         }
         let in_force = policies.now();
         let control = Control {
+            grants: Grants::new(Arc::clone(&manager), &methods),
             methods,
             policies,
             readers,
@@ -101,7 +103,7 @@ impl Access {
             trusted_proxies: config.trusted_proxies.clone(),
             limits: Limits::new(config),
             sessions: CredentialCache::default(),
-            callers: Callers::new(config.sign_in_days),
+            callers: Callers::new(config),
             audit_days: config.audit_days,
         };
         let access = Self { manager, control: Some(control), confined: Default::default() };
@@ -109,7 +111,10 @@ impl Access {
             tracing::warn!("policies: {warning}");
         }
         access.check_link_settings().await;
-        Ok(Arc::new(access))
+        let access = Arc::new(access);
+        access.manager.set_permission_loader(Arc::<Self>::downgrade(&access));
+        access.catch_up(Arrival::Update).await.map_err(LoadError::from)?;
+        Ok(access)
     }
 }
 

@@ -16,7 +16,7 @@ use tonic::Status;
 use uuid::Uuid;
 
 use super::administrator::AdministratorFile;
-use super::callers::{Credential, is_signed_out};
+use super::callers::{Credential, Ended, is_signed_out};
 use super::credential_cache::{CONFIRMED_FOR, Freshness};
 use super::proxy::TrustedProxy;
 use super::sessions::SESSION_PREFIX;
@@ -24,7 +24,7 @@ use super::{Access, Control};
 
 pub struct SignInMethods {
     pub administrator: Option<AdministratorFile>,
-    pub provider: Option<Provider>,
+    pub provider: Option<Arc<Provider>>,
     pub github: Option<Arc<GitHub>>,
     pub proxy: Option<TrustedProxy>,
 }
@@ -49,6 +49,9 @@ pub enum SignInFailure {
     Missing,
     #[error("the token is not valid, has expired or was revoked; sign in again")]
     Invalid,
+    /// The secret is right, but nothing recent says that its owner still has an account.
+    #[error("the token is paused until its owner signs in to this server again")]
+    Paused,
     /// The identity provider or the catalog does not respond.
     #[error("the sign-in cannot be verified now; try again in a moment")]
     Unavailable,
@@ -101,7 +104,11 @@ impl Control {
             Ok(Ok(caller)) => Ok(caller),
             Ok(Err(reason)) => {
                 tracing::info!(%reason, "a token is refused");
-                Err(SignInFailure::Invalid)
+                Err(match reason {
+                    Ended::Inactive | Ended::Unchecked => SignInFailure::Paused,
+                    Ended::NoAnswer => SignInFailure::Unavailable,
+                    _ => SignInFailure::Invalid,
+                })
             }
             Err(error) => {
                 tracing::warn!(%error, "cannot verify an API token");
@@ -223,7 +230,7 @@ impl Access {
     }
 
     pub fn provider(&self) -> Option<&Provider> {
-        self.control.as_ref()?.methods.provider.as_ref()
+        self.control.as_ref()?.methods.provider.as_deref()
     }
 
     pub async fn authenticate(

@@ -72,6 +72,18 @@ impl Visitors {
         outcome
     }
 
+    /// Like [`Self::refresh`], but waits for the end of a pause instead of keeping an older version.
+    pub(super) async fn catch_up(&self, catalog: &Catalog) -> Result<(), CatalogError> {
+        let version = catalog.open_version().await?;
+        let last = self.last_read.lock().await.version;
+        match last {
+            Some((known, _)) if known == version => return Ok(()),
+            Some((_, next)) => tokio::time::sleep_until(next.into()).await,
+            None => {}
+        }
+        self.refresh(catalog).await
+    }
+
     async fn read(&self, catalog: &Catalog, last: &mut LastRead) -> Result<(), CatalogError> {
         let version = catalog.open_version().await?;
         let started = Instant::now();

@@ -433,6 +433,10 @@ settings! {
     /// Name the tenants in the metrics of `operations.listen`. Otherwise, all tenants but `default` are added up.
     operations_tenant_names: bool = false, "operations.tenant_names", "AETERNA_OPERATIONS_TENANT_NAMES", None;
 
+    /// Like `access.sign_in_days`, in hours, for a person whom the server cannot
+    /// [check](access.md#when-someone-leaves): behind a proxy, or without a refresh token from the identity provider.
+    unchecked_hours: u64 = 24, "access.unchecked_hours", "AETERNA_UNCHECKED_HOURS", Some((1, 876_000));
+
     /// Let anyone search and read without a sign-in, except private repositories.
     visitors: bool = false, "access.visitors", "AETERNA_VISITORS", None;
     /// Like `access.principal_requests_per_second`, for the visitors at one address or IPv6 /64 network.

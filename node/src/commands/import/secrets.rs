@@ -1,4 +1,4 @@
-//! Encrypts the server's credentials, and the destinations of its alerts, with the cluster's key.
+//! Encrypts the server's credentials, the destinations of its alerts and the grants of its sign-ins with the cluster's key.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -6,6 +6,7 @@ use std::sync::Arc;
 use aeterna_access::credential::{
     Credential, FolderDocuments, IdentityStore, KeyFile, SealedDocuments, SecretStores,
 };
+use aeterna_access::session::StoredGrant;
 use aeterna_node_service::access::identities::{CREDENTIALS_FOLDER, key_path};
 use aeterna_node_service::config::Config;
 use aeterna_repo::cold_storage::{ColdCredentials, ColdStorage};
@@ -32,10 +33,13 @@ impl Secrets {
         let wrong_key = |error| format!("the server's key is needed: {error}; {ELSEWHERE}");
         let credentials = old.export().await.map_err(wrong_key)?;
         let channels = catalog.sealed_alert_channels().await?;
+        let grants = catalog.grants().await?;
         // Equal keys derive equal secrets for any purpose.
         let accepted = match new.derived("import").await {
             Ok(accepted) => accepted,
-            Err(_) if credentials.is_empty() && channels.is_empty() => Vec::new(),
+            Err(_) if credentials.is_empty() && channels.is_empty() && grants.is_empty() => {
+                Vec::new()
+            }
             Err(error) => {
                 let advice = "set `cluster.key_file` as on the nodes";
                 return Err(format!("the cluster's key is needed: {error}; {advice}").into());
@@ -44,6 +48,12 @@ impl Secrets {
         for (channel, sealed) in channels {
             let secret = old.unseal(channel, &sealed).map_err(wrong_key)?;
             catalog.reseal_alert_channel(channel, &new.seal(channel, &secret).await?).await?;
+        }
+        for grant in grants {
+            let owner = StoredGrant::key_owner(grant.id);
+            let secret = old.unseal(owner, grant.recheck.sealed_grant()).map_err(wrong_key)?;
+            let resealed = grant.recheck.with_sealed_grant(new.seal(owner, &secret).await?);
+            catalog.replace_recheck(&grant, resealed).await?;
         }
         let has_all = old.derived("import").await.is_ok_and(|used| {
             used.iter().all(|used| accepted.iter().any(|one| one.expose() == used.expose()))

@@ -3,6 +3,7 @@
 pub(crate) mod account_links;
 pub(crate) mod audit;
 mod github_people;
+mod grants;
 mod sessions;
 pub(crate) mod sign_ins;
 mod token_origins;

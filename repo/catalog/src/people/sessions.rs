@@ -1,9 +1,10 @@
 //! Sessions of browsers, stored by the hashes of their cookies.
 
 use aeterna_access::audit::Digest;
-use aeterna_access::session::{Recheck, StoredSession};
+use aeterna_access::session::{StoredGrant, StoredSession};
 use aeterna_repo_boxed::boxed;
 
+use super::grants::parse_grant;
 use crate::database::sql::{Sql, Values};
 use crate::database::text::json;
 use crate::repositories::rows::unreadable;
@@ -40,59 +41,37 @@ impl Catalog {
         Ok(())
     }
 
-    /// Returns a session, unless it has expired.
+    /// Returns a session with the grant of its sign-in, unless it has expired.
     pub async fn stored_session(
         &self,
         hash: Digest,
-    ) -> Result<Option<StoredSession>, CatalogError> {
-        let sql = "SELECT session FROM codesearch_sessions WHERE hash = $1 AND expires_at > $2";
-        let text: Option<String> =
+    ) -> Result<Option<(StoredSession, Option<StoredGrant>)>, CatalogError> {
+        let sql = "SELECT s.session, g.state FROM codesearch_sessions s \
+             LEFT JOIN codesearch_sign_in_grants g ON g.id = s.hash WHERE s.hash = $1 AND s.expires_at > $2";
+        let row: Option<(String, Option<String>)> =
             self.optional("reading a session", sql, &[&hash.to_string(), &now()]).await?;
-        text.map(|text| parse_session(&text)).transpose()
-    }
-
-    /// Changes the state of a session's check, if it still is `old`. Returns whether it was.
-    pub async fn replace_recheck(
-        &self,
-        hash: Digest,
-        old: &Recheck,
-        new: &Recheck,
-    ) -> Result<bool, CatalogError> {
-        self.change_session(hash, |session| {
-            session.recheck.replace(new.clone()).as_ref() == Some(old)
-        })
-        .await
+        let Some((session, grant)) = row else { return Ok(None) };
+        Ok(Some((parse_session(&session)?, grant.as_deref().map(parse_grant).transpose()?)))
     }
 
     /// Gives a session to a person at the proxy, unless it belongs to someone already.
-    #[doc(hidden)]
     pub async fn bind_session(
         &self,
         hash: Digest,
         person: (String, String),
     ) -> Result<(), CatalogError> {
-        self.change_session(hash, |session| session.proxied.replace(person).is_none())
-            .await
-            .map(drop)
-    }
-
-    /// Stores a change if `change` returns true and no other change comes first. Returns whether it was stored.
-    async fn change_session(
-        &self,
-        hash: Digest,
-        change: impl FnOnce(&mut StoredSession) -> bool + Send,
-    ) -> Result<bool, CatalogError> {
         let sql = "SELECT session FROM codesearch_sessions WHERE hash = $1";
         let before: Option<String> =
             self.optional("reading a session", sql, &[&hash.to_string()]).await?;
-        let Some(before) = before else { return Ok(false) };
+        let Some(before) = before else { return Ok(()) };
         let mut session = parse_session(&before)?;
-        if !change(&mut session) {
-            return Ok(false);
+        if session.proxied.is_some() {
+            return Ok(());
         }
+        session.proxied = Some(person);
         let sql = "UPDATE codesearch_sessions SET session = $1 WHERE hash = $2 AND session = $3";
         let values: Values = &[&json(&session), &hash.to_string(), &before];
-        Ok(self.execute("changing a session", sql, values).await? > 0)
+        self.execute("changing a session", sql, values).await.map(drop)
     }
 
     pub async fn delete_session(&self, hash: Digest) -> Result<(), CatalogError> {

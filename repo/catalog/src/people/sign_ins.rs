@@ -5,14 +5,16 @@ use std::pin::Pin;
 
 use aeterna_access::names::{folded, same};
 use aeterna_access::oidc::MissingClaims;
+use aeterna_access::session::StoredGrant;
 use aeterna_access::{Actor, any_actor};
 use aeterna_repo_boxed::boxed;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
+use super::grants::parse_grant;
 use super::sessions::{proxied_end, session_start};
 use super::tokens::revoke_with_descendants;
-use crate::database::sql::{Sql, Values};
+use crate::database::sql::{Sql, Values, row};
 use crate::database::text::{check_text, json, shortened};
 use crate::repositories::rows::unreadable;
 use crate::{Catalog, CatalogError, millis, now, time_of};
@@ -20,7 +22,7 @@ use crate::{Catalog, CatalogError, millis, now, time_of};
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PersonRecord {
-    /// The caller and the time of the last sign-in.
+    /// The caller and the time of the last sign-in. The time is the start of 1970 once the provider has refused it.
     pub last_sign_in: Option<(Actor, OffsetDateTime)>,
     /// The claims that no sign-in has told yet. The caller has them as empty.
     pub unknown: MissingClaims,
@@ -28,6 +30,8 @@ pub struct PersonRecord {
     pub issued_at: Option<OffsetDateTime>,
     /// When an administrator last signed the person out.
     pub signed_out_at: Option<OffsetDateTime>,
+    /// The grant of the newest sign-in that has one.
+    pub grant: Option<StoredGrant>,
 }
 
 /// Numbers of the sessions, tokens and alerts that a sign-out has ended.
@@ -39,7 +43,15 @@ pub struct SignedOut {
     pub alerts: u64,
 }
 
-type PersonRow = (Option<String>, Option<i64>, Option<i64>, Option<i64>);
+row! {
+    struct PersonRow {
+        caller: Option<String>,
+        signed_in_at: Option<i64>,
+        issued_at: Option<i64>,
+        signed_out_at: Option<i64>,
+        newest_grant: Option<String>,
+    }
+}
 
 #[derive(Serialize, Deserialize)]
 struct StoredCaller {
@@ -101,6 +113,19 @@ impl Catalog {
         self.execute("recording a sign-in", sql, values).await.map(drop)
     }
 
+    /// Replaces the claims of a person's last sign-in, unless they are newer. Its time stays.
+    pub async fn update_claims(
+        &self,
+        caller: &Actor,
+        issued_at: OffsetDateTime,
+    ) -> Result<(), CatalogError> {
+        let sql = "UPDATE codesearch_people SET caller = $3, issued_at = $4 \
+             WHERE tenant = $1 AND principal = $2 AND COALESCE(issued_at, 0) <= $4";
+        let text = caller_text(caller, MissingClaims::default());
+        let values: Values = &[&caller.tenant, &caller.principal, &text, &millis(issued_at)];
+        self.execute("recording a person's roles and groups", sql, values).await.map(drop)
+    }
+
     /// Records a past sign-in, unless the person has one.
     pub(crate) async fn record_first_sign_in(
         &self,
@@ -123,11 +148,13 @@ impl Catalog {
         tenant: &str,
         principal: &str,
     ) -> Result<PersonRecord, CatalogError> {
-        let sql = "SELECT p.caller, p.signed_in_at, p.issued_at, o.signed_out_at FROM \
+        let sql = "SELECT p.caller, p.signed_in_at, p.issued_at, o.signed_out_at, \
+             (SELECT state FROM codesearch_sign_in_grants WHERE tenant = $1 AND principal = $2 \
+             ORDER BY created_at DESC, id LIMIT 1) AS newest_grant FROM \
              (SELECT MAX(signed_out_at) AS signed_out_at FROM codesearch_sign_outs \
              WHERE tenant = $1 AND principal IN ($2, $3)) o \
              LEFT JOIN codesearch_people p ON p.tenant = $1 AND p.principal = $2";
-        let (caller, signed_in_at, issued_at, signed_out_at): PersonRow =
+        let PersonRow { caller, signed_in_at, issued_at, signed_out_at, newest_grant } =
             self.one("reading a sign-in", sql, &[&tenant, &principal, &folded(principal)]).await?;
         let stored = caller.map(|text| serde_json::from_str::<StoredCaller>(&text)).transpose();
         let stored = stored.map_err(|_| unreadable("a sign-in", "its JSON"))?;
@@ -136,6 +163,7 @@ impl Catalog {
             last_sign_in: stored.map(|stored| stored.caller).zip(signed_in_at.map(time_of)),
             issued_at: issued_at.map(time_of),
             signed_out_at: signed_out_at.map(time_of),
+            grant: newest_grant.as_deref().map(parse_grant).transpose()?,
         })
     }
 
@@ -157,7 +185,7 @@ impl Catalog {
         rows.into_iter().map(read).collect()
     }
 
-    /// Deletes a principal's sessions, revokes their tokens with all descendants, and pauses their alerts with
+    /// Deletes a principal's sessions and grants, revokes their tokens with all descendants, and pauses their alerts with
     /// `reason`. `at` is stored as the time of the sign-out. The case of the name is ignored.
     pub async fn sign_out(
         &self,
@@ -202,6 +230,8 @@ impl Catalog {
              OR SUBSTR(session, LENGTH(session) - LENGTH($2) + 1) = $2";
         let values: Values = &[&session_start(tenant, principal), &proxied_end(tenant, principal)];
         let sessions = tx.execute(action, sql, values).await?;
+        let sql = "DELETE FROM codesearch_sign_in_grants WHERE tenant = $1 AND principal = $2";
+        tx.execute(action, sql, &[&tenant, &principal]).await?;
         let sql = revoke_with_descendants!("tenant = $1 AND principal = $2");
         let tokens = tx.execute(action, sql, &[&tenant, &principal, &now()]).await?;
         let sql = "UPDATE codesearch_alerts SET paused = TRUE, problem = $3 \

@@ -28,6 +28,7 @@ pub(super) const COPIED: &[&str] = &[
     "codesearch_scip_blocks",
     "codesearch_tokens",
     "codesearch_sessions",
+    "codesearch_sign_in_grants",
     "codesearch_people",
     "codesearch_sign_outs",
     "codesearch_github_people",
