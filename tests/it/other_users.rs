@@ -1,21 +1,29 @@
 //! Tests of a server without access control and the other users of its machine. They need root.
 
+use std::net::UdpSocket;
 use std::os::unix::fs::chown;
+use std::process::Command;
+use std::time::Instant;
 
 use aeterna_testkit::services::system_tool;
+use serde_json::Value;
 
-use crate::harness::{Git, Server, ServerOptions, run};
+use crate::harness::{Git, SETTLED, Server, ServerOptions, back_off, run};
 use crate::no_sign_in::{WEBHOOK, set_mode};
 
 /// An account that every Linux has, and its group.
 const USER: &str = "daemon";
 
-/// Returns the body and the status of a request that [`USER`] sends.
-fn curl(server: &Server, target: &str, options: &[&str]) -> String {
+fn curl_as_user() -> Command {
     let mut command = system_tool("setpriv");
     command.args(["--reuid", USER, "--regid", USER, "--clear-groups", "curl", "--disable"]);
     command.args(["--silent", "--noproxy", "*", "--write-out", " status %{http_code}"]);
-    let ran = run(command.args(options).arg(format!("{}{target}", server.url())));
+    command
+}
+
+/// Returns the body and the status of a request that [`USER`] sends.
+fn curl(server: &Server, target: &str, options: &[&str]) -> String {
+    let ran = run(curl_as_user().args(options).arg(format!("{}{target}", server.url())));
     assert_eq!(ran.code, 0, "{ran:?}");
     ran.stdout
 }
@@ -62,4 +70,27 @@ fn only_readers_of_the_data_folder_are_served() {
     set_mode(home.path(), 0o755);
     set_mode(&data, 0o700);
     assert_refused(search());
+}
+
+#[test]
+fn a_node_without_a_cluster_key_takes_no_call_from_another_user() {
+    let mut call = curl_as_user();
+    let seed = UdpSocket::bind("127.0.0.1:0").unwrap();
+    let server = Server::start_with(&ServerOptions::set(&[
+        "cluster.listen=127.0.0.1:0",
+        "cluster.gossip=127.0.0.1:0",
+        &format!("cluster.join={}", seed.local_addr().unwrap()),
+    ]));
+    let facts = std::fs::read(server.data().join("server.json")).unwrap();
+    let facts: Value = serde_json::from_slice(&facts).unwrap();
+    let url = format!("http://{}", facts["grpc"].as_str().unwrap());
+
+    let ran = run(call.args(["--http2-prior-knowledge", &url]));
+    assert!(ran.stdout.ends_with("status 000"), "{ran:?}");
+    let is_logged = || server.log().contains("refused a call from a user");
+    let since = Instant::now();
+    while !is_logged() {
+        assert!(since.elapsed() < SETTLED, "{}", server.log());
+        back_off(since);
+    }
 }

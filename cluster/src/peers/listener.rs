@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_cluster_server::{Connection, Incoming, handshake};
+use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, stream};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
@@ -19,24 +20,29 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// The first byte of a TLS connection: the content type of a handshake record.
 const TLS_HANDSHAKE: u8 = 22;
 
+/// Returns a new connection if its client may call the node.
+pub type Gate = Arc<dyn Fn(TcpStream) -> BoxFuture<'static, io::Result<TcpStream>> + Send + Sync>;
+
 /// The port for calls of other nodes.
 pub struct Listener {
     pub socket: TcpListener,
     /// Supplies the current certificates.
     pub peers: Arc<Peers>,
     pub guard: Arc<Guard>,
+    /// Checks clients in a cluster that has neither a key nor certificates.
+    pub gate: Option<Gate>,
 }
 
 impl Listener {
     /// Handshakes run concurrently, so a slow one does not delay others.
     pub(super) fn incoming(self) -> Incoming {
-        let Self { socket, peers, guard } = self;
+        let Self { socket, peers, guard, gate } = self;
         let streams = stream::unfold(socket, |socket| async move {
             let stream = accept(&socket).await;
             Some((stream, socket))
         });
         let handshakes = streams.map(move |stream| {
-            let opening = open(stream, Arc::clone(&peers), Arc::clone(&guard));
+            let opening = open(stream, gate.clone(), Arc::clone(&peers), Arc::clone(&guard));
             AbortOnDropHandle::new(tokio::spawn(timeout(HANDSHAKE_TIMEOUT, opening)))
         });
         // The server skips the connections that have failed.
@@ -59,9 +65,14 @@ async fn accept(socket: &TcpListener) -> TcpStream {
 
 async fn open(
     stream: TcpStream,
+    gate: Option<Gate>,
     peers: Arc<Peers>,
     guard: Arc<Guard>,
 ) -> io::Result<Box<dyn Connection>> {
+    let stream = match gate {
+        Some(gate) => gate(stream).await?,
+        None => stream,
+    };
     stream.set_nodelay(true)?;
     let mut first = [0];
     if stream.peek(&mut first).await? == 0 {

@@ -28,7 +28,7 @@ use uuid::Uuid;
 
 pub use channel::PeerChannel;
 pub use guard::{Caller, Guard, Guarded, Refusal};
-pub use listener::Listener;
+pub use listener::{Gate, Listener};
 pub use server::{serve, serve_with_uploads};
 pub use service::ControlService;
 pub use tls::PeerTls;

@@ -198,7 +198,7 @@ impl Running {
                 server.serve_with_incoming_shutdown(service, incoming, stopped).await.unwrap();
             })
         } else {
-            let listener = Listener { socket, peers, guard: Arc::clone(&guard) };
+            let listener = Listener { socket, peers, guard: Arc::clone(&guard), gate: None };
             let served = serve(service, listener, stop.clone());
             tokio::spawn(async move { served.await.unwrap() })
         };

@@ -1,9 +1,11 @@
 //! The node's HTTP listeners: the API, and optionally a separate one for probes and metrics.
 
+use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use aeterna_cluster::peers::Gate;
 use aeterna_node_http::guard::Guard;
 use aeterna_node_http::listener::{self, ListenerLimits};
 use aeterna_node_http::local_users::LocalUsers;
@@ -12,7 +14,7 @@ use aeterna_node_http::{self as http, operations};
 use aeterna_node_local::Claim;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::cluster::Cluster;
-use aeterna_node_service::config::{ListenAddress, NodeConfig};
+use aeterna_node_service::config::{Config, ListenAddress, NodeConfig};
 use aeterna_node_service::starting::Starting;
 use aeterna_node_service::stop::Stop;
 use axum::Router;
@@ -172,6 +174,27 @@ async fn listen(
     let listener = listener.map_err(|source| ServeError::Listen { address, setting, source })?;
     let address = listener.local_addr().map_err(ServeError::System)?;
     Ok((listener, address))
+}
+
+/// Without a key or certificates, nodes prove nothing to each other. Only the readers of the data folder may then call.
+pub fn gate_for_nodes(config: &Config) -> Option<Gate> {
+    if config.cluster_key_file.0.is_some() || config.cluster_tls_ca.0.is_some() {
+        return None;
+    }
+    let users = LocalUsers::new(config.data.clone());
+    Some(Arc::new(move |stream| {
+        let users = users.clone();
+        Box::pin(async move {
+            if let Err(stranger) = users.admit(&stream).await {
+                tracing::warn!(
+                    ?stranger,
+                    "refused a call from a user who may not read the data folder; nodes of different users need `cluster.key_file`"
+                );
+                return Err(io::Error::from(io::ErrorKind::PermissionDenied));
+            }
+            Ok(stream)
+        })
+    }))
 }
 
 pub fn limits_of(config: &NodeConfig) -> ListenerLimits {

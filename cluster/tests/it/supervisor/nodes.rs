@@ -224,7 +224,7 @@ impl Nodes {
         };
         let guard = Guard::new(&peers_config).unwrap();
         let stop = CancellationToken::new();
-        let listener = Listener { socket: listener, peers, guard };
+        let listener = Listener { socket: listener, peers, guard, gate: None };
         let served = serve(Service(answers), listener, stop.clone());
         tokio::spawn(async move { served.await.unwrap() });
         let facts = tokio::sync::watch::Sender::new(facts);

@@ -9,7 +9,7 @@ use aeterna_cluster::consensus::{Consensus, ConsensusConfig};
 use aeterna_cluster::gossip::{Facts, GossipConfig, Holdings, Membership};
 use aeterna_cluster::health::{Checks, check_interval};
 use aeterna_cluster::name::ShardId;
-use aeterna_cluster::peers::{self, Guard, Listener, Peers, PeersConfig, system_clock};
+use aeterna_cluster::peers::{self, Gate, Guard, Listener, Peers, PeersConfig, system_clock};
 use aeterna_cluster::router::Router;
 use aeterna_cluster::supervisor::rules::Rules;
 use aeterna_cluster::supervisor::{
@@ -243,6 +243,7 @@ impl Cluster {
     pub fn serve(
         self: &Arc<Self>,
         calls: Calls,
+        gate: Option<Gate>,
         service: impl Node,
         stop: Stop,
         ended: CancellationToken,
@@ -251,6 +252,7 @@ impl Cluster {
             socket: calls.listener,
             peers: Arc::clone(&self.peers),
             guard: Arc::clone(&self.guard),
+            gate,
         };
         let services = (service, UploadsService(Arc::clone(&self.manager)));
         let served = peers::serve_with_uploads(services, listener, ended);

@@ -86,7 +86,7 @@ impl LocalUsers {
     }
 
     /// Fails unless the client is one of these users.
-    pub(crate) async fn admit(&self, stream: &TcpStream) -> Result<(), Stranger> {
+    pub async fn admit(&self, stream: &TcpStream) -> Result<(), Stranger> {
         let decided = tokio::time::timeout(LOOKUP_TIMEOUT, self.decide(stream)).await;
         match decided.unwrap_or_else(|elapsed| Err(elapsed.into())) {
             Ok(decision) => decision,
