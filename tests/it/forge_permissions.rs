@@ -2,6 +2,7 @@
 //! recreated.
 
 mod adding;
+mod disappearing;
 mod expiry;
 mod former_urls;
 mod members;
@@ -246,7 +247,7 @@ fn a_repository_that_was_there_before_its_connection_is_fetched() {
 }
 
 #[test]
-fn repositories_stay_when_a_credential_sees_fewer() {
+fn repositories_are_hidden_while_a_credential_sees_fewer() {
     let fixture = Fixture::start(&[]);
     let all = [1, 2, 3, 4].map(|id| fixture.repository(id, &format!("acme/r{id}")));
     fixture.forge.has(&all);
@@ -258,18 +259,15 @@ fn repositories_stay_when_a_credential_sees_fewer() {
     }
     fixture.forge.has(&all[3..]);
     fixture.sync();
+    soon("three are hidden", || names() == ["acme/r4"]);
     let shown = fixture.shown();
-    assert_eq!((&shown["untold"], &shown["repositories"]), (&json!(3), &json!(4)), "{shown}");
-    assert!(shown["errors"][0]["error"].as_str().unwrap().contains("credential"), "{shown}");
-    assert_eq!(names().len(), 4);
+    assert_eq!((shown["hidden"].as_array().unwrap().len(), &shown["repositories"]), (3, &json!(1)));
     // The credential can see the repositories again, and one was deleted.
     fixture.forge.has(&all[1..]);
     fixture.sync();
-    assert_eq!(fixture.shown()["untold"], 1);
-    fixture.forge.host.set_answer("/api/v1/repositories/4", None);
-    fixture.forge.has(&all[1..3]);
-    fixture.sync();
-    soon("it is gone", || names() == ["acme/r1", "acme/r2", "acme/r3"]);
+    soon("two are back", || names() == ["acme/r2", "acme/r3", "acme/r4"]);
+    let shown = fixture.shown();
+    assert_eq!((&shown["untold"], &shown["hidden"][0]["name"]), (&json!(0), &json!("acme/r1")));
 }
 
 #[test]

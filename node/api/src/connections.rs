@@ -11,6 +11,7 @@ use utoipa::ToSchema;
 pub use self::budget::{ConnectionBudget, span};
 pub use self::compat::*;
 use super::time_of;
+use crate::repos::{ExcludedRepository, HiddenRepository};
 
 /// A forge to connect. For a connected forge, missing fields stay unchanged.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -308,6 +309,12 @@ pub struct ConnectionReport {
     /// Needs the action `ChangePolicies`, because its numbers include repositories that the caller may not find.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub budget: Option<ConnectionBudget>,
+    /// The first repositories that the connection no longer has. Missing in lists.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hidden: Vec<HiddenRepository>,
+    /// The first repositories that it does not add, because a person has removed them. Missing in lists.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub excluded: Vec<ExcludedRepository>,
 }
 
 impl ConnectionReport {
@@ -319,6 +326,8 @@ impl ConnectionReport {
             pull_requests: false,
             pull_requests_error: None,
             budget: None,
+            hidden: Vec::new(),
+            excluded: Vec::new(),
         }
     }
 }

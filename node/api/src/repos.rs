@@ -2,6 +2,7 @@
 
 mod events;
 mod files;
+mod hidden;
 mod not_indexed;
 mod submodules;
 
@@ -12,6 +13,7 @@ use utoipa::ToSchema;
 
 pub use self::events::{Event, EventList, Transition, TransitionList};
 pub use self::files::{File, Tree, TreeEntry};
+pub use self::hidden::{EXCLUDED_HEADER, ExcludedRepository, HiddenRepositories, HiddenRepository};
 pub use self::not_indexed::{NotIndexedFile, NotIndexedList};
 #[doc(hidden)]
 pub use self::submodules::{PinnedCommits, SubmoduleEntry, SubmoduleList};

@@ -200,6 +200,15 @@ impl Client {
         self.bytes(self.api(Method::DELETE, path)).await.map(drop)
     }
 
+    /// Sends a request, and returns the headers of a successful response.
+    pub(crate) async fn headers(
+        &self,
+        request: RequestBuilder,
+    ) -> Result<reqwest::header::HeaderMap, ClientError> {
+        let response = with_retry(request, |request| self.answer(request), self.reopen()).await?;
+        Ok(response.headers().clone())
+    }
+
     pub async fn json<T: DeserializeOwned>(
         &self,
         request: RequestBuilder,

@@ -259,5 +259,12 @@ fn print_details(report: &ConnectionReport) -> io::Result<()> {
         let warnings = budget.warnings.iter().map(|text| ("warning", text.clone()));
         budget.facts().into_iter().chain(warnings).map(|(name, text)| (name, Some(text)))
     });
-    print_facts(facts.into_iter().chain(budget).chain(errors))
+    let hidden = report
+        .hidden
+        .iter()
+        .map(|one| ("hidden", Some(format!("{}: it is deleted {}", one.name, one.deletion()))));
+    let excluded = report.excluded.iter().map(|one| {
+        ("removed", Some(format!("{}: `aeterna repo add {}` brings it back", one.name, one.url)))
+    });
+    print_facts(facts.into_iter().chain(budget).chain(errors).chain(hidden).chain(excluded))
 }

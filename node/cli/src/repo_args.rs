@@ -116,6 +116,9 @@ pub enum RepoCommand {
         /// Filter by state.
         #[arg(long)]
         state: Option<String>,
+        /// List the repositories that their connection no longer has, and when they are deleted.
+        #[arg(long, conflicts_with_all = ["name", "state"])]
+        hidden: bool,
     },
     /// Show how far text, definitions and history of all repositories are indexed, and the time that is left.
     Status {
@@ -154,7 +157,7 @@ pub enum RepoCommand {
         #[arg(long)]
         wait: bool,
     },
-    /// Restore an archived repository, or its archived history.
+    /// Restore an archived or hidden repository, or an archived history.
     Restore {
         #[command(flatten)]
         repository: NamedArgs,
@@ -182,7 +185,7 @@ pub enum RepoCommand {
         #[command(flatten)]
         repository: NamedArgs,
     },
-    /// Remove a repository from the index.
+    /// Remove a repository and erase its data. No connection adds it again, until `repo add` does.
     #[command(visible_alias = "remove")]
     Rm {
         /// Name, id or URL.

@@ -10,7 +10,9 @@ mod submodules;
 
 use std::io::{self, IsTerminal, Write};
 
-use aeterna_node_api::repos::{AddRequest, ChangeRequest, Repository, RepositoryReport};
+use aeterna_node_api::repos::{
+    AddRequest, ChangeRequest, EXCLUDED_HEADER, Repository, RepositoryReport,
+};
 use reqwest::Method;
 
 use self::add::AddOptions;
@@ -80,14 +82,17 @@ impl RepoCommands {
                 let before = self.get(repository).await?;
                 self.change(&before, &change.request(), change.wait).await
             }
-            RepoCommand::List { name, state } => self.list(name.as_deref(), state.as_deref()).await,
+            RepoCommand::List { hidden: true, .. } => self.list_hidden().await,
+            RepoCommand::List { name, state, .. } => {
+                self.list(name.as_deref(), state.as_deref()).await
+            }
             RepoCommand::Status { wait } => self.status(*wait).await,
             RepoCommand::Disk => self.disk().await,
             RepoCommand::Show { .. } => self.show(repository).await,
             RepoCommand::Sync { wait, .. } => self.start_job(repository, "sync", *wait).await,
             RepoCommand::Reindex { wait, .. } => self.start_job(repository, "reindex", *wait).await,
             RepoCommand::Archive { wait, .. } => self.archive(repository, *wait).await,
-            RepoCommand::Restore { wait, .. } => self.start_job(repository, "restore", *wait).await,
+            RepoCommand::Restore { wait, .. } => self.restore(repository, *wait).await,
             RepoCommand::Pin { .. } => self.switch(Method::PUT, "pin", repository, "pinned").await,
             RepoCommand::Unpin { .. } => {
                 self.switch(Method::DELETE, "pin", repository, "not pinned").await
@@ -143,7 +148,15 @@ impl RepoCommands {
     }
 
     async fn remove(&self, repository: &str) -> Result<Exit, CommandError> {
-        self.client.delete(&["repos", repository]).await?;
-        print_done(self.json, &format!("removed {repository}"))
+        let request = self.client.api(Method::DELETE, &["repos", repository]);
+        let headers = self.client.headers(request).await?;
+        let mut text = format!("removed {repository}");
+        if let Some(url) = headers.get(EXCLUDED_HEADER) {
+            let url = String::from_utf8_lossy(url.as_bytes());
+            text += &format!(
+                ", and excluded it from its connection; `aeterna repo add {url}` brings it back"
+            );
+        }
+        print_done(self.json, &text)
     }
 }

@@ -1,4 +1,4 @@
-//! Adds, updates and removes the repositories of this node's shards as listed by their forges.
+//! Adds, updates and hides the repositories of this node's shards as listed by their forges.
 
 mod apply;
 
@@ -129,7 +129,7 @@ impl Forges {
             Applied::Deferred { reason, refused } => {
                 Ok(catalog.defer_change(pending, Some(request), &reason, refused).await?)
             }
-            Applied::Elsewhere => Ok(()),
+            Applied::Pending => Ok(()),
         }
     }
 

@@ -56,6 +56,7 @@ mod detect;
 mod feeds;
 mod filter;
 mod follow;
+mod hidden;
 mod issues;
 mod links;
 mod missing;
@@ -187,6 +188,7 @@ impl Forges {
             self.run_scans(),
             self.store_spending(),
             self.read_settled(),
+            self.erase_expired(),
             self.follow()
         );
     }

@@ -291,24 +291,19 @@ impl<'a> Scan<'a> {
     async fn all(&self, address: &Address, budget: &SharedBudget) -> Result<(), ScanError> {
         let started = Instant::now();
         let mut known = self.forges.manager.catalog().connected(self.connection.id).await?;
-        let private = known.values().filter(|one| missing::is_private(one)).count();
         self.list(&mut known).await?;
-        let clock = self.forges.manager.catalog().clock().await?;
-        known.retain(|_, one| missing::is_due(one, clock));
-        let mut absent = Vec::new();
+        known.retain(|_, one| one.connected.wanted);
         // A missing entry does not prove a removal, as lists may be incomplete for a moment. Ask
         // the forge about each missing repository.
         for known in known.into_values().take(MAX_CONFIRMED) {
             let id = known.connected.forge_id.clone();
             let confirmed = self.confirm(address, Some(&known), &id).await;
-            match confirmed.map_err(|error| self.of_forge(error))? {
-                Some(status) => self.unstored.lock().push((Some(known), status)),
-                None => absent.push(known),
-            }
+            let status = confirmed.map_err(|error| self.of_forge(error))?;
+            let status =
+                status.unwrap_or_else(|| RepositoryStatus::gone(self.connection, &known.connected));
+            self.unstored.lock().push((Some(known), status));
             self.store().await?;
         }
-        self.unstored.lock().extend(missing::statuses(self.connection, absent, private, clock));
-        self.store().await?;
         self.read_due(address.kind, budget, started).await
     }
 

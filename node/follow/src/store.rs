@@ -72,9 +72,10 @@ impl Forges {
                 closed.push(now.url.clone());
             }
             other_urls.extend(clone_urls.map(|urls| (now.forge_id.clone(), urls)));
-            if !matches!(readers, NewReaders::Kept)
-                && known.as_ref().and_then(|known| known.problem.as_ref()) != problem.as_ref()
-            {
+            let known_problem = known.as_ref().and_then(|known| known.problem.as_ref());
+            let was_missing = known_problem.is_some_and(|known| known.missing_since.is_some());
+            let keeps_problem = matches!(readers, NewReaders::Kept) && !was_missing;
+            if !keeps_problem && known_problem != problem.as_ref() {
                 problems.push((now.forge_id.clone(), problem));
             }
             let was_restricted =

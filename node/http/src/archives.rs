@@ -1,15 +1,18 @@
 //! Routes that archive, restore, pin and unfollow repositories, and report their usage.
 
+use aeterna_access::Action;
 use aeterna_node_api::repos::{Repository, RepositoryReport, Transition, TransitionList};
 use aeterna_node_api::usage::{DayUsage, RepositoryUsage, Usage};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::{ForwardingErrors, Problem};
 use aeterna_node_search::restricted::finds_everything;
 use axum::Json;
+use axum::http::StatusCode;
 use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::call::{Call, NoParameters};
+use super::hidden::NamedRepository;
 use super::repos::{EventParameters, Queued, limit_of, queued, recount_queue_positions};
 
 const DEFAULT_DAYS: i64 = 30;
@@ -64,18 +67,28 @@ pub async fn archive(call: Call, _: NoParameters) -> Queued {
     queued(&call, &repository).await
 }
 
-/// Restores an archived repository, or cancels its pending archival.
+/// Restores an archived repository, or cancels its pending archival. It also shows a hidden repository again, which then
+/// counts as added by a person.
 #[utoipa::path(post, path = "/api/v1/repos/{id}/restore", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
     (status = 202, description = "The repository is being restored", body = RepositoryReport),
     (status = 404),
+    (status = 409, description = "The repository is hidden, and another one has its name or URL"),
     ForwardingErrors,
 ))]
 pub async fn restore(call: Call, _: NoParameters) -> Queued {
     call.count_usage("repoRestore");
-    let repository = call.repository().await?;
-    repository.restore().await?;
-    queued(&call, &repository).await
+    match NamedRepository::find(&call, Action::ArchiveRepository).await? {
+        NamedRepository::Visible(repository) => {
+            repository.restore().await?;
+            queued(&call, &repository).await
+        }
+        NamedRepository::Hidden(hidden) => {
+            let repository = call.operations().restore_hidden(&hidden).await?;
+            call.state.access.refresh_readers().await?;
+            Ok((StatusCode::ACCEPTED, shown_one(&call, repository).await?))
+        }
+    }
 }
 
 /// Exempts a repository from being archived when it is unused.

@@ -3,6 +3,7 @@
 use aeterna_access::policy::RepositoryAttributes;
 use aeterna_forge::{ListedRepository, Visibility};
 use aeterna_node_api::connections::RepositoryError;
+use aeterna_node_api::repos::ExcludedRepository;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_search::restricted::finds_everything;
 use aeterna_repo::ManagerError;
@@ -27,13 +28,35 @@ impl Connected {
         if finds_everything(&call.state, &call.caller) {
             return Ok(Self::Whole(catalog.count_connected(connection.id).await?));
         }
-        let mut all = catalog.connected_statuses(connection.id).await?;
+        let all = catalog.connected_statuses(connection.id).await?;
+        Ok(Self::Found(Self::found_among(call, connection, all).await?))
+    }
+
+    /// Returns the first repositories that a person has removed.
+    pub async fn excluded(
+        call: &Call,
+        connection: &Connection,
+    ) -> Result<Vec<ExcludedRepository>, Problem> {
+        let mut all = call.catalog().excluded_statuses(connection.id).await?;
+        if !all.is_empty() && !finds_everything(&call.state, &call.caller) {
+            all = Self::found_among(call, connection, all).await?;
+        }
+        let first = all.into_iter().take(MAX_ERRORS as usize);
+        Ok(first.map(|one| ExcludedRepository { name: one.forge_name, url: one.url }).collect())
+    }
+
+    async fn found_among(
+        call: &Call,
+        connection: &Connection,
+        mut all: Vec<ConnectedStatus>,
+    ) -> Result<Vec<ConnectedStatus>, Problem> {
+        let catalog = call.catalog();
         call.state.access.refresh_readers().await?;
         let restrictions = catalog.restrictions(&connection.tenant).await?;
         let person = call.state.access.reader_on(&call.caller, connection);
         let reader = catalog.forge_reader(connection, &person).await?;
         all.retain(|one| finds(call, &reader, connection, one, &restrictions));
-        Ok(Self::Found(all))
+        Ok(all)
     }
 
     pub fn counts(&self) -> ConnectedCounts {

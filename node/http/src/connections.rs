@@ -16,6 +16,7 @@ use uuid::Uuid;
 
 use super::call::{Call, NoParameters};
 use super::connected::{Connected, finds_private, pull_requests_error, would_find};
+use super::hidden::hidden_by;
 
 fn may_widen(call: &Call) -> bool {
     call.state.access.allows(&call.caller, WIDEN, &Resource::Cluster)
@@ -176,9 +177,13 @@ pub async fn show(call: Call, _: NoParameters) -> Result<Json<ConnectionReport>,
     let webhook = secret.map(|secret| Webhook { path, secret });
     let connected = Connected::read(&call, &found).await?;
     let errors = connected.errors(&call, &found).await?;
+    let hidden = hidden_by(&call, found.id).await?;
+    let excluded = Connected::excluded(&call, &found).await?;
     let mut report = described(&call, found, connected.counts()).await?;
     report.connection.webhook = webhook;
     report.connection.errors = errors;
+    report.hidden = hidden;
+    report.excluded = excluded;
     Ok(Json(report))
 }
 

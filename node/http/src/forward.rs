@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_access::Actor;
+use aeterna_access::{Action, Actor};
 use aeterna_cluster::name::NodeName;
 use aeterna_index::RepositoryId;
 use aeterna_node_api::repos::AddRequest;
@@ -36,6 +36,7 @@ use uuid::Uuid;
 
 use super::call::Call;
 use super::context::REQUEST_ID;
+use super::hidden::find_instead;
 
 /// Maximum size of another node's response that is read whole.
 pub const MAX_FORWARDED: usize = 64 << 20;
@@ -107,7 +108,11 @@ pub async fn to_owner(call: Call, request: Request, next: Next) -> Result<Respon
     if call.state.cluster.is_none() || ForwardedActor::find(request.extensions()).is_some() {
         return Ok(next.run(request).await);
     }
-    let id = named_repository(&call).await?;
+    let id = match named_repository(&call).await {
+        Ok(id) => id,
+        // The handler decides whether its route accepts a hidden repository.
+        Err(missing) => find_instead(&call, Action::SearchRepository, missing).await?.repository.id,
+    };
     Ok(forward(&call, id, request).await?.or_run(next).await)
 }
 

@@ -52,6 +52,7 @@ mod forward;
 mod github_login;
 pub mod grpc;
 mod health;
+mod hidden;
 mod history;
 mod hooks;
 mod indexing;
@@ -165,6 +166,7 @@ fn described(state: &RouteState) -> OpenApiRouter<RouteState> {
         .routes(routes!(saved::show_saved_search, saved::save_search, saved::delete_saved_search))
         .routes(routes!(scip::list))
         .routes(routes!(repos::list))
+        .routes(routes!(hidden::list))
         .routes(routes!(repos::events))
         .routes(routes!(indexing::indexing_status))
         .routes(routes!(indexing::disk_usage))

@@ -6,7 +6,7 @@ use aeterna_access::policy::Resource;
 use aeterna_index::RepositoryId;
 use aeterna_node_api::encode_cursor;
 use aeterna_node_api::repos::{
-    AddRequest, ChangeRequest, Event, EventList, NotIndexedList, RepositoryReport,
+    AddRequest, ChangeRequest, EXCLUDED_HEADER, Event, EventList, NotIndexedList, RepositoryReport,
     RepositoryReports,
 };
 use aeterna_node_api::visitors::HIDDEN_FROM_VISITORS;
@@ -23,7 +23,7 @@ use aeterna_repo::catalog::naming::RepositoryChanges;
 use aeterna_repo::{DEFAULT_TENANT, EventKind, ListFilter, ManagerError, NewUrl, Stage, StoredUrl};
 use axum::Json;
 use axum::extract::Extension;
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Deserialize;
@@ -32,6 +32,7 @@ use utoipa::IntoParams;
 use super::archives::{shown, shown_one};
 use super::call::{Call, NoParameters};
 use super::forward::{NewId, new_id};
+use super::hidden::NamedRepository;
 use super::parts::not_indexed_further;
 
 const DEFAULT_LIMIT: i64 = 100;
@@ -304,17 +305,33 @@ fn changed_object(repository: &aeterna_repo::Repository, to: &RepositoryChanges)
     Some(Object { name: format!("{}: {changes}", repository.name), ..object_of(repository) })
 }
 
-/// Removes a repository. Searches after the response no longer find it.
+/// Removes a repository, also a hidden one. Searches after the response no longer find it, and no connection adds it
+/// again until its URL is added.
 #[utoipa::path(delete, path = "/api/v1/repos/{id}", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
-    (status = 204, description = "The repository was removed"),
+    (status = 204, description = "The repository was removed",
+        headers(("Aeterna-Excluded" = String, description = "Its URL, if it came from a connection"))),
     (status = 404),
     ForwardingErrors,
 ))]
-pub async fn remove(call: Call, _: NoParameters) -> Result<StatusCode, Problem> {
+pub async fn remove(call: Call, _: NoParameters) -> Result<(StatusCode, HeaderMap), Problem> {
     call.count_usage("repoRemove");
-    call.repository().await?.remove().await?;
-    Ok(StatusCode::NO_CONTENT)
+    let excluded = match NamedRepository::find(&call, Action::RemoveRepository).await? {
+        NamedRepository::Visible(repository) => {
+            let is_connected = !call.catalog().linked_entries(repository.id).await?.is_empty();
+            repository.remove().await?;
+            is_connected.then(|| repository.url.clone())
+        }
+        NamedRepository::Hidden(hidden) => {
+            call.operations().remove_hidden(&hidden).await?;
+            Some(hidden.repository.url)
+        }
+    };
+    let mut headers = HeaderMap::new();
+    if let Some(url) = excluded.and_then(|url| HeaderValue::try_from(url).ok()) {
+        headers.insert(EXCLUDED_HEADER, url);
+    }
+    Ok((StatusCode::NO_CONTENT, headers))
 }
 
 /// Fetches a repository and indexes what changed. The comments of its issues are read again too.

@@ -154,6 +154,7 @@ const ROUTES: &[(&str, &str, Requirement)] = &[
     ("GET", "/api/v1/account-links", Requirement::For(Action::ManageOwnTokens)),
     ("POST", "/api/v1/account-links", Requirement::For(Action::ManageTokens)),
     ("DELETE", "/api/v1/account-links", Requirement::For(Action::ManageOwnTokens)),
+    ("GET", "/api/v1/hidden-repos", Requirement::For(Action::ManageConnections)),
     ("GET", "/api/v1/connections", Requirement::For(Action::ManageConnections)),
     ("POST", "/api/v1/connections", Requirement::For(Action::ManageConnections)),
     ("POST", "/api/v1/connections/preview", Requirement::For(Action::ManageConnections)),

@@ -81,6 +81,7 @@ pub use forges::connection_branches::globs_for_connections;
 pub use forges::connections::{ConnectedCounts, Connection, NewConnection};
 pub use forges::deliveries;
 pub use forges::descriptions::ForgeDescription;
+pub use forges::excluded::{ForgeEntry, LinkedEntry};
 pub use forges::forge_repositories::{
     ForgeProblem, ForgeRepository, PendingRepository, TrackedRepository,
 };
@@ -95,6 +96,7 @@ pub use permissions::readers::{ForgeLinks, ReaderTables, Readers, ReadersUpdate,
 pub use permissions::readers::{Permissions, lists::Names};
 pub use permissions::restrictions::Restrictions;
 pub use repositories::archives::{Archive, ArchiveStatus};
+pub use repositories::family::hidden::{HiddenRepository, Reappearance, Unhidden};
 pub use repositories::former_names::RenamedRepository;
 pub use repositories::jobs::{Job, JobKind, QuietRepository};
 pub use repositories::naming;

@@ -125,6 +125,10 @@ pub struct Upstream {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Stored {
     pub record: Option<Record>,
+    /// The record while the forge lacks the repository.
+    pub hidden: Option<Record>,
+    /// Whether a person has removed the repository from a connection.
+    pub is_excluded: bool,
     /// What the connection has last seen, if there is one.
     pub listed: Option<Upstream>,
     pub is_forbidden: bool,
@@ -194,14 +198,23 @@ impl Model {
 
     pub fn apply(&mut self, change: Change) {
         match change {
-            Change::Add if self.kind.is_on_forge() => self.follow_forge(),
+            Change::Add if self.kind.is_on_forge() => {
+                if std::mem::take(&mut self.stored.is_excluded) {
+                    self.stored.record =
+                        Some(Record { was_disconnected: true, ..Record::default() });
+                }
+                self.follow_forge();
+            }
             Change::Add => self.stored.record = Some(Record::default()),
             Change::Push | Change::PushOnForge => self.upstream.pushes += 1,
             Change::Rename => self.record().renames += 1,
             Change::ToggleExclusion => self.record().has_exclusion ^= true,
             Change::TogglePolicy => self.stored.is_forbidden ^= true,
             Change::Archive | Change::Restore => self.record().is_archived ^= true,
-            Change::Remove => self.stored.record = None,
+            Change::Remove => {
+                self.stored.record = None;
+                self.stored.is_excluded = self.stored.listed.is_some();
+            }
             Change::Disconnect => {
                 self.stored.listed = None;
                 if let Some(record) = &mut self.stored.record {
@@ -232,9 +245,14 @@ impl Model {
 
     fn follow_forge(&mut self) {
         let Upstream { renames, is_private, is_deleted, .. } = self.upstream;
-        let record = Record { renames, is_private, ..self.stored.record.unwrap_or_default() };
-        self.stored.record = (!is_deleted).then_some(record);
         self.stored.listed = Some(self.upstream);
+        if self.stored.is_excluded {
+            return;
+        }
+        let before = self.stored.record.or(self.stored.hidden);
+        let record = Record { renames, is_private, ..before.unwrap_or_default() };
+        self.stored.record = (!is_deleted).then_some(record);
+        self.stored.hidden = before.filter(|_| is_deleted);
     }
 
     /// Returns the repository's results as `name:path`, or its state as `name:state`.

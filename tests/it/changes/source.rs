@@ -65,8 +65,12 @@ impl Source {
         match self.kind {
             Kind::Folder => self.forge.git.url(),
             kind if kind.is_on_forge() => self.forge.host.url(&kind.owner()),
-            _ => self.forge.host.url("app/.git"),
+            _ => self.clone_url(),
         }
+    }
+
+    pub fn clone_url(&self) -> String {
+        self.forge.host.url("app/.git")
     }
 
     /// Adds the model's new files.

@@ -96,6 +96,7 @@ impl World {
         let name = self.models[place].name();
         self.note(&format!("{change:?} {name}"));
         assert!(self.models[place].allows(change, self.can_fetch));
+        let was_excluded = self.models[place].stored.is_excluded;
         self.models[place].apply(change);
         let (model, source) = (&self.models[place], &self.sources[place]);
         if matches!(change, Change::Push | Change::PushOnForge) {
@@ -108,6 +109,9 @@ impl World {
         let has_exclusion = model.stored.record.is_some_and(|record| record.has_exclusion);
         let command: &[&str] = match change {
             Change::Add if model.kind.is_on_forge() => {
+                if was_excluded {
+                    self.request(&["repo", "add", &source.clone_url(), "--name", &new_name]);
+                }
                 &["connect", &url, "--kind=gitea", "--permissions=policies", &issues, &pulls]
             }
             Change::Add => &["repo", "add", &url, "--name", &name],

@@ -63,6 +63,7 @@ pub const ASKED: &[(&str, &str, &str, &str)] = &[
     ("GET", "/api/v1/requests", "", ""),
     ("GET", "/api/v1/account-links", "", ""),
     ("GET", "/api/v1/usage", "?repository={id}", ""),
+    ("GET", "/api/v1/hidden-repos", "", ""),
     ("GET", "/api/v1/connections", "", ""),
     ("GET", "/api/v1/connections/{id}", "", ""),
     ("POST", "/api/v1/connections", "", r#"{"url": "{forge}"}"#),

@@ -29,10 +29,22 @@ impl RepoCommands {
         let before = self.get(repository).await?;
         let request = self.client.api(Method::POST, &["repos", &before.id, what]);
         let repository = self.client.json(request).await?;
+        self.started(repository, Some(&before.updated_at), wait).await
+    }
+
+    pub(super) async fn restore(&self, repository: &str, wait: bool) -> Result<Exit, CommandError> {
+        let before = match self.get(repository).await {
+            Ok(before) => Some(before),
+            // It may be hidden.
+            Err(ClientError::Problem(problem)) if problem.status == 404 => None,
+            Err(error) => return Err(error.into()),
+        };
+        let id = before.as_ref().map_or(repository, |before| before.id.as_str());
+        let request = self.client.api(Method::POST, &["repos", id, "restore"]);
+        let restored = self.client.json(request).await?;
         // No job starts if the repository is not archived.
-        let before =
-            (what != "restore" || before.history_archive.is_some()).then_some(&*before.updated_at);
-        self.started(repository, before, wait).await
+        let before = before.filter(|before| before.history_archive.is_some());
+        self.started(restored, before.as_ref().map(|before| before.updated_at.as_str()), wait).await
     }
 
     pub(super) async fn archive(&self, repository: &str, wait: bool) -> Result<Exit, CommandError> {

@@ -1,6 +1,8 @@
 //! Lists of repositories, and of their events, transitions and files that are not indexed.
 
-use aeterna_node_api::repos::{EventList, NotIndexedList, RepositoryReports, TransitionList};
+use aeterna_node_api::repos::{
+    EventList, HiddenRepositories, NotIndexedList, RepositoryReports, TransitionList,
+};
 
 use super::format::table;
 use super::{RepoCommands, print_answer};
@@ -25,6 +27,24 @@ impl RepoCommands {
             note(text);
         }
         print_answer(self.json, list, |list| table(&list.repositories))
+    }
+
+    pub(super) async fn list_hidden(&self) -> Result<Exit, CommandError> {
+        let no_query: [(&str, &str); 0] = [];
+        let list = self
+            .client
+            .get_all(&["hidden-repos"], &no_query, |list: &mut HiddenRepositories| {
+                (&mut list.repositories, &mut list.next_cursor)
+            })
+            .await?;
+        print_answer(self.json, list, |mut list| {
+            list.repositories.sort_by(|one, other| one.name.cmp(&other.name));
+            let rows = list.repositories.into_iter().map(|one| {
+                let deletion = one.deletion();
+                [one.name, one.id, one.hidden_at, deletion]
+            });
+            print_table(["NAME", "ID", "HIDDEN AT", "DELETED"], rows.collect())
+        })
     }
 
     pub(super) async fn not_indexed(

@@ -1,5 +1,7 @@
 //! Applies one change of a forge to a repository, as far as the connection's owner may.
 
+mod earlier;
+
 use std::collections::BTreeSet;
 
 use aeterna_access::Action;
@@ -7,13 +9,14 @@ use aeterna_forge::Kind;
 use aeterna_index::RepositoryId;
 use aeterna_node_service::access::attributes_of;
 use aeterna_repo::catalog::{
-    Connection, ForgeReader, PendingRepository, Restrictions, globs_for_connections,
+    Connection, ForgeEntry, ForgeReader, PendingRepository, Restrictions, globs_for_connections,
 };
 use aeterna_repo::{ForgeFacts, ManagerError, NewUrl, Repository, StoredUrl};
 use url::Url;
 use uuid::Uuid;
 
 use super::facts;
+use crate::hidden::GRACE_PERIOD;
 use crate::rights::{Hidden, Rights, attributes_on_forge};
 use crate::{Forges, caller_of};
 
@@ -43,8 +46,8 @@ pub(super) enum Applied {
         reason: String,
         refused: Option<RepositoryId>,
     },
-    /// Another node adds the repository.
-    Elsewhere,
+    /// Another node or the next round continues the change.
+    Pending,
 }
 
 impl Applier {
@@ -107,6 +110,15 @@ impl Applier {
                 && self.rights.policies_allow(Action::RemoveRepository, attributes_of(repository))
     }
 
+    /// Returns whether a repository's own forge no longer has it. It is then hidden whatever the connection may do.
+    fn reports_loss(&self, pending: &PendingRepository, repository: &Repository) -> bool {
+        pending.is_missing && !pending.connected.wanted && pending.is_own && self.serves(repository)
+    }
+
+    fn entry(&self, pending: &PendingRepository) -> ForgeEntry {
+        ForgeEntry::new(&self.connection, &pending.connected.forge_id)
+    }
+
     fn serves(&self, repository: &Repository) -> bool {
         self.serves_url(&repository.url)
     }
@@ -159,8 +171,13 @@ impl Forges {
         if is_wanted && !pending.is_added {
             return self.add(applier, pending, id).await;
         }
-        // If someone has removed the repository manually, it is added again only when the forge reports a change to it.
-        let Some(repository) = self.current(id).await? else { return Ok(Applied::Gone) };
+        let Some(repository) = self.current(id).await? else {
+            return if is_wanted {
+                self.follow_removal(applier, pending, id).await
+            } else {
+                Ok(Applied::Gone)
+            };
+        };
         self.load_readers(&applier.rights, id).await?;
         if is_wanted && applier.rights.may_change(&repository) {
             self.give_branches(pending, id, &applier.branches).await?;
@@ -171,13 +188,18 @@ impl Forges {
             let is_followed = self.manager.catalog().is_wanted_elsewhere(id, pending).await?;
             let is_kept = pending.is_added && !pending.is_own || is_followed;
             if !is_kept {
-                self.remove(pending, id).await?;
+                self.manager.hide(id, &applier.entry(pending), Some(GRACE_PERIOD)).await?;
             } else if applier.rights.may_change(&repository) {
                 self.give_branches(pending, id, &[]).await?;
             }
             if is_kept && !is_followed {
                 self.narrow(applier, pending, repository).await?;
             }
+            Ok(Applied::Gone)
+        } else if applier.reports_loss(pending, &repository)
+            && !self.manager.catalog().is_wanted_elsewhere(id, pending).await?
+        {
+            self.manager.hide(id, &applier.entry(pending), None).await?;
             Ok(Applied::Gone)
         } else {
             self.narrow(applier, pending, repository).await?;
@@ -194,8 +216,16 @@ impl Forges {
     ) -> Result<Applied, ManagerError> {
         let (tenant, listed) = (&pending.tenant, &pending.connected);
         let (url, existing) = self.locate(tenant, &listed.url).await?.unzip();
-        let url = url.map_or_else(|| listed.url.clone(), |url| url.to_string());
         let existing = existing.flatten();
+        let earlier = match (&existing, &url) {
+            (Some(existing), _) => self.wait_for_predecessor(applier, pending, existing).await?,
+            (None, Some(url)) => self.follow_earlier(applier, pending, &url.key()).await?,
+            (None, None) => None,
+        };
+        if let Some(applied) = earlier {
+            return Ok(applied);
+        }
+        let url = url.map_or_else(|| listed.url.clone(), |url| url.to_string());
         let is_known = existing.is_some();
         if let Some(existing) = existing {
             self.load_readers(&applier.rights, existing.id).await?;
@@ -211,7 +241,7 @@ impl Forges {
         }
         let catalog = self.manager.catalog();
         if pending.repository.is_none() && !catalog.reserve(pending, id).await? {
-            return Ok(Applied::Elsewhere);
+            return Ok(Applied::Pending);
         }
         // A list derives names from URLs.
         let forge_name = match applier.is_list() {
@@ -288,7 +318,7 @@ impl Forges {
         }
         if to.name != repository.name && catalog.find_name(tenant, &to.name).await?.is_some() {
             if has_moved && is_own && self.access.is_some() {
-                self.remove(pending, id).await?;
+                self.manager.hide(id, &applier.entry(pending), Some(GRACE_PERIOD)).await?;
                 return Ok(name_is_taken(&to.name));
             }
             to.name = match owner_of(&to.name) == owner_of(&repository.name) {
@@ -334,18 +364,6 @@ impl Forges {
     ) -> Result<(), ManagerError> {
         let caller = caller_of(&pending.tenant);
         self.manager.for_caller(&caller).give_branches(pending, id, patterns).await
-    }
-
-    async fn remove(
-        &self,
-        pending: &PendingRepository,
-        id: RepositoryId,
-    ) -> Result<(), ManagerError> {
-        let caller = caller_of(&pending.tenant);
-        match self.manager.for_caller(&caller).remove(id).await {
-            Err(ManagerError::NotFound { .. }) => Ok(()),
-            removed => removed,
-        }
     }
 
     /// Returns the first free name of `name-2`, `name-3` and so on.

@@ -62,11 +62,14 @@ impl RepositoryStatus {
         Self { now: ForgeRepository { public: false, ..status.now }, problem: None, ..status }
     }
 
-    /// Returns the state for a repository that has disappeared from the forge. A manually added
-    /// repository stays, under the same restriction as with [`Self::hidden`].
+    /// Returns the state for a repository that was deleted, or that the credential no longer sees: forges answer 404 for
+    /// both. A manually added repository stays, under the same restriction as with [`Self::hidden`].
     pub(crate) fn gone(by: &Connection, known: &ForgeRepository) -> Self {
         let status = Self::hidden(by, known);
-        Self { now: ForgeRepository { wanted: false, ..status.now }, ..status }
+        let reason = "the forge no longer has it".to_owned();
+        let problem =
+            Some(ForgeProblem { reason, missing_since: Some(aeterna_repo::catalog::now()) });
+        Self { now: ForgeRepository { wanted: false, ..status.now }, problem, ..status }
     }
 }
 

@@ -50,7 +50,7 @@ impl GitData {
         let mut found = Self { repositories, skipped, uploads, may_skip };
         let mut pages = catalog.pages(None, PageFilter::All);
         while let Some(page) = pages.next().await? {
-            for record in page.into_iter().filter(|record| !record.removed) {
+            for record in page.into_iter().filter(|record| !record.is_erased()) {
                 let repository = Arc::new(record.repository);
                 let archive = catalog.archive(repository.id).await?;
                 let mirror = mirrors.join(source.snapshot.id_on_server(repository.id).to_string());

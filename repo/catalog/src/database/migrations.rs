@@ -98,6 +98,7 @@ migrations! {
     "20270114000001_expiry_of_readers",
     "20270115000020_token_grants",
     "20270115000040_sign_in_grants",
+    "20270115000050_hidden_and_excluded",
 }
 
 /// The table in which `sqlx migrate run` records migrations too. Nodes ignore unknown entries in it, so that nodes of

@@ -39,10 +39,27 @@ row! {
 
 #[boxed]
 impl Catalog {
-    /// Returns the repositories of a connection that pass its filter, by name.
+    /// Returns the repositories of a connection that pass its filter, by name. It leaves out those that a person has
+    /// removed.
     pub async fn connected_statuses(
         &self,
         connection: Uuid,
+    ) -> Result<Vec<ConnectedStatus>, CatalogError> {
+        self.read_statuses(connection, false).await
+    }
+
+    /// Returns the repositories that a connection does not add, because a person has removed them.
+    pub async fn excluded_statuses(
+        &self,
+        connection: Uuid,
+    ) -> Result<Vec<ConnectedStatus>, CatalogError> {
+        self.read_statuses(connection, true).await
+    }
+
+    async fn read_statuses(
+        &self,
+        connection: Uuid,
+        is_excluded: bool,
     ) -> Result<Vec<ConnectedStatus>, CatalogError> {
         let sql = "SELECT c.forge_id, c.name AS forge_name, c.url, r.id AS repository, COALESCE(r.name, c.name) AS name, \
              COALESCE(r.public, c.public) AS public, COALESCE(r.fork, c.fork) AS fork, \
@@ -55,7 +72,7 @@ impl Catalog {
                ON r.id = COALESCE(c.repository_id, c.refused_id) AND r.removed_at IS NULL \
              LEFT JOIN codesearch_issues i ON i.connection_id = c.connection_id AND i.forge_id = c.forge_id \
              LEFT JOIN codesearch_jobs j ON j.repository_id = i.repository_id \
-             WHERE c.connection_id = $1 AND c.wanted ORDER BY c.name";
-        self.all("listing a forge's repositories", sql, &[&connection]).await
+             WHERE c.connection_id = $1 AND c.wanted AND (c.excluded_key IS NOT NULL) = $2 ORDER BY c.name";
+        self.all("listing a forge's repositories", sql, &[&connection, &is_excluded]).await
     }
 }

@@ -161,7 +161,7 @@ impl Catalog {
              COUNT(CASE WHEN r.state = 'error' THEN 1 END), COUNT(c.problem), \
              COUNT(CASE WHEN NOT c.public THEN 1 END) \
              FROM codesearch_connected c LEFT JOIN codesearch_repositories r ON r.id = c.repository_id \
-             WHERE c.connection_id = $1 AND c.wanted";
+             WHERE c.connection_id = $1 AND c.wanted AND c.excluded_key IS NULL";
         let (wanted, added, failed, broken, incomplete, private): (u64, u64, u64, u64, u64, u64) =
             self.one("counting a forge's repositories", sql, &[&id]).await?;
         let sql = "SELECT j.last_error FROM codesearch_issues i \
@@ -271,8 +271,7 @@ impl Catalog {
     /// Makes the changes pending again that failed, or that left a repository without its forge's name or its connection's
     /// branches. While another poll is requested, the entries may still reflect the filter of a former owner.
     ///
-    /// Pending entries are requested again, because a node may be applying them with earlier settings or rights. Those of
-    /// manually removed repositories are not: a second round would add them again.
+    /// Pending entries are requested again, because a node may be applying them with earlier settings or rights.
     async fn retry_changes(&self, id: Uuid) -> Result<(), CatalogError> {
         let sql = "UPDATE codesearch_connected SET pending = TRUE, request = request + 1, failure = NULL \
              WHERE connection_id = $1 \

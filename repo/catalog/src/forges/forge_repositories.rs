@@ -63,8 +63,7 @@ pub struct TrackedRepository {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ForgeProblem {
     pub reason: String,
-    /// Time at which the forge first reported the repository as missing, in milliseconds since 1970. Set only while the
-    /// deletion is unconfirmed.
+    /// Time at which the forge reported the repository as missing, in milliseconds since 1970.
     pub missing_since: Option<i64>,
 }
 
@@ -78,8 +77,10 @@ pub struct PendingRepository {
     pub issues: Option<RepositoryId>,
     /// Whether `repository` exists; otherwise the id is only reserved.
     pub is_added: bool,
-    /// Whether `repository` was added only for this forge repository, and is removed with it.
+    /// Whether `repository` was added only for this forge repository, and is hidden with it.
     pub is_own: bool,
+    /// Whether the forge has answered that it has no such repository.
+    pub is_missing: bool,
 }
 
 impl Decoded for TrackedRepository {
@@ -107,6 +108,7 @@ impl Decoded for (i64, PendingRepository) {
             issues: row.get("issues_id")?,
             is_added: row.get("is_added")?,
             is_own: row.get("is_own")?,
+            is_missing: row.get::<Option<i64>>("missing_since")?.is_some(),
         };
         Ok((row.get("request")?, pending))
     }
@@ -239,6 +241,7 @@ impl Catalog {
             &done.connected;
         let ForgeRepository { topics, description, .. } = &done.connected;
         let sql = "UPDATE codesearch_connected SET repository_id = $3, is_added = ($3 IS NOT NULL), is_own = $4, \
+             excluded_key = CASE WHEN $3 IS NULL THEN excluded_key END, \
              failure = $5, refused_id = NULL, pending = NOT \
              (name = $6 AND url = $7 AND public = $8 AND fork = $9 AND archived = $10 AND wanted = $11 \
               AND topics = $12 AND description = $13 AND request = COALESCE($14, request)) \
@@ -325,13 +328,14 @@ impl Catalog {
         limit: u32,
     ) -> Result<Vec<(String, String)>, CatalogError> {
         let sql = "SELECT name, COALESCE(failure, problem) AS reason FROM codesearch_connected \
-             WHERE connection_id = $1 AND wanted AND (failure IS NOT NULL OR problem IS NOT NULL) \
+             WHERE connection_id = $1 AND wanted AND excluded_key IS NULL \
+             AND (failure IS NOT NULL OR problem IS NOT NULL) \
              ORDER BY name LIMIT $2";
         let values: Values = &[&connection, &i64::from(limit)];
         self.all("listing a forge's errors", sql, values).await
     }
 
-    /// Returns whether a repository was added only by a connection, and is therefore removed when the forge deletes it.
+    /// Returns whether a repository was added only by a connection, and is therefore hidden when the forge deletes it.
     pub async fn is_of_forge(&self, repository: RepositoryId) -> Result<bool, CatalogError> {
         let sql = "SELECT COUNT(*) FROM codesearch_connected WHERE repository_id = $1 AND is_own";
         let row: i64 = self.one("reading a forge's repositories", sql, &[&repository.0]).await?;

@@ -7,6 +7,7 @@ pub(crate) mod connection_branches;
 pub(crate) mod connections;
 pub mod deliveries;
 pub(crate) mod descriptions;
+pub(crate) mod excluded;
 #[doc(hidden)]
 pub mod forge_budgets;
 #[doc(hidden)]

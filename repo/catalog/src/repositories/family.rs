@@ -3,6 +3,7 @@
 //! A transaction changes only the repository's own row, and then lets the others follow it. It counts each change in the
 //! row's shard, where the holders find it. It also requests jobs, which is all that owners up to 0.4.0 look for.
 
+pub(crate) mod hidden;
 mod repair;
 
 use std::collections::BTreeSet;
@@ -27,6 +28,13 @@ const MEMBERS: &str = "WITH wholes (id) AS (SELECT $1 \
        FROM codesearch_repositories r WHERE r.id IN (SELECT id FROM wholes) AND r.removed_at IS NULL \
      UNION ALL SELECT r.id, r.shard, r.tenant, r.url, r.part_of, 2 FROM codesearch_repositories r \
        WHERE r.part_of IN (SELECT id FROM wholes) AND r.removed_at IS NULL AND r.part > 0 \
+     ORDER BY 6, 1";
+
+/// Like [`MEMBERS`], for a hidden repository. It leaves out the rows that a node of 0.6.0 is deleting.
+const HIDDEN_MEMBERS: &str = "SELECT r.id, r.shard, r.tenant, r.url, r.part_of, \
+       CASE WHEN r.id = $1 THEN 0 WHEN r.part = 0 THEN 1 ELSE 2 END \
+     FROM codesearch_hidden h JOIN codesearch_repositories r ON r.id = h.repository_id WHERE h.head_id = $1 \
+     AND NOT EXISTS (SELECT 1 FROM codesearch_jobs j WHERE j.repository_id = r.id AND j.kind = 'remove') \
      ORDER BY 6, 1";
 
 /// Whether the row `d` has the attributes of the row `r`.
@@ -102,12 +110,31 @@ pub(crate) enum Change {
     /// It has another name, another URL or other branches.
     Moved,
     Archived,
+    Hidden,
     Removed,
 }
 
-async fn read_family(from: Target<'_>, id: RepositoryId) -> Result<Family, CatalogError> {
-    let values: Values = &[&id.0, &collection("", PULL_REQUESTS), &pull_requests_url(id)];
-    Ok(Family::new(id, from.all("listing the rows of a repository", MEMBERS, values).await?))
+/// The rows that count as a family.
+#[derive(Clone, Copy)]
+enum Rows {
+    Present,
+    Hidden,
+}
+
+async fn read_family(
+    from: Target<'_>,
+    id: RepositoryId,
+    rows: Rows,
+) -> Result<Family, CatalogError> {
+    let action = "listing the rows of a repository";
+    let members: Vec<MemberRow> = match rows {
+        Rows::Present => {
+            let values: Values = &[&id.0, &collection("", PULL_REQUESTS), &pull_requests_url(id)];
+            from.all(action, MEMBERS, values).await?
+        }
+        Rows::Hidden => from.all(action, HIDDEN_MEMBERS, &[&id.0]).await?,
+    };
+    Ok(Family::new(id, members))
 }
 
 impl Catalog {
@@ -117,11 +144,20 @@ impl Catalog {
         action: &'static str,
         id: RepositoryId,
     ) -> Result<(Transaction<'_>, Family), CatalogError> {
+        self.begin_in_rows(action, id, Rows::Present).await
+    }
+
+    async fn begin_in_rows(
+        &self,
+        action: &'static str,
+        id: RepositoryId,
+        rows: Rows,
+    ) -> Result<(Transaction<'_>, Family), CatalogError> {
         // The check of the fence would lock its shard out of order.
         let (mut tx, mut locked) = (self.begin_unfenced(action).await?, BTreeSet::new());
         // The family may grow until the shard of its head is locked.
         loop {
-            let family = read_family(tx.target(), id).await?;
+            let family = read_family(tx.target(), id, rows).await?;
             let mut shards: BTreeSet<i64> = family.members().filter_map(|one| one.shard).collect();
             shards.extend(self.fence.map(|fence| i64::from(fence.shard)));
             if shards.is_subset(&locked) {
@@ -188,6 +224,13 @@ impl Transaction<'_> {
                 let job: Option<i32> = self.optional(action, sql, &[&member.id]).await?;
                 job.map(|_| JobKind::Sync)
             }
+            // The repository may return as a private one. The job takes it out of the index.
+            Change::Hidden => {
+                let sql = "UPDATE codesearch_repositories SET removed_at = $2, updated_at = $2, public = FALSE \
+                     WHERE id = $1";
+                self.execute(action, sql, &[&member.id, &now()]).await?;
+                Some(JobKind::Sync)
+            }
             Change::Removed => {
                 let sql = "UPDATE codesearch_repositories SET removed_at = $2, updated_at = $2 WHERE id = $1";
                 self.execute(action, sql, &[&member.id, &now()]).await?;
@@ -206,7 +249,7 @@ impl Catalog {
     /// Returns a repository and its dependent rows, without those that were removed.
     #[doc(hidden)]
     pub async fn family(&self, id: RepositoryId) -> Result<Vec<RepositoryId>, CatalogError> {
-        Ok(read_family(self.target(), id).await?.ids())
+        Ok(read_family(self.target(), id, Rows::Present).await?.ids())
     }
 
     /// Marks a repository and its dependent rows as removed, requests their removal jobs, and returns them.

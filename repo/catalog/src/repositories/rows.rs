@@ -15,7 +15,8 @@ fn select(revisions: &str, clauses: &str) -> AssertSqlSafe<String> {
         "SELECT r.id, r.tenant, r.name, r.url, r.branches, r.state, r.default_branch, r.fork, \
          r.archived, r.public, r.license, r.topics, r.description, r.created_at, r.updated_at, r.indexed_at, r.size_bytes, \
          r.document_count, r.removed_at, r.part_of, r.part, r.parts, j.attempts, j.last_error, j.last_error_code, \
-         j.next_attempt_at, ({revisions}) AS revisions \
+         j.next_attempt_at, ({revisions}) AS revisions, CASE WHEN r.removed_at IS NULL THEN FALSE \
+           ELSE EXISTS (SELECT 1 FROM codesearch_hidden kept WHERE kept.repository_id = r.id) END AS is_kept \
          FROM codesearch_repositories r LEFT JOIN codesearch_jobs j ON j.repository_id = r.id {clauses}"
     ))
 }
@@ -34,13 +35,20 @@ impl Catalog {
 pub struct Record {
     /// Lacks progress, symbol readiness and queue position, which only the scheduler and the index know.
     pub repository: Repository,
-    /// Whether the repository was removed and its files are still to be deleted.
+    /// Whether the repository was removed or [hidden](crate::HiddenRepository). Nobody may find it.
     pub removed: bool,
+    /// Whether it is only hidden, so that its data must stay.
+    pub is_kept: bool,
     /// The remaining parts of a split repository, in order.
     pub others: Vec<Repository>,
 }
 
 impl Record {
+    /// Returns whether the repository's data is to be deleted.
+    pub fn is_erased(&self) -> bool {
+        self.removed && !self.is_kept
+    }
+
     pub fn info(&self) -> RepositoryInfo {
         let repository = &self.repository;
         RepositoryInfo {
@@ -111,7 +119,7 @@ impl Decoded for Record {
             document_count: row.get("document_count")?,
         };
         let removed = row.get::<Option<i64>>("removed_at")?.is_some();
-        Ok(Self { repository, removed, others: Vec::new() })
+        Ok(Self { repository, removed, is_kept: row.get("is_kept")?, others: Vec::new() })
     }
 }
 

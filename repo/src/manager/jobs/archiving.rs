@@ -26,6 +26,9 @@ pub(super) async fn archive(
 ) -> Result<(), ManagerError> {
     let id = job.repository;
     let Some(record) = inner.catalog.record(id).await? else { return Ok(()) };
+    if record.is_kept {
+        return Ok(());
+    }
     if record.removed {
         return Ok(inner.ownership.catalog_of(id)?.request_job(id, JobKind::Remove).await?);
     }

@@ -88,14 +88,17 @@ async fn run_steps(
     let facts = Facts {
         job: job.kind,
         kind,
-        is_removed: record.removed,
+        is_erased: record.is_erased(),
+        is_hidden: record.is_kept,
         phase: archive.as_ref().map(|archive| archive.phase),
         archives_history: inner.catalog.archives_history(job).await?,
     };
     let step = step::next(facts, After::Start);
-    // These two read no content, so they also run for a repository that is set aside.
+    // These three read no content, so they also run for a repository that is set aside.
     if step == Step::Remove {
         return remove(inner, id).await;
+    } else if step == Step::Unindex {
+        return unindex(inner, job).await;
     } else if step == Step::Clear {
         return archiving::clear(inner, job).await;
     } else if let Some(refusal) = attempts::refusal(inner, id).await? {
@@ -142,6 +145,19 @@ async fn remove(inner: &Arc<Inner>, id: RepositoryId) -> Result<(), ManagerError
     inner.folders.forget(|other| *other == id);
     inner.backlog.maintenance.wake();
     Ok(())
+}
+
+/// A copy of the shard that cannot reach the catalog shows all that its index has.
+async fn unindex(inner: &Arc<Inner>, job: &Job) -> Result<(), ManagerError> {
+    let (shared, id) = (inner.clone(), job.repository);
+    blocking::run("unindex", move || {
+        shared.index.shard_of(id)?.remove_repository(id)?;
+        Ok(())
+    })
+    .await?;
+    inner.backlog.maintenance.remove(id);
+    inner.backlog.maintenance.wake();
+    Ok(inner.ownership.catalog_of(id)?.set_unindexed(job).await?)
 }
 
 async fn record_failure(

@@ -8,6 +8,8 @@ use crate::catalog::{ArchivePhase, JobKind};
 pub(super) enum Step {
     /// Deletes the index, the mirror and the row.
     Remove,
+    /// Deletes only the index of a hidden repository.
+    Unindex,
     /// Marks the repository as removed, which turns the job into a removal.
     Abandon,
     Archive,
@@ -48,14 +50,16 @@ pub(super) enum Indexed {
 pub(super) struct Facts {
     pub(super) job: JobKind,
     pub(super) kind: Kind,
-    pub(super) is_removed: bool,
+    pub(super) is_erased: bool,
+    pub(super) is_hidden: bool,
     pub(super) phase: Option<ArchivePhase>,
     pub(super) archives_history: bool,
 }
 
 pub(super) fn next(facts: Facts, after: After) -> Step {
     match after {
-        After::Start if facts.is_removed || facts.job == JobKind::Remove => Step::Remove,
+        After::Start if facts.is_erased || facts.job == JobKind::Remove => Step::Remove,
+        After::Start if facts.is_hidden => Step::Unindex,
         After::Start if facts.phase == Some(ArchivePhase::Archived) => Step::Clear,
         After::Start if facts.phase == Some(ArchivePhase::Archiving) => Step::Archive,
         After::Start if facts.archives_history => Step::ArchiveHistory,
@@ -83,7 +87,8 @@ mod tests {
     const SYNC: Facts = Facts {
         job: JobKind::Sync,
         kind: Kind::Git,
-        is_removed: false,
+        is_erased: false,
+        is_hidden: false,
         phase: None,
         archives_history: false,
     };
@@ -92,10 +97,11 @@ mod tests {
     fn a_removal_goes_before_archiving_and_that_before_a_fetch() {
         let idle = Facts { archives_history: true, ..SYNC };
         let archiving = Facts { phase: Some(ArchivePhase::Archiving), ..idle };
-        let removed = Facts { is_removed: true, ..archiving };
+        let hidden = Facts { is_hidden: true, ..archiving };
+        let removed = Facts { is_erased: true, ..archiving };
         assert_eq!(
-            [removed, archiving, idle, SYNC].map(|facts| next(facts, After::Start)),
-            [Step::Remove, Step::Archive, Step::ArchiveHistory, Step::RestoreMirror]
+            [removed, hidden, archiving, idle, SYNC].map(|facts| next(facts, After::Start)),
+            [Step::Remove, Step::Unindex, Step::Archive, Step::ArchiveHistory, Step::RestoreMirror]
         );
     }
 

@@ -34,7 +34,7 @@ enum Use {
 async fn use_of(inner: &Inner, id: RepositoryId) -> Result<Use, ManagerError> {
     let (catalog, home) = (&inner.catalog, inner.config.mirror_path(id));
     match catalog.record(id).await? {
-        Some(record) if record.removed || record.repository.state == State::Archived => {
+        Some(record) if record.is_erased() || record.repository.state == State::Archived => {
             Ok(Use::None)
         }
         Some(record) => match catalog.archive(id).await? {

@@ -155,7 +155,8 @@ impl Pass<'_> {
     fn repository(&self) -> Result<Option<Repository>, ManagerError> {
         let (catalog, id) = (&self.inner.catalog, self.turn.id);
         let record = self.inner.block_on(catalog.record(id))?;
-        let repository = record.filter(|record| !record.removed).map(|record| record.repository);
+        let repository =
+            record.filter(|record| !record.is_erased()).map(|record| record.repository);
         let mut repository = repository.filter(|repository| repository.state != State::Archived);
         if let Some(found) = &repository
             && self.inner.block_on(self.inner.reconcile_history_archive(found))?

@@ -97,7 +97,7 @@ pub(crate) async fn collect(inner: &Inner, retired: &Retired) -> Result<bool, Ma
 }
 
 async fn judge(inner: &Inner, id: RepositoryId, folder: &str) -> Result<Verdict, ManagerError> {
-    if inner.catalog.record(id).await?.is_none_or(|record| record.removed) {
+    if inner.catalog.record(id).await?.is_none_or(|record| record.is_erased()) {
         return Ok(Verdict::Removed);
     }
     let is_in_use = |archive: &Archive| {

@@ -258,7 +258,7 @@ async fn compare_all(inner: &Inner, turn: &Turn<'_>, shard: u32) -> Result<bool,
     let (mut present, mut agrees) = (HashSet::new(), true);
     while let Some(records) = pages.next().await? {
         agrees &= compare_records(inner, turn, &records).await?;
-        present.extend(records.iter().filter(|one| !one.removed).map(|one| one.repository.id));
+        present.extend(records.iter().filter(|one| !one.is_erased()).map(|one| one.repository.id));
     }
     inner
         .mirrors

@@ -214,6 +214,13 @@ async fn plan_work(
     let repository = &record.repository;
     let id = repository.id;
     let planned = repository.next_attempt_at.is_some();
+    if record.is_kept {
+        // The index may be from an upload before the repository was hidden.
+        if inner.index.shard_of(id)?.revisions(id).is_some() {
+            catalog.request_job(id, JobKind::Sync).await?;
+        }
+        return Ok(());
+    }
     if record.removed {
         return Ok(catalog.request_job(id, JobKind::Remove).await?);
     }

@@ -5,6 +5,7 @@ mod companions;
 mod credentials;
 pub(super) mod exclusions;
 pub(super) mod folders;
+mod hidden;
 pub(super) mod namesakes;
 pub(super) mod operations;
 mod shard_backend;

@@ -351,10 +351,18 @@ impl<'a> Operations<'a> {
     }
 
     /// Hides a repository with its parts, issues and pull requests, and cancels their jobs. Their files are deleted in the
-    /// background.
+    /// background. No connection adds it again until a person adds its URL.
     pub async fn remove(&self, id: RepositoryId) -> Result<(), ManagerError> {
         self.owned(id).await?;
-        self.manager.inner.remove_family(id).await
+        let inner = &self.manager.inner;
+        let linked = inner.catalog.linked_entries(id).await?;
+        let entries = Vec::from_iter(linked.into_iter().map(|one| one.entry));
+        inner.catalog.exclude_repository(id, &entries).await?;
+        inner.remove_family(id).await?;
+        for entry in &entries {
+            inner.catalog.unlink(entry, id).await?;
+        }
+        Ok(())
     }
 
     /// Gives a repository, with its parts, issues and pull requests, the name, URL and attributes from its forge. Works on

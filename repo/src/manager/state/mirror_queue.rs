@@ -242,8 +242,9 @@ impl MirrorQueue {
     }
 
     /// Requests a pass if a replica's repository was indexed, archived or removed since the last call.
-    pub(crate) fn follow(&self, Record { repository, removed, .. }: &Record) {
-        let is_kept = !removed && repository.state != State::Archived;
+    pub(crate) fn follow(&self, record: &Record) {
+        let repository = &record.repository;
+        let is_kept = !record.is_erased() && repository.state != State::Archived;
         let (id, indexed_at) = (repository.id, repository.indexed_at.filter(|_| is_kept));
         let mut entries = self.entries.lock();
         if entries.all.get(&id).and_then(|entry| entry.followed) != indexed_at {

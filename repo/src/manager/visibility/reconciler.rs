@@ -212,8 +212,10 @@ impl Turn<'_> {
         };
         let is_takeover = occasion == Occasion::Takeover;
         let job = reconciler.job_state(*id, Some(record), occasion);
+        // A repository that was hidden has left the index.
+        let is_served = is_serving && !is_takeover && reconciler.visibility.is_visible(tenant, *id);
         let show = || {
-            let entry = reconciler.entry(&shard, record, &job, is_serving && !is_takeover);
+            let entry = reconciler.entry(&shard, record, &job, is_served);
             reconciler.visibility.show(tenant, *id, Some(entry));
         };
         show();

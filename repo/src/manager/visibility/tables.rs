@@ -141,6 +141,10 @@ impl Visibility {
         self.unindexed.lock().contains_key(&id)
     }
 
+    pub(super) fn is_visible(&self, tenant: &str, id: RepositoryId) -> bool {
+        self.visible.read().get(tenant).is_some_and(|ids| ids.contains(&id))
+    }
+
     pub(crate) fn is_outdated(&self, id: RepositoryId) -> bool {
         self.outdated.lock().contains_key(&id)
     }

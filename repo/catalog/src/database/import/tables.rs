@@ -41,6 +41,8 @@ pub(super) const COPIED: &[&str] = &[
     "codesearch_requesters",
     "codesearch_connections",
     "codesearch_connected",
+    "codesearch_hidden",
+    "codesearch_excluded",
     "codesearch_issues",
     "codesearch_issue_readers",
     "codesearch_reader_clocks",

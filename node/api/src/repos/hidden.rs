@@ -1,0 +1,63 @@
+//! Repositories that their connection no longer has, or that a person has removed from it.
+
+use aeterna_repo::catalog;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::time_of;
+
+/// The header with which the removal of a repository says that its connection no longer adds it. Its value is the URL.
+pub const EXCLUDED_HEADER: &str = "aeterna-excluded";
+
+/// A repository that nobody finds, because its connection no longer has it.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct HiddenRepository {
+    pub id: String,
+    pub name: String,
+    pub url: String,
+    pub hidden_at: String,
+    /// When it is deleted; null if only a person deletes it.
+    pub delete_at: Option<String>,
+    /// Whether it or its history is archived.
+    pub archived: bool,
+}
+
+impl HiddenRepository {
+    /// Describes when it is deleted.
+    pub fn deletion(&self) -> String {
+        match &self.delete_at {
+            Some(at) => format!("at {at}"),
+            None if self.archived => "only by `repo rm`, because it has an archive".to_owned(),
+            None => "only by `repo rm`, because its connection may not remove it".to_owned(),
+        }
+    }
+}
+
+impl From<catalog::HiddenRepository> for HiddenRepository {
+    fn from(hidden: catalog::HiddenRepository) -> Self {
+        Self {
+            id: hidden.repository.id.to_string(),
+            name: hidden.repository.name,
+            url: hidden.repository.url,
+            hidden_at: time_of(hidden.hidden_at),
+            delete_at: hidden.delete_at.map(time_of),
+            archived: hidden.has_archive,
+        }
+    }
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct HiddenRepositories {
+    pub repositories: Vec<HiddenRepository>,
+    /// The `cursor` of the next page; null on the last.
+    pub next_cursor: Option<String>,
+}
+
+/// A repository that its connection does not add, because a person has removed it. Adding its URL brings it back.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ExcludedRepository {
+    pub name: String,
+    pub url: String,
+}
