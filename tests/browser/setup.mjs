@@ -79,7 +79,7 @@ async function connect(admin) {
   await admin.press('[name=allow_http]', 'Space');
   await press(admin, 'Preview');
   // The policies decide, because the colleague has no account on the forge.
-  await admin.press('[name=by_forge]', 'Space');
+  await admin.press('[name=show_private]', 'Space');
   await press(admin, 'Connect');
   await shows(admin, '2 of 2 added');
   await inspect(admin, 'forges');

@@ -10,6 +10,7 @@ pub mod scripted;
 use aws_lc_rs::hmac;
 use serde_json::{Value, json};
 
+use crate::access::{ADMINISTRATOR, Guarded};
 use crate::credentials::PLAIN;
 use crate::forges::{Forge, soon, succeeded};
 use crate::harness::{Request, Server, ServerOptions};
@@ -59,10 +60,19 @@ impl Connected {
         assert!(file.contains(&link), "{link} is not in:\n{file}");
     }
 
+    /// Connects the forge to a server with access control.
     fn assert_tells_no_readers(&self, address: &str) {
         let url = self.forge.host.url(address);
-        let refused = self.server.cli(&["connect", &url, "--permissions", "forge"]);
-        assert!(refused.stderr.contains("does not report read permissions"), "{refused:?}");
+        let guarded = Guarded::start_with(&[PLAIN, "git.allow_private_addresses=true"]);
+        self.forge.add_credential(&guarded.server, ADMINISTRATOR);
+        let bob = guarded.token("default", "bob", "developer");
+        let shown = guarded.output(ADMINISTRATOR, &["connect", &url, "--wait"]);
+        assert!(shown.contains("cannot list their readers"), "{shown}");
+        soon("it is indexed", || !guarded.found(ADMINISTRATOR, "plan").is_empty());
+        let searched = guarded.cli(&bob, &["search", "plan"]);
+        assert!(searched.stdout.is_empty() && !searched.stderr.contains("link"), "{searched:?}");
+        guarded.output(ADMINISTRATOR, &["connect", &url, "--permissions", "policies"]);
+        soon("Bob finds it", || !guarded.found(&bob, "plan").is_empty());
     }
 }
 

@@ -2,6 +2,7 @@
 //! recreated.
 
 mod adding;
+mod defaults;
 mod disappearing;
 mod expiry;
 mod former_urls;
@@ -122,7 +123,10 @@ fn a_private_repository_is_hidden_under_every_name_and_connection() {
     assert!(fixture.found(&fixture.bob).is_empty());
     // A second connection that does not read permissions must not make the repositories public.
     let whole = fixture.forge.host.url("");
-    succeeded(&fixture.guarded.cli(ADMINISTRATOR, &["connect", &whole, "--wait"]));
+    let body = json!({"url": whole, "permissions": "policies"});
+    let request = signed("POST", "/api/v1/connections", ADMINISTRATOR).json(&body);
+    assert_eq!(request.send(fixture.guarded.server.address).status, 201);
+    succeeded(&fixture.guarded.cli(ADMINISTRATOR, &["connect", "sync", &whole, "--wait"]));
     assert!(fixture.found(&fixture.bob).is_empty());
     succeeded(&fixture.guarded.cli(ADMINISTRATOR, &["connect", "rm", &whole]));
 
@@ -193,23 +197,23 @@ fn private_repositories_are_hidden_when_the_forge_stops_reporting_their_readers(
 }
 
 #[test]
-fn a_notice_explains_the_default_permissions_of_private_repositories() {
+fn a_notice_says_who_finds_private_repositories() {
     let fixture = Fixture::start(&[]);
     fixture.forge.has(&[fixture.repository(1, "acme/app")]);
     let connect = |options: &[&str]| {
         let url = fixture.forge.url();
         fixture.guarded.cli(ADMINISTRATOR, &[&["connect", &url], options].concat())
     };
-    let stderr = connect(&[]).stderr;
-    assert!(
-        stderr.contains("everyone whom the policies allow")
-            && stderr.contains("--permissions forge")
-    );
-    assert_eq!(stderr.lines().count(), 1, "{stderr}");
-    for options in [["--permissions", "policies"], ["--permissions", "forge"]] {
-        assert_eq!(connect(&options).stderr, "");
+    let (readers, everyone) = ("only if they may read it on the forge", "including private ones");
+    for (options, words) in [
+        (&[][..], readers),
+        (&["--permissions", "policies"], everyone),
+        (&[], everyone),
+        (&["--permissions", "forge"], readers),
+    ] {
+        let stderr = connect(options).stderr;
+        assert!(stderr.contains(words) && stderr.lines().count() == 1, "{options:?}: {stderr}");
     }
-    assert_eq!(connect(&[]).stderr, "");
 }
 
 #[test]

@@ -1,7 +1,6 @@
 //! Connections to forges.
 
 mod budget;
-mod compat;
 
 use aeterna_access::token::Secret;
 use aeterna_repo::catalog;
@@ -9,7 +8,6 @@ use serde::{Deserialize, Serialize, Serializer};
 use utoipa::ToSchema;
 
 pub use self::budget::{ConnectionBudget, span};
-pub use self::compat::*;
 use super::time_of;
 use crate::repos::{ExcludedRepository, HiddenRepository};
 
@@ -38,9 +36,8 @@ pub struct ConnectionChange {
     /// connection: false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pull_requests: Option<bool>,
-    /// Source of permissions. Default for a new connection: `policies`. Changing from `forge` to
-    /// `policies` also needs `showPrivate`, because earlier versions of the command always send
-    /// `policies`.
+    /// Source of permissions. A new connection on a server with access control has `forge`, unless a caller with the
+    /// action `ChangePolicies` asks for `policies`. Changing from `forge` to `policies` also needs `showPrivate`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub permissions: Option<Permissions>,
     /// With `policies`: confirms that private repositories become visible to everyone whom the policies allow.
@@ -107,21 +104,14 @@ impl FilterChange {
 }
 
 /// The source of permissions for a forge's repositories.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub enum Permissions {
     /// The policies alone decide.
-    #[default]
     Policies,
-    /// The policies and the forge must both allow access. A principal's name is its login name on
-    /// the forge.
+    /// The policies and the forge must both allow access. Only the administrator token finds a private repository
+    /// whose readers the forge does not list.
     Forge,
-}
-
-impl Permissions {
-    pub fn is_default(&self) -> bool {
-        *self == Self::default()
-    }
 }
 
 /// Selects the repositories of a forge that are added.
@@ -191,7 +181,7 @@ pub struct Connection {
     /// Missing in lists.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub errors: Vec<RepositoryError>,
-    /// A warning about who can find the private repositories; only if no source of permissions was chosen.
+    /// A sentence that says who finds the repositories; only in the response to connecting.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub notice: Option<String>,
     /// When the last complete listing of the forge's repositories began; null before the first time.
@@ -306,6 +296,9 @@ pub struct ConnectionReport {
     /// Why the open pull requests of a repository cannot be indexed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pull_requests_error: Option<String>,
+    /// Why only the administrator token finds some private repositories, and what to do about it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waiting: Option<String>,
     /// Needs the action `ChangePolicies`, because its numbers include repositories that the caller may not find.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub budget: Option<ConnectionBudget>,
@@ -325,6 +318,7 @@ impl ConnectionReport {
             configured,
             pull_requests: false,
             pull_requests_error: None,
+            waiting: None,
             budget: None,
             hidden: Vec::new(),
             excluded: Vec::new(),
@@ -349,19 +343,16 @@ impl ConnectionReports {
 /// What connecting a forge would add, and which branches would be indexed.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct PreviewReport {
     #[serde(flatten)]
     pub preview: ConnectionPreview,
     /// Globs of the branches and tags that would be indexed besides the default branch.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub branches: Vec<String>,
-}
-
-impl PreviewReport {
-    pub fn new(preview: ConnectionPreview, branches: Vec<String>) -> Self {
-        Self { preview, branches }
-    }
+    /// The source of permissions that the connection would have.
+    pub permissions: Permissions,
+    /// A sentence that says who would find the repositories.
+    pub notice: String,
 }
 
 /// What connecting a forge would add.

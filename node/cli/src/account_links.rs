@@ -14,8 +14,8 @@ use super::{CommandError, Exit};
 
 #[derive(Debug, Args)]
 #[command(
-    after_help = "A link gives a person the permissions of an account on a forge that is connected with
-`--permissions forge`. People link their own accounts on the server's page /accounts.
+    after_help = "A link gives a person the permissions of an account on a connected forge. People link their own
+accounts on the server's page /accounts.
 
 Examples:
   aeterna account link ann@example.com ann

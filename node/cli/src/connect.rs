@@ -64,7 +64,7 @@ pub async fn run(args: &ConnectArgs, options: &ConnectOptions) -> Result<Exit, C
     if has_waited {
         crate::repos::note_pending(&client).await;
     }
-    if has_waited && connection.added == 0 {
+    if has_waited && connection.added == 0 && report.waiting.is_none() {
         let url = printable(connection.url.as_bytes());
         if connection.failed > 0 {
             let reason = "none of its repositories can be added";
@@ -185,8 +185,10 @@ fn state_of(report: &ConnectionReport) -> String {
         (Some(error), _) => error.clone(),
         (None, None) => "being listed".to_owned(),
         (None, Some(_)) if connection.failed > 0 => {
-            format!("{} cannot be added", connection.failed)
+            let waiting = report.waiting.iter().map(|reason| format!("; {reason}"));
+            format!("{} cannot be added{}", connection.failed, String::from_iter(waiting))
         }
+        (None, Some(_)) if report.waiting.is_some() => report.waiting.clone().unwrap_or_default(),
         (None, Some(_)) if connection.untold > 0 => {
             format!("{} with incomplete data from the forge", connection.untold)
         }
@@ -240,7 +242,8 @@ fn print_details(report: &ConnectionReport) -> io::Result<()> {
         ),
         (
             "permissions",
-            Some("those of the forge".to_owned()).filter(|_| !connection.permissions.is_default()),
+            Some("those of the forge".to_owned())
+                .filter(|_| connection.permissions == Permissions::Forge),
         ),
         (
             "configured",

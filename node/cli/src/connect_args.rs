@@ -68,8 +68,8 @@ pub struct AddForgeArgs {
     /// Skip repositories larger than this many MiB; 0 for any size.
     #[arg(long, value_name = "MIB")]
     pub max_size: Option<u64>,
-    /// Who may find its repositories: everyone whom the policies allow, or only those who may also read them on the
-    /// forge. Default: policies. Changing from forge to policies needs an administrator.
+    /// Who finds its private repositories: only people who may read them on the forge, or everyone whom the policies
+    /// allow. Default for a new connection: forge. Choosing policies needs an administrator.
     #[arg(long, value_parser = ["policies", "forge"])]
     pub permissions: Option<String>,
     /// Wait until all repositories are added.

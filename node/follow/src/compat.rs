@@ -1,15 +1,8 @@
-//! Former types, as adapters, and the meanings that released versions store in texts.
+//! The meanings that released versions store in texts.
 
-#![allow(deprecated)]
-
-use aeterna_access::{Caller, any_actor};
-use aeterna_forge::{Address, Page};
-use aeterna_node_api::connections::ConnectRequest;
 use aeterna_repo::StoredUrl;
 use aeterna_repo::catalog::Connection;
 use uuid::Uuid;
-
-use crate::{ChangedBy, ConnectError, ConnectOutcome, Forges};
 
 /// Name that is recorded as the creator of connections from the configuration.
 pub(crate) const CONFIGURATION: &str = "configuration";
@@ -43,41 +36,6 @@ impl<'a> DocumentAddress<'a> {
 
     pub(crate) fn url(self) -> String {
         StoredUrl::Documents { address: &self.to_string() }.to_string()
-    }
-}
-
-#[deprecated(note = "use `ChangedBy`")]
-#[derive(Clone, Copy, Debug)]
-pub struct Requester<'a> {
-    pub caller: &'a Caller,
-    pub may_widen: bool,
-}
-
-impl<'a> From<Requester<'a>> for ChangedBy<'a> {
-    fn from(Requester { caller, may_widen }: Requester<'a>) -> Self {
-        Self::new(caller, may_widen)
-    }
-}
-
-impl Forges {
-    #[deprecated(note = "use `preview_with`")]
-    pub async fn preview(
-        &self,
-        caller: &any_actor!(),
-        request: &ConnectRequest,
-    ) -> Result<(Address, Page), ConnectError> {
-        let caller = &*caller.to_actor();
-        let preview = self.preview_with(caller, &request.clone().into()).await?;
-        Ok((preview.address, preview.page))
-    }
-
-    #[deprecated(note = "use `connect_with`")]
-    pub async fn connect(
-        &self,
-        by: impl Into<ChangedBy<'_>>,
-        request: &ConnectRequest,
-    ) -> Result<ConnectOutcome, ConnectError> {
-        self.connect_with(by, &request.clone().into()).await
     }
 }
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use aeterna_access::{Actor, AsActor, without_secrets};
-use aeterna_forge::{Address, Forge, Kind, ListedRepository, Page, Priority};
+use aeterna_access::{AsActor, without_secrets};
+use aeterna_forge::{Address, Forge, Kind, Page, Priority};
 use aeterna_node_api::connections::{ConnectionChange, ConnectionFilter, Permissions};
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::{CatalogError, Connection, NewConnection};
@@ -11,12 +11,11 @@ use aeterna_repo::manager::check_connection_branches;
 use url::Url;
 use uuid::Uuid;
 
-use super::compat::CONFIGURATION;
 use super::detect::DetectedForge;
 use super::rights::Rights;
 use super::scan::ScanError;
 use super::widening::{ChangedBy, WIDEN, Widening};
-use super::{Filter, Forges, caller_of, filter_of, to_stored};
+use super::{Filter, Forges, filter_of, to_stored};
 
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectError {
@@ -58,8 +57,6 @@ pub(super) fn invalid_parameter(parameter: &'static str, detail: impl ToString) 
 pub struct ConnectOutcome {
     pub connection: Connection,
     pub is_new: bool,
-    /// The first page of the forge's repositories.
-    pub listed: Vec<ListedRepository>,
 }
 
 #[non_exhaustive]
@@ -68,6 +65,7 @@ pub struct Preview {
     /// The first page of the forge's repositories, without those that the filter leaves out.
     pub page: Page,
     pub branches: Vec<String>,
+    pub permissions: Permissions,
 }
 
 fn check_patterns(request: &ConnectionChange) -> Result<(), ConnectError> {
@@ -94,11 +92,29 @@ impl Forges {
         let wanted = request.filter.of(before.as_ref().map(filter_of).unwrap_or_default());
         let filter = Filter::new(&wanted).map_err(invalid_glob)?;
         page.repositories.retain(|one| filter.passes(one));
+        let permissions = self.permissions_after(request, before.as_ref());
         let branches = match (&request.branches, before) {
             (None, Some(before)) => self.manager.catalog().connection_branches(before.id).await?,
             (named, _) => named.clone().unwrap_or_default(),
         };
-        Ok(Preview { address, page, branches })
+        Ok(Preview { address, page, branches, permissions })
+    }
+
+    /// Returns the source of permissions that a connection has after a request. Without access control, a new connection
+    /// spares the forge the requests for readers; the first start with access control gives it the forge's permissions.
+    fn permissions_after(
+        &self,
+        request: &ConnectionChange,
+        before: Option<&Connection>,
+    ) -> Permissions {
+        let by_forge = match (request.permissions, before) {
+            (Some(Permissions::Forge), _) => true,
+            (Some(Permissions::Policies), None) => false,
+            (Some(Permissions::Policies), Some(before)) => before.by_forge && !request.show_private,
+            (None, None) => self.access.is_some(),
+            (None, Some(before)) => before.by_forge,
+        };
+        if by_forge { Permissions::Forge } else { Permissions::Policies }
     }
 
     async fn connection_at(
@@ -120,19 +136,16 @@ impl Forges {
         let by: ChangedBy<'_> = by.into();
         let caller = &*by.caller.as_actor();
         check_patterns(request)?;
-        let DetectedForge { address, forge, page } = self.detect(caller, request).await?;
+        let DetectedForge { address, forge, .. } = self.detect(caller, request).await?;
         let catalog = self.manager.catalog();
         let url = address.to_string();
         let before = self.connection_at(&caller.tenant, &address).await?;
         let filter = request.filter.of(before.as_ref().map(filter_of).unwrap_or_default());
-        let by_forge = request.permissions == Some(Permissions::Forge);
-        if by_forge && !address.kind.reveals_readers() {
-            let detail = format!(
-                "{} does not report read permissions; leave out `--permissions forge`, and restrict its repositories by policies",
-                address.kind
-            );
-            return Err(invalid_parameter("permissions", detail));
-        }
+        // The catalog keeps the permissions of an existing connection by itself.
+        let by_forge = match &before {
+            Some(_) => request.permissions == Some(Permissions::Forge),
+            None => self.permissions_after(request, None) == Permissions::Forge,
+        };
         let new = NewConnection {
             tenant: caller.tenant.clone(),
             kind: address.kind.to_string(),
@@ -149,6 +162,14 @@ impl Forges {
         };
         let owner = (!keeps_owner).then(|| self.owner_text(caller));
         let (mut connection, is_new) = catalog.connect_as(&new, owner.as_deref()).await?;
+        if request.permissions.is_some() {
+            catalog.confirm_permissions(connection.id).await?;
+        }
+        if self.is_configured(&connection) {
+            catalog.renew_configured(connection.id, self.configured_lease()).await?;
+        } else if !keeps_owner {
+            catalog.end_configured(connection.id).await?;
+        }
         if let Some(patterns) = request.exclude_paths.as_ref().filter(|_| !keeps_owner) {
             let except = self.unchangeable(caller, &connection).await?;
             catalog.set_connection_exclusions(connection.id, patterns, &except).await?;
@@ -172,7 +193,7 @@ impl Forges {
             access.check_link_settings().await;
         }
         connection.has_webhook = self.add_webhook(&connection, &*forge).await?;
-        Ok(ConnectOutcome { connection, is_new, listed: page.repositories })
+        Ok(ConnectOutcome { connection, is_new })
     }
 
     /// Authorises what a request would widen. Returns whether it lifts a forge's permissions.
@@ -194,12 +215,16 @@ impl Forges {
         if let Some(before) = before.filter(|before| !has_same_api(before, new)) {
             self.authorize_abandoning(by, before).await?;
         }
-        if request.permissions != Some(Permissions::Policies) || !request.show_private {
+        if request.permissions != Some(Permissions::Policies) {
             return Ok(false);
         }
-        let names = catalog.restricted_below(new, before.map(|one| one.id)).await?;
-        let lifts = !names.is_empty() || before.is_some_and(|one| one.by_forge);
-        if lifts {
+        let mut names = BTreeSet::new();
+        let mut lifts = false;
+        if request.show_private {
+            names = catalog.restricted_below(new, before.map(|one| one.id)).await?;
+            lifts = !names.is_empty() || before.is_some_and(|one| one.by_forge);
+        }
+        if lifts || before.is_none() {
             self.authorize(by, Widening::Lift, &new.url, &names).await?;
         }
         Ok(lifts)
@@ -230,7 +255,7 @@ impl Forges {
             && before.filter == new.filter
             && (before.by_forge || !new.by_forge)
             && self.keeps_contents(request, before.id).await?;
-        if by.may_widen || !is_same {
+        if by.may_widen || !is_same || self.has_lost_entry(before).await? {
             return Ok(false);
         }
         Ok(match self.rights_of(before.id).await? {
@@ -241,7 +266,7 @@ impl Forges {
     }
 
     /// Returns whether a request leaves a connection's excluded paths, branches and pull requests as they are.
-    async fn keeps_contents(
+    pub(super) async fn keeps_contents(
         &self,
         request: &ConnectionChange,
         connection: Uuid,
@@ -297,66 +322,6 @@ impl Forges {
         Ok(())
     }
 
-    /// Connects the forges of the configuration, with retries until all are connected or the node
-    /// stops.
-    pub(super) async fn connect_configured(&self) {
-        let mut left = self.configured.clone();
-        while !left.is_empty() {
-            let mut failed = Vec::new();
-            for one in left {
-                let caller = caller_of(&one.tenant).with_principal(CONFIGURATION);
-                let request = one.change();
-                let by = ChangedBy::new(&caller, true);
-                let connected = match self.is_connected(&caller, &request).await {
-                    Ok(true) => continue,
-                    Ok(false) => self.connect_with(by, &request).await.map(drop),
-                    Err(error) => Err(error.into()),
-                };
-                if let Err(error) = connected {
-                    tracing::warn!(url = without_secrets(&one.url), %error, "cannot connect a forge of the configuration; retrying");
-                    failed.push(one);
-                }
-            }
-            left = failed;
-            if !left.is_empty() && !self.sleep(super::scan::RETRIES.delay(0)).await {
-                return;
-            }
-        }
-    }
-
-    /// Returns whether the configuration of this node has a connection.
-    pub fn is_configured(&self, connection: &Connection) -> bool {
-        let mut of_tenant = self.configured.iter().filter(|one| one.tenant == connection.tenant);
-        of_tenant.any(|one| self.is_named_by(connection, &one.url))
-    }
-
-    /// Returns whether a URL, as someone would type it, leads to a connection.
-    fn is_named_by(&self, connection: &Connection, url: &str) -> bool {
-        let kind = connection.kind.parse().unwrap_or(Kind::Gitea);
-        let address = Address::below(&connection.server_path, kind, url, self.allow_http);
-        address.is_ok_and(|address| is_at(connection, &address))
-    }
-
-    /// Returns whether a forge is already connected with these settings, and with all rights.
-    async fn is_connected(
-        &self,
-        caller: &Actor,
-        request: &ConnectionChange,
-    ) -> Result<bool, ManagerError> {
-        let known = self.manager.catalog().connections(Some(&caller.tenant)).await?;
-        let is_same_forge = |one: &Connection| {
-            self.is_named_by(one, &request.url)
-                && request.kind.as_ref().is_none_or(|kind| *kind == one.kind)
-                && one.filter == to_stored(&request.filter.of(filter_of(one)))
-                && request
-                    .permissions
-                    .is_none_or(|one_of| one.by_forge == (one_of == Permissions::Forge))
-        };
-        let Some(known) = known.into_iter().find(is_same_forge) else { return Ok(false) };
-        Ok(self.keeps_contents(request, known.id).await?
-            && matches!(self.rights_of(known.id).await?, Rights::All))
-    }
-
     /// Installs a webhook if the forge and this server support it. Returns whether the connection
     /// has a webhook.
     async fn add_webhook(
@@ -389,7 +354,7 @@ impl Forges {
 }
 
 /// Forges ignore the case of names, but URLs of lists are case-sensitive.
-fn is_at(connection: &Connection, address: &Address) -> bool {
+pub(super) fn is_at(connection: &Connection, address: &Address) -> bool {
     let url = address.to_string();
     match address.kind {
         Kind::List => connection.url == url,

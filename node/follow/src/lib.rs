@@ -11,7 +11,8 @@
 //! Every request goes through a client from `client`, within the `budget` of its credential. A scan also reads the forge's
 //! lists of changes (`feeds`), so that few repositories have to be asked.
 //!
-//! A connection acts for its owner (`owners`), whose current permissions are checked for each change (`rights`).
+//! A connection acts for its owner (`owners`), whose current permissions are checked for each change (`rights`). One
+//! from the configuration file acts while a node's file has it (`configured`).
 //!
 //! # Example
 //!
@@ -51,6 +52,7 @@ mod accounts;
 mod budget;
 mod client;
 mod compat;
+mod configured;
 mod connect;
 mod detect;
 mod feeds;
@@ -77,8 +79,8 @@ use std::time::{Duration, Instant};
 use aeterna_access::token::Secret;
 use aeterna_access::{Actor, SignInMethod};
 use aeterna_backoff::Backoff;
-use aeterna_forge::ResponseCache;
 use aeterna_forge::webhook::{AccessChange, Event, Message};
+use aeterna_forge::{Kind, ResponseCache};
 use aeterna_index::RepositoryId;
 use aeterna_node_api::connections::ConnectionFilter;
 use aeterna_node_service::access::Access;
@@ -93,7 +95,6 @@ use tokio::sync::{Mutex, Notify};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
-pub use self::compat::*;
 pub use self::connect::{ConnectError, ConnectOutcome, Preview, webhook_path};
 pub use self::filter::Filter;
 pub use self::issues::Issues;
@@ -185,6 +186,7 @@ impl Forges {
     pub async fn run(self: Arc<Self>) {
         tokio::join!(
             self.connect_configured(),
+            self.renew_configured(),
             self.run_scans(),
             self.store_spending(),
             self.read_settled(),
@@ -345,6 +347,10 @@ impl Forges {
     async fn sleep(&self, time: Duration) -> bool {
         self.stop.run_until_cancelled(tokio::time::sleep(time)).await.is_some()
     }
+}
+
+fn is_list(connection: &Connection) -> bool {
+    connection.kind == Kind::List.as_str()
 }
 
 fn filter_of(connection: &Connection) -> ConnectionFilter {

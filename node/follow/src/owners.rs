@@ -41,23 +41,40 @@ impl Forges {
 
     /// Returns why a connection leaves all its repositories alone, if it does.
     pub async fn owner_problem(&self, connection: Uuid) -> Result<Option<String>, ManagerError> {
-        Ok(match self.rights_of(connection).await? {
-            Rights::Ended(reason) => Some(reason),
-            Rights::All | Rights::Of(..) => None,
+        Ok(match self.connection_and_rights(connection).await? {
+            Some((_, Rights::Ended(reason))) => Some(reason),
+            Some((_, Rights::All | Rights::Of(..))) | None => None,
         })
     }
 
+    /// Returns the rights of a connection's owner. They keep its repositories up to date even without its entry in the
+    /// configuration.
     pub(super) async fn rights_of(&self, connection: Uuid) -> Result<Rights, ManagerError> {
         if self.access.is_none() {
             return Ok(Rights::All);
         }
-        Ok(match self.connection_and_rights(connection).await? {
+        Ok(match self.connection_and_owner_rights(connection).await? {
             Some((_, rights)) => rights,
             None => Rights::Ended("the connection was removed".to_owned()),
         })
     }
 
+    /// Returns a connection with its rights to add, change and remove repositories.
     pub(super) async fn connection_and_rights(
+        &self,
+        id: Uuid,
+    ) -> Result<Option<(Connection, Rights)>, ManagerError> {
+        let Some((connection, rights)) = self.connection_and_owner_rights(id).await? else {
+            return Ok(None);
+        };
+        if self.has_lost_entry(&connection).await? {
+            let rights = ended("its `[[connections]]` entry is gone from the configuration");
+            return Ok(Some((connection, rights)));
+        }
+        Ok(Some((connection, rights)))
+    }
+
+    async fn connection_and_owner_rights(
         &self,
         id: Uuid,
     ) -> Result<Option<(Connection, Rights)>, ManagerError> {

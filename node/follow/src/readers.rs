@@ -13,7 +13,7 @@ use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use aeterna_forge::sets::requests_for;
-use aeterna_forge::{Forge, ForgeError, IdentifiedReaders, ListedRepository, Visibility};
+use aeterna_forge::{Forge, ForgeError, IdentifiedReaders, Kind, ListedRepository, Visibility};
 use aeterna_repo::catalog::readings::{Reading, StoredReading};
 use aeterna_repo::catalog::{Catalog, CatalogError, Connection, ForgeProblem};
 use parking_lot::Mutex;
@@ -132,6 +132,12 @@ impl<'a> Readings<'a> {
     }
 
     async fn read(&self, listed: &ListedRepository, source: Source) -> Result<Answer, ScanError> {
+        if !self.connection.kind.parse::<Kind>().is_ok_and(Kind::reveals_readers) {
+            let source = Some(to_stored(&source));
+            let nobody = Reading { at: self.began, source, ..Reading::default() };
+            let reason = "it is not public, and its readers are unknown".to_owned();
+            return Ok((nobody, Some(ForgeProblem { reason, missing_since: None })));
+        }
         // Other answers may include teams that the client has read earlier, or rely on a visibility that has since changed.
         let at = match self.forge.sets().is_some() && listed.shown_to == Visibility::Members {
             true => self.catalog.reading_time(self.connection.id).await?,

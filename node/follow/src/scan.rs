@@ -1,6 +1,7 @@
 //! Queries forges for their repositories, and stores the result in the catalog.
 
 mod lease;
+mod lists;
 mod pauses;
 mod round;
 mod status;
@@ -26,7 +27,7 @@ pub(super) use self::status::{NewReaders, RESTRICTED, RepositoryStatus};
 use super::budget::SharedBudget;
 use super::feeds::{Feeds, Stamps};
 use super::readers::Readings;
-use super::{Filter, Forges, filter_of, missing};
+use super::{Filter, Forges, filter_of, is_list, missing};
 
 /// Interval at which the catalog is checked for connections that are due.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -318,6 +319,9 @@ impl<'a> Scan<'a> {
             let mut page = page?;
             // Pages overlap if the list changes between them.
             page.repositories.retain(|one| seen.insert(one.repository.id.clone()));
+            if self.connection.by_forge && is_list(self.connection) {
+                self.classify(&mut page.repositories, known).await?;
+            }
             for one in &mut page.repositories {
                 self.stamps.lock().insert(&one.repository.id, &one.stamp);
                 one.repository.shown_to = self.forge.visibility(&one.repository).await;
@@ -333,8 +337,15 @@ impl<'a> Scan<'a> {
                 (self.connection.by_forge && repository.shown_to.has_readers(), !was_shown)
             });
             for details in page.repositories {
-                let status = self.of(details, true).await.map_err(|error| self.of_forge(error))?;
-                self.unstored.lock().push((known.remove(&status.now.forge_id), status));
+                let mut status =
+                    self.of(details, true).await.map_err(|error| self.of_forge(error))?;
+                let before = known.remove(&status.now.forge_id);
+                if is_list(self.connection) {
+                    // A list ends only its own restrictions.
+                    status.is_shown &=
+                        before.as_ref().is_some_and(|one| one.connected.readers.is_some());
+                }
+                self.unstored.lock().push((before, status));
             }
             self.store().await?;
             next = page.next;

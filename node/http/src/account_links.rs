@@ -46,7 +46,7 @@ async fn tenant_for<'a>(call: &'a Call, named: Option<&'a str>) -> Result<&'a st
 /// Returns the connections whose forges' permissions apply.
 async fn connections(call: &Call, tenant: &str) -> Result<Vec<Connection>, Problem> {
     let all = call.catalog().connections(None).await?;
-    Ok(all.into_iter().filter(|one| one.by_forge && one.tenant == tenant).collect())
+    Ok(all.into_iter().filter(|one| one.uses_accounts() && one.tenant == tenant).collect())
 }
 
 /// Returns the forge that a request names, by default the only one. A URL may go on with an owner.
@@ -59,7 +59,9 @@ fn choose<'a>(forges: &'a BTreeSet<String>, named: Option<&str>) -> Option<&'a S
 fn no_such_forge(forges: &BTreeSet<String>) -> Problem {
     let names: Vec<&str> = forges.iter().map(String::as_str).collect();
     let detail = match names.is_empty() {
-        true => "no forge is connected with `--permissions forge`; connect one first".to_owned(),
+        true => {
+            "no connected forge decides who finds its repositories; connect one first".to_owned()
+        }
         false => format!("`forge` must be one of: {}", names.join(", ")),
     };
     Problem::parameter("forge", detail)

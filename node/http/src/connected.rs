@@ -19,7 +19,11 @@ const MAX_ERRORS: u32 = 100;
 pub enum Connected {
     /// The caller may find all repositories of the connection.
     Whole(ConnectedCounts),
-    Found(Vec<ConnectedStatus>),
+    Found {
+        found: Vec<ConnectedStatus>,
+        /// The number of repositories without readers that the policies would let the caller find.
+        waiting: u64,
+    },
 }
 
 impl Connected {
@@ -29,7 +33,12 @@ impl Connected {
             return Ok(Self::Whole(catalog.count_connected(connection.id).await?));
         }
         let all = catalog.connected_statuses(connection.id).await?;
-        Ok(Self::Found(Self::found_among(call, connection, all).await?))
+        let is_awaited = |one: &&ConnectedStatus| {
+            one.is_waiting
+                && call.state.access.would_find(&call.caller, attributes(connection, one))
+        };
+        let waiting = all.iter().filter(is_awaited).count() as u64;
+        Ok(Self::Found { found: Self::found_among(call, connection, all).await?, waiting })
     }
 
     /// Returns the first repositories that a person has removed.
@@ -60,9 +69,9 @@ impl Connected {
     }
 
     pub fn counts(&self) -> ConnectedCounts {
-        let all = match self {
+        let (all, waiting) = match self {
             Self::Whole(counts) => return counts.clone(),
-            Self::Found(all) => all,
+            Self::Found { found, waiting } => (found, *waiting),
         };
         let count = |is_one: fn(&ConnectedStatus) -> bool| {
             all.iter().filter(|one| is_one(one)).count() as u64
@@ -73,7 +82,7 @@ impl Connected {
             failed: count(|one| one.failure.is_some()),
             broken: count(|one| one.is_broken),
             incomplete: count(|one| one.problem.is_some()),
-            private: count(|one| !one.public),
+            waiting,
             issues_error: all.iter().find_map(|one| one.issues_error.clone()),
         }
     }
@@ -87,7 +96,7 @@ impl Connected {
     ) -> Result<Vec<RepositoryError>, Problem> {
         let named = match self {
             Self::Whole(_) => call.catalog().problems(connection.id, MAX_ERRORS).await?,
-            Self::Found(all) => {
+            Self::Found { found: all, .. } => {
                 let reason =
                     |one: &ConnectedStatus| one.failure.clone().or_else(|| one.problem.clone());
                 let named =
@@ -120,15 +129,11 @@ pub(crate) async fn pull_requests_error(
     Ok(None)
 }
 
-/// Returns whether a caller may find a repository of a connection, or could if it were added.
-fn finds(
-    call: &Call,
-    reader: &ForgeReader,
-    connection: &Connection,
-    one: &ConnectedStatus,
-    restrictions: &Restrictions,
-) -> bool {
-    let attributes = RepositoryAttributes {
+fn attributes<'a>(
+    connection: &'a Connection,
+    one: &'a ConnectedStatus,
+) -> RepositoryAttributes<'a> {
+    RepositoryAttributes {
         id: one.repository.map_or(RepositoryAttributes::NOT_ADDED, |id| id.0),
         tenant: &connection.tenant,
         name: &one.name,
@@ -139,7 +144,18 @@ fn finds(
         topics: &one.topics,
         description: &one.description,
         default_branch: &one.default_branch,
-    };
+    }
+}
+
+/// Returns whether a caller may find a repository of a connection, or could if it were added.
+fn finds(
+    call: &Call,
+    reader: &ForgeReader,
+    connection: &Connection,
+    one: &ConnectedStatus,
+    restrictions: &Restrictions,
+) -> bool {
+    let attributes = attributes(connection, one);
     if one.repository.is_some() {
         return call.state.access.may_find_described(&call.caller, attributes);
     }
@@ -148,13 +164,6 @@ fn finds(
         None => !restrictions.covers_url(&one.url, &one.forge_name, &one.forge_id),
     };
     is_shown && call.state.access.would_find(&call.caller, attributes)
-}
-
-/// Returns whether the policies would let a caller find one of the forge's private repositories, ignoring the forge's
-/// permissions.
-pub fn finds_private(call: &Call, listed: &[ListedRepository]) -> bool {
-    let mut private = listed.iter().filter(|one| one.shown_to != Visibility::Everyone);
-    private.any(|one| would_find(call, one))
 }
 
 /// Returns whether the policies would let a caller find a repository of a forge.

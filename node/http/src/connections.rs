@@ -1,5 +1,7 @@
 //! `/api/v1/connections`: connects, rescans and disconnects forges.
 
+mod audience;
+
 use aeterna_access::policy::Resource;
 use aeterna_forge::{Kind, Visibility};
 use aeterna_node_api::connections::{
@@ -15,7 +17,7 @@ use axum::http::StatusCode;
 use uuid::Uuid;
 
 use super::call::{Call, NoParameters};
-use super::connected::{Connected, finds_private, pull_requests_error, would_find};
+use super::connected::{Connected, pull_requests_error, would_find};
 use super::hidden::hidden_by;
 
 fn may_widen(call: &Call) -> bool {
@@ -47,9 +49,12 @@ async fn described(
     let pull_requests = call.catalog().indexes_pull_requests(found.id).await?;
     let error = if pull_requests { pull_requests_error(call, &found).await? } else { None };
     let budget = if may_widen(call) { call.forges.budget(&found).await? } else { None };
+    let is_waiting = counts.waiting > 0 && found.by_forge && call.state.access.is_on();
+    let waiting = is_waiting.then(|| audience::waiting(&found.kind, &found.url));
     let connection = Connection { exclude_paths, ..Connection::new(found, counts) };
     let mut report = ConnectionReport::new(connection, branches, is_configured);
     (report.pull_requests, report.pull_requests_error) = (pull_requests, error);
+    report.waiting = waiting;
     report.budget = budget;
     Ok(report)
 }
@@ -81,7 +86,8 @@ pub async fn list(call: Call, _: NoParameters) -> Result<Json<ConnectionReports>
 
 /// Connects a forge: adds its repositories that pass the filter and keeps them up to date. For a
 /// connected forge, changes the given fields. The connection then acts with the caller's permissions.
-/// Lifting a forge's permissions also needs the action `ChangePolicies`.
+/// With access control, a new connection applies the forge's permissions. Declining or lifting them also needs the action
+/// `ChangePolicies`.
 #[utoipa::path(post, path = "/api/v1/connections", tag = "repositories", operation_id = "connect", request_body = ConnectionChange, responses(
     (status = 201, body = ConnectionReport),
     (status = 200, description = "The existing connection was changed", body = ConnectionReport),
@@ -94,16 +100,14 @@ pub async fn add(
     _: NoParameters,
     JsonBody(body): JsonBody<ConnectionChange>,
 ) -> Result<(StatusCode, Json<ConnectionReport>), Problem> {
-    let ConnectOutcome { connection, is_new, listed } =
+    let ConnectOutcome { connection, is_new } =
         call.forges.connect_with(requester(&call), &body).await.map_err(problem_of)?;
     call.state.access.refresh_readers().await?;
     let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
-    let counts = Connected::read(&call, &connection).await?.counts();
-    let has_private = counts.private > 0 || finds_private(&call, &listed);
-    let is_open = call.state.access.is_on() && has_private && !connection.by_forge;
-    let notice = (is_open && body.permissions.is_none()).then(|| notice(&connection.kind));
-    let mut report = described(&call, connection, counts).await?;
-    report.connection.notice = notice;
+    let mut report = shown(&call, connection).await?;
+    let Connection { kind, permissions, .. } = &report.connection;
+    let notice = audience::notice(call.state.access.is_on(), kind, *permissions);
+    report.connection.notice = Some(notice);
     Ok((status, Json(report)))
 }
 
@@ -120,7 +124,7 @@ pub async fn preview(
     _: NoParameters,
     JsonBody(body): JsonBody<ConnectionChange>,
 ) -> Result<Json<PreviewReport>, Problem> {
-    let Preview { address, page, branches, .. } =
+    let Preview { address, page, branches, permissions, .. } =
         call.forges.preview_with(&call.caller, &body).await.map_err(problem_of)?;
     // The forge's permissions may hide a private repository from the caller.
     let shows_private = may_widen(&call);
@@ -137,16 +141,8 @@ pub async fn preview(
         shows_private,
         has_permissions: address.kind.reveals_readers(),
     };
-    Ok(Json(PreviewReport::new(preview, branches)))
-}
-
-/// Returns the warning that the forge's private repositories are visible to everyone whom the policies allow.
-fn notice(kind: &str) -> String {
-    let way = match kind.parse::<Kind>().is_ok_and(Kind::tells_readers) {
-        true => "`--permissions forge` shows them only to people who may read them on the forge",
-        false => "policies can restrict that",
-    };
-    format!("everyone whom the policies allow finds its private repositories; {way}")
+    let notice = audience::notice(call.state.access.is_on(), &preview.kind, permissions);
+    Ok(Json(PreviewReport { preview, branches, permissions, notice }))
 }
 
 fn problem_of(error: ConnectError) -> Problem {

@@ -1,8 +1,6 @@
 //! Former public names. Each module here is re-exported by the module of the same name, so that old paths still
 //! resolve.
 
-use crate::Kind;
-
 pub mod root {
     pub use crate::{
         ClientOptions as Access, ListedRepository as Listed, ResponseCache as Answers,
@@ -12,11 +10,4 @@ pub mod root {
 
 pub mod webhook {
     pub use crate::webhook::verify_signature as is_genuine;
-}
-
-#[doc(hidden)]
-impl Kind {
-    pub fn tells_readers(self) -> bool {
-        self.reveals_readers()
-    }
 }

@@ -94,3 +94,32 @@ fn a_node_with_a_wrong_clock_leaves_the_schedule_of_scans_alone() {
         });
     }
 }
+
+#[test]
+fn a_configured_connection_adds_repositories_while_any_node_has_its_entry() {
+    let forge = Forge::start();
+    forge.host.change_account("");
+    forge.has(&[]);
+    let entry = format!("connections=[{{url = '{}', kind = 'gitea'}}]", forge.url());
+    let mut cluster = Cluster::start(2, &[PLAIN, "forges.interval_seconds=2", &entry]);
+    let listed = |cluster: &Cluster| cluster.cli(1, &["connect", "list"]).stdout;
+    cluster.settled(0, 2);
+    cluster.wait_until("connected", || listed(&cluster).contains("0 of 0"));
+
+    cluster.set_for_restarts("connections=[]");
+    cluster.kill(1);
+    cluster.start_again(1);
+    cluster.settled(0, 2);
+    let all: Vec<Value> = (1..=5).map(|id| repository(&forge, id)).collect();
+    forge.has(&all[..4]);
+    cluster.wait_until("added by both nodes", || listed(&cluster).contains("4 of 4"));
+
+    cluster.kill(0);
+    cluster.start_again(0);
+    cluster.wait_until("the lease ends", || listed(&cluster).contains("entry is gone"));
+    forge.has(&all);
+    cluster.wait_until("the next is left alone", || {
+        cluster.cli(1, &["connect", "show", &forge.url()]).stdout.contains("app5: left alone")
+    });
+    assert!(listed(&cluster).contains("4 of 5"));
+}

@@ -80,9 +80,7 @@ fn a_lead_cannot_lift_permissions_by_disconnecting() {
 
     assert_refused(&fixture, &["connect", &url, "--permissions", "policies"]);
     succeeded(&fixture.guarded.cli(&fixture.bob, &["connect", &url, "--wait"]));
-    assert!(fixture.found(ADMINISTRATOR).is_empty(), "Bob may not read it");
-    succeeded(&fixture.guarded.cli(ADMINISTRATOR, &["connect", &url]));
-    soon("it is back", || fixture.found(ADMINISTRATOR) == ["acme/app"]);
+    soon("it is back for its reader", || fixture.found(&fixture.ann) == ["acme/app"]);
     assert!(fixture.found(&fixture.bob).is_empty());
 }
 

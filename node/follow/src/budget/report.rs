@@ -76,7 +76,7 @@ impl Forges {
         }
         let wait = wait(&spent, Priority::Pushes);
         self.describe_changes(connection, address.kind, repositories, wait, &mut budget).await?;
-        if connection.by_forge {
+        if connection.by_forge && address.kind.reveals_readers() {
             let pace = self.pace(connection, address.kind, account).await;
             self.describe_permissions(connection, address.kind, &pace, wait, &mut budget).await?;
         }

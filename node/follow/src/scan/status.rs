@@ -7,7 +7,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::{Scan, ScanError};
-use crate::texts;
+use crate::{is_list, texts};
 
 /// The list of readers in the description of a restricted repository. The catalog takes the people from a [`Reading`].
 pub(crate) const RESTRICTED: &str = "[]";
@@ -44,7 +44,9 @@ impl RepositoryStatus {
         known: &ForgeRepository,
         problem: ForgeProblem,
     ) -> Self {
-        let readers = by.by_forge.then(|| RESTRICTED.to_owned());
+        // A list's silence says nothing about a repository that is hosted elsewhere.
+        let is_restricted = by.by_forge && (!is_list(by) || known.readers.is_some());
+        let readers = is_restricted.then(|| RESTRICTED.to_owned());
         let now = ForgeRepository { readers, ..known.clone() };
         Self {
             now,

@@ -115,8 +115,8 @@ fn table_problem(table: &LinkSettings, connections: &[Connection]) -> Option<Str
         let known: BTreeSet<String> = connections.iter().map(Connection::forge_name).collect();
         let known = Vec::from_iter(known).join(", ");
         Some(format!("fits no connected forge ({known}); write the forge's `url` without an owner"))
-    } else if !own.iter().any(|one| one.by_forge) {
-        Some("has no effect until the forge is connected with `--permissions forge`".to_owned())
+    } else if !own.iter().any(|one| one.uses_accounts()) {
+        Some("has no effect, because no connection applies this forge's permissions".to_owned())
     } else if table.client_id.is_some() && !own.iter().any(has_oauth) {
         Some("has a `client_id`, which needs GitHub, GitLab or Gitea; use `claim`".to_owned())
     } else {

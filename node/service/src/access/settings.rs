@@ -53,6 +53,7 @@ impl Access {
         cache: Arc<Cache>,
     ) -> Result<Arc<Self>, AccessError> {
         if !config.has_access_control() {
+            manager.catalog().postpone_permissions().await.map_err(LoadError::from)?;
             return Ok(Arc::new(Self { manager, control: None, confined: Default::default() }));
         }
         let administrator =
@@ -78,6 +79,12 @@ impl Access {
             );
         }
         let links = LinkOptions::new(config)?;
+        for url in manager.catalog().apply_default_permissions().await.map_err(LoadError::from)? {
+            tracing::warn!(
+                url = aeterna_access::without_secrets(&url),
+                "access control is now on, so the forge's permissions apply to its private repositories"
+            );
+        }
         let readers = ForgeReaders::load(manager.catalog(), links.same_names.clone());
         let readers = readers.await.map_err(LoadError::from)?;
         let visitors = match config.visitors {

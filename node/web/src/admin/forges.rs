@@ -8,7 +8,7 @@ mod token;
 
 use aeterna_access::{Action, without_secrets};
 use aeterna_node_api::connections::{
-    Connection, ConnectionChange, ConnectionReport, ConnectionReports, PreviewReport,
+    Connection, ConnectionChange, ConnectionReport, ConnectionReports, Permissions, PreviewReport,
 };
 use aeterna_node_api::repos::RepositoryList;
 use aeterna_node_request::problem::Problem;
@@ -59,7 +59,7 @@ impl Connected {
         let Connection { kind, permissions, .. } = &self.report.connection;
         request.kind = Some(kind.clone());
         // If the connection has just been removed, the request creates it again, and must not open its repositories.
-        request.permissions = Some(*permissions).filter(|source| !source.is_default());
+        request.permissions = Some(*permissions).filter(|source| *source == Permissions::Forge);
         request
     }
 }
@@ -90,6 +90,8 @@ struct PreviewPage<'a> {
     carried: Vec<(&'static str, String)>,
     warnings: Vec<Html>,
     has_sign_in: bool,
+    /// Whether the visitor may choose that the policies alone decide.
+    offers_policies: bool,
     /// Empty without a token.
     sealed_token: String,
     /// The prefix of the credential whose secret the token will replace.
@@ -202,6 +204,7 @@ async fn preview(
         warnings.extend(visitor.state.access.names_warning(&visitor.caller, &report.preview.url));
     }
     let shown = PreviewPage {
+        offers_policies: report.preview.shows_private && report.permissions == Permissions::Forge,
         address: without_secrets(&report.preview.url),
         report,
         changed,

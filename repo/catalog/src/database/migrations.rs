@@ -96,6 +96,7 @@ migrations! {
     "20270112000001_failures",
     "20270113000001_pinned_commits",
     "20270114000001_expiry_of_readers",
+    "20270115000010_connection_defaults",
     "20270115000020_token_grants",
     "20270115000040_sign_in_grants",
     "20270115000050_hidden_and_excluded",

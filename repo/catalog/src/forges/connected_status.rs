@@ -1,6 +1,8 @@
 //! The status of each repository of a connection. Statuses are not aggregated, because the caller may be allowed to
 //! find only some of the repositories.
 
+use std::collections::HashMap;
+
 use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
@@ -31,6 +33,8 @@ row! {
         pub readers: Option<Vec<String>>,
         pub is_added: bool,
         pub is_broken: bool,
+        /// Whether it is private, and the forge has not listed its readers.
+        pub is_waiting: bool,
         pub failure: Option<String>,
         pub problem: Option<String>,
         pub issues_error: Option<String>,
@@ -66,6 +70,7 @@ impl Catalog {
              COALESCE(r.archived, c.archived) AS archived, COALESCE(r.topics, c.topics) AS topics, \
              COALESCE(r.description, c.description) AS description, COALESCE(r.default_branch, '') AS default_branch, \
              c.readers, c.is_added, COALESCE(r.state = 'error', FALSE) AS is_broken, c.failure, c.problem, \
+             (c.readers IS NOT NULL AND c.missing_since IS NULL AND c.problem IS NOT NULL) AS is_waiting, \
              j.last_error AS issues_error \
              FROM codesearch_connected c \
              LEFT JOIN codesearch_repositories r \
@@ -74,5 +79,20 @@ impl Catalog {
              LEFT JOIN codesearch_jobs j ON j.repository_id = i.repository_id \
              WHERE c.connection_id = $1 AND c.wanted AND (c.excluded_key IS NOT NULL) = $2 ORDER BY c.name";
         self.all("listing a forge's repositories", sql, &[&connection, &is_excluded]).await
+    }
+
+    /// Returns the forge's ids of the repositories that a connection has added or is adding, each with whether it is
+    /// being fetched successfully without a credential.
+    pub async fn own_repositories(
+        &self,
+        connection: Uuid,
+    ) -> Result<HashMap<String, bool>, CatalogError> {
+        let sql = "SELECT c.forge_id, COALESCE(r.is_anonymous AND r.state <> 'error', FALSE) \
+             FROM codesearch_connected c \
+             LEFT JOIN codesearch_repositories r ON r.id = c.repository_id AND r.removed_at IS NULL \
+             WHERE c.connection_id = $1 AND c.repository_id IS NOT NULL AND (c.is_own OR NOT c.is_added)";
+        let rows: Vec<(String, bool)> =
+            self.all("listing a forge's repositories", sql, &[&connection]).await?;
+        Ok(rows.into_iter().collect())
     }
 }

@@ -66,8 +66,21 @@ pub struct ConnectedCounts {
     pub broken: u64,
     /// Repositories that the forge describes incompletely.
     pub incomplete: u64,
-    pub private: u64,
+    /// Private repositories whose readers the forge has not listed.
+    pub waiting: u64,
     pub issues_error: Option<String>,
+}
+
+/// Returns whether a kind of forge lists readers, so that people have accounts there that can be linked.
+pub(crate) fn reveals_readers(kind: &str) -> bool {
+    matches!(kind, "github" | "gitlab" | "gitea" | "bitbucket-dc")
+}
+
+impl Connection {
+    /// Returns whether people's accounts on the forge decide what they find.
+    pub fn uses_accounts(&self) -> bool {
+        self.by_forge && reveals_readers(&self.kind)
+    }
 }
 
 impl Decoded for (Connection, Option<String>) {
@@ -106,8 +119,8 @@ impl Catalog {
         let id = Uuid::now_v7();
         let sql = "INSERT INTO codesearch_connections \
              (id, tenant, kind, url, filter, created_at, created_by, next_look_at, by_forge, restricts, held_until, \
-              server_path, owner) \
-             VALUES ($1, $2, $3, $4, $5, $6, $7, $6, $8, $8, $9, $10, $11) ON CONFLICT (tenant, url) DO UPDATE SET \
+              server_path, owner, has_chosen_permissions) \
+             VALUES ($1, $2, $3, $4, $5, $6, $7, $6, $8, $8, $9, $10, $11, $8) ON CONFLICT (tenant, url) DO UPDATE SET \
              owner = COALESCE(excluded.owner, codesearch_connections.owner), \
              held_until = CASE WHEN codesearch_connections.held_until > excluded.held_until \
                THEN codesearch_connections.held_until ELSE excluded.held_until END, \
@@ -159,17 +172,17 @@ impl Catalog {
     pub async fn count_connected(&self, id: Uuid) -> Result<ConnectedCounts, CatalogError> {
         let sql = "SELECT COUNT(*), COUNT(CASE WHEN c.is_added THEN 1 END), COUNT(c.failure), \
              COUNT(CASE WHEN r.state = 'error' THEN 1 END), COUNT(c.problem), \
-             COUNT(CASE WHEN NOT c.public THEN 1 END) \
+             COUNT(CASE WHEN c.readers IS NOT NULL AND c.missing_since IS NULL THEN c.problem END) \
              FROM codesearch_connected c LEFT JOIN codesearch_repositories r ON r.id = c.repository_id \
              WHERE c.connection_id = $1 AND c.wanted AND c.excluded_key IS NULL";
-        let (wanted, added, failed, broken, incomplete, private): (u64, u64, u64, u64, u64, u64) =
+        let (wanted, added, failed, broken, incomplete, waiting): (u64, u64, u64, u64, u64, u64) =
             self.one("counting a forge's repositories", sql, &[&id]).await?;
         let sql = "SELECT j.last_error FROM codesearch_issues i \
              JOIN codesearch_jobs j ON j.repository_id = i.repository_id \
              WHERE i.connection_id = $1 AND j.last_error IS NOT NULL LIMIT 1";
         let issues_error: Option<String> =
             self.optional("looking for issues that cannot be read", sql, &[&id]).await?;
-        Ok(ConnectedCounts { wanted, added, failed, broken, incomplete, private, issues_error })
+        Ok(ConnectedCounts { wanted, added, failed, broken, incomplete, waiting, issues_error })
     }
 
     /// Leases a connection that is due, so that no other node polls it before `until`.

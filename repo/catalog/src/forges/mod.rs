@@ -2,6 +2,7 @@
 
 pub(crate) mod accounts;
 pub(crate) mod clone_urls;
+mod configured;
 pub(crate) mod connected_status;
 pub(crate) mod connection_branches;
 pub(crate) mod connections;
@@ -14,6 +15,7 @@ pub mod forge_budgets;
 pub mod forge_feeds;
 pub(crate) mod forge_repositories;
 mod issue_notifications;
+mod permission_choice;
 mod poll_pauses;
 mod pull_requests;
 #[doc(hidden)]

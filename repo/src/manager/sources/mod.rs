@@ -1,5 +1,6 @@
 //! What forges supply besides git data: issues, wikis, pull requests, and facts about URLs.
 
+mod anonymous_access;
 pub(super) mod documents;
 mod importer;
 pub(super) mod publicity;

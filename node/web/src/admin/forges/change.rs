@@ -1,7 +1,6 @@
 //! The page that changes a connection: a form with its values, and then a preview.
 
 use aeterna_access::Action;
-use aeterna_forge::Kind;
 use aeterna_node_api::connections::{ConnectionChange, ConnectionFilter, Permissions};
 use aeterna_node_request::problem::Problem;
 use askama::Template;
@@ -53,9 +52,7 @@ async fn shown(
         form.allow_http |= stored.allow_http;
     }
     let connection = &connected.report.connection;
-    let takes_permissions = connection.permissions == Permissions::Forge
-        || visitor.has_sign_in()
-            && connection.kind.parse::<Kind>().is_ok_and(Kind::reveals_readers);
+    let takes_permissions = connection.permissions == Permissions::Forge || visitor.has_sign_in();
     let (takes_http, credential) = (visitor.state.config.allow_http, stored.map(|one| one.prefix));
     let frame = visitor.frame("Change a connection").at("/forges").with_status(draft.status());
     let shown =

@@ -25,6 +25,8 @@ pub struct ConnectForm {
     pub(super) no_forks: bool,
     pub(super) no_archived: bool,
     pub(super) by_forge: bool,
+    /// Whether the visitor has confirmed in the preview that the policies alone decide.
+    pub(super) show_private: bool,
     // Only the form that changes a connection has the fields below.
     pub(super) include: String,
     pub(super) exclude: String,
@@ -33,8 +35,6 @@ pub struct ConnectForm {
     pub(super) max_size: String,
     pub(super) issues: bool,
     pub(super) pull_requests: bool,
-    /// Whether the preview has warned that the forge's permissions end.
-    pub(super) show_private: bool,
 }
 
 /// How a field holds a list.
@@ -83,7 +83,12 @@ impl ConnectForm {
         request.filter.no_forks = Some(self.no_forks);
         request.filter.no_archived = Some(self.no_archived);
         request.branches = WORDS.edited(&self.branches, &[]);
-        request.permissions = self.by_forge.then_some(Permissions::Forge);
+        if self.by_forge {
+            request.permissions = Some(Permissions::Forge);
+        } else if self.show_private {
+            request.permissions = Some(Permissions::Policies);
+            request.show_private = true;
+        }
         request
     }
 

@@ -21,6 +21,7 @@ use super::sets::{Granted, OwnLists, Sets};
 use super::unlisted::Unlisted;
 use super::update::ReadersUpdate;
 use crate::forges::clone_urls::other_places;
+use crate::forges::connections::reveals_readers;
 use crate::people::account_links::forge_below;
 use crate::permissions::restrictions::places::{family, folder_of};
 use crate::permissions::restrictions::{Restriction, forge_at, place_and_identity, prefix_of};
@@ -33,7 +34,7 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(3600);
 #[derive(PartialEq, Eq)]
 pub(super) struct Forge {
     pub(super) tenant: String,
-    kind: String,
+    pub(super) kind: String,
     /// The forge's name in links of accounts.
     pub(super) name: String,
     /// Whether people sign in here with their logins there.
@@ -154,7 +155,8 @@ impl ReaderTables {
     }
 
     pub fn forge_links(&self) -> ForgeLinks {
-        let restricting = self.forges.values().filter(|forge| forge.restricts);
+        let restricting =
+            self.forges.values().filter(|forge| forge.restricts && reveals_readers(&forge.kind));
         let forges =
             restricting.map(|one| (one.tenant.clone(), one.name.clone(), one.kind.clone()));
         ForgeLinks { links: Arc::clone(&self.account_links), forges: Arc::new(forges.collect()) }

@@ -65,7 +65,8 @@ pub(super) fn unlisted(
         }
         let lists = |connection: Uuid| listed.contains(&(connection, family(&target)));
         let forges = || tables.forges.iter().filter(|(_, forge)| forge.tenant == row.tenant);
-        for (&connection, forge) in forges() {
+        // A list says nothing about the URLs that it lacks.
+        for (&connection, forge) in forges().filter(|(_, forge)| forge.kind != "list") {
             let Some((poll, prefix)) = tables.polls.get(&connection).zip(forge.prefix.as_ref())
             else {
                 continue;
