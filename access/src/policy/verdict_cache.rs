@@ -34,7 +34,7 @@ type StoredClass = Class<String, Vec<String>>;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum ResourceKey {
-    Repository(StoredClass),
+    Repository(Box<StoredClass>),
     /// The classes under the current name and under a former one.
     Renamed(Box<[StoredClass; 2]>),
     Tenant(String),
@@ -53,7 +53,9 @@ impl ResourceKey {
             Resource::Repository(_) if view.distinguishes_all() => None,
             Resource::Repository(one) => {
                 let current = view.class(principal, one).to_owned();
-                let Some(name) = former_name else { return Some(Self::Repository(current)) };
+                let Some(name) = former_name else {
+                    return Some(Self::Repository(Box::new(current)));
+                };
                 let former = view.former_class(principal, one, name).to_owned();
                 Some(Self::Renamed(Box::new([current, former])))
             }

@@ -78,7 +78,7 @@ pub struct RepositoryInfo {
     pub part: Option<Part>,
 }
 
-/// Topics and description of a repository on its forge.
+/// Topics and description of a repository on its forge, and its former names.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ForgeTexts {
     /// Topics, in lower case.
@@ -87,6 +87,9 @@ pub struct ForgeTexts {
     /// The one-line description that the forge shows with the repository.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub description: String,
+    /// Permissions depend on these, so they change together with the name. Queries do not match them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub former_names: Vec<String>,
 }
 
 /// Some of the files of a repository that is too large for one shard. Each part has a separate shard and identity;

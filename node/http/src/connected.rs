@@ -137,7 +137,7 @@ fn attributes<'a>(
         id: one.repository.map_or(RepositoryAttributes::NOT_ADDED, |id| id.0),
         tenant: &connection.tenant,
         name: &one.name,
-        former_names: &[],
+        former_names: &one.former_names,
         public: one.public,
         fork: one.fork,
         archived: one.archived,

@@ -69,8 +69,8 @@ pub async fn release(
     };
     let repository = record.repository;
     let former_names = match request.former_name {
-        None => Vec::new(),
-        Some(name) if repository.name == name => vec![name],
+        None => repository.former_names.clone(),
+        Some(name) if repository.former_names.contains(&name) => vec![name],
         Some(_) => {
             let detail = format!(
                 "{} has no such former name; `aeterna policy former-names` lists them",

@@ -67,6 +67,9 @@ pub struct Repository {
     pub tenant: String,
     /// `owner/name`, unique in its tenant.
     pub name: String,
+    /// Earlier names, whose restrictions in policies still apply.
+    #[serde(skip)]
+    pub former_names: Vec<String>,
     /// Canonical URL of the remote, without a password.
     pub url: String,
     /// Globs of the branches and tags to index; empty means the default branch.

@@ -47,7 +47,10 @@ fn a_repository_whose_name_is_taken_is_left_out_until_the_name_is_free() {
     // The same holds for a repository that is renamed on the forge.
     at("acme/payroll", "scm/acme/payroll");
     world.poll(&connection);
-    soon("it is added", || world.found(&world.developer, "salary") == ["acme/payroll"]);
+    soon("it is added", || world.found(ADMINISTRATOR, "salary") == ["acme/payroll"]);
+    assert!(world.found(&world.developer, "salary").is_empty());
+    world.guarded.output(ADMINISTRATOR, &["policy", "release", "acme/payroll"]);
+    assert_eq!(world.found(&world.developer, "salary"), ["acme/payroll"]);
     at("acme/pay", "scm/acme/pay");
     world.poll(&connection);
     soon("it is removed", || count() == 1);

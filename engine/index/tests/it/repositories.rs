@@ -71,7 +71,8 @@ fn topics_and_descriptions_find_repositories_and_change_without_their_files() {
     let (set, source) = (open(folder.path()), Memory::default());
     let describe = |repository: &RepositoryInfo, topics: &[&str], description: &str| {
         let topics = topics.iter().map(|topic| (*topic).to_owned()).collect();
-        let texts = ForgeTexts { topics, description: description.to_owned() };
+        let texts =
+            ForgeTexts { topics, description: description.to_owned(), ..Default::default() };
         set.shard_of(repository.id).unwrap().describe(repository.clone(), Some(texts)).unwrap();
     };
     let all = [info(1, "acme/shop"), info(2, "acme/plans"), info(3, "acme/x")];

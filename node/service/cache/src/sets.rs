@@ -95,7 +95,7 @@ fn of_unindexed(all: &BTreeMap<RepositoryId, UnindexedRepository>) -> Digest {
         let RepositoryInfo { id: _, tenant, name, default_branch, fork, archived, public, .. } =
             info;
         let RepositoryInfo { license, part, .. } = info;
-        let ForgeTexts { topics, description } = texts;
+        let ForgeTexts { topics, description, former_names } = texts;
         let why = match why {
             NotInIndex::Waiting => 0,
             NotInIndex::Failed => 1,
@@ -111,6 +111,7 @@ fn of_unindexed(all: &BTreeMap<RepositoryId, UnindexedRepository>) -> Digest {
         }
         digester.add(description);
         digester.add(format!("{topics:?}"));
+        digester.add(format!("{former_names:?}"));
         digester.add(part.map_or_else(String::new, |part| format!("{part:?}")));
     }
     digester.finish()

@@ -78,7 +78,7 @@ fn find(
         id: source.repository.0,
         tenant: &source.tenant,
         name: &source.name,
-        former_names: &[],
+        former_names: &source.former_names,
         public: source.public,
         fork: source.fork,
         archived: source.archived,

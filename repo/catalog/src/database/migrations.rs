@@ -98,6 +98,9 @@ migrations! {
     "20270114000001_expiry_of_readers",
     "20270115000010_connection_defaults",
     "20270115000020_token_grants",
+    "20270115000030_restricted_names",
+    "20270115000031_earlier_renames",
+    "20270115000032_names_on_forges",
     "20270115000040_sign_in_grants",
     "20270115000050_hidden_and_excluded",
 }

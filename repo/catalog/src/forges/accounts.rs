@@ -14,6 +14,7 @@ pub struct AccountSource {
     pub repository: RepositoryId,
     pub tenant: String,
     pub name: String,
+    pub former_names: Vec<String>,
     pub public: bool,
     pub fork: bool,
     pub archived: bool,

@@ -20,6 +20,7 @@ row! {
         /// otherwise the repository on the forge.
         pub repository: Option<RepositoryId>,
         pub name: String,
+        pub former_names: Vec<String>,
         pub public: bool,
         pub fork: bool,
         pub archived: bool,
@@ -66,6 +67,7 @@ impl Catalog {
         is_excluded: bool,
     ) -> Result<Vec<ConnectedStatus>, CatalogError> {
         let sql = "SELECT c.forge_id, c.name AS forge_name, c.url, r.id AS repository, COALESCE(r.name, c.name) AS name, \
+             COALESCE(r.former_names, '[]') AS former_names, \
              COALESCE(r.public, c.public) AS public, COALESCE(r.fork, c.fork) AS fork, \
              COALESCE(r.archived, c.archived) AS archived, COALESCE(r.topics, c.topics) AS topics, \
              COALESCE(r.description, c.description) AS description, COALESCE(r.default_branch, '') AS default_branch, \

@@ -35,7 +35,7 @@ impl ForgeEntry {
     }
 }
 
-fn forge_key(kind: &str, url: &str, server_path: &str) -> String {
+pub(crate) fn forge_key(kind: &str, url: &str, server_path: &str) -> String {
     if kind == "list" { String::new() } else { format!("{}{server_path}", forge_at(url)) }
 }
 

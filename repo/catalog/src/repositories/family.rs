@@ -41,14 +41,15 @@ const HIDDEN_MEMBERS: &str = "SELECT r.id, r.shard, r.tenant, r.url, r.part_of, 
 macro_rules! has_attributes {
     () => {
         "(d.public = r.public AND d.fork = r.fork AND d.archived = r.archived AND d.topics = r.topics \
-          AND d.description = r.description)"
+          AND d.description = r.description AND d.former_names = r.former_names)"
     };
 }
 use has_attributes;
 
 const COPY_ATTRIBUTES: &str = concat!(
     "UPDATE codesearch_repositories AS d SET public = r.public, fork = r.fork, archived = r.archived, \
-     topics = r.topics, description = r.description FROM codesearch_repositories r WHERE d.id = $1 AND r.id = $2 AND NOT ",
+     topics = r.topics, description = r.description, former_names = r.former_names \
+     FROM codesearch_repositories r WHERE d.id = $1 AND r.id = $2 AND NOT ",
     has_attributes!()
 );
 const COPY_SOURCE: &str = "UPDATE codesearch_repositories AS d \

@@ -3,6 +3,8 @@
 //! A trigger adds a name in the statement that renames the repository, so nobody reads the new name without the old one.
 //! Links and commands use `codesearch_former_names` instead, where a name belongs to the last repository that had it.
 
+use std::collections::BTreeSet;
+
 use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
 
@@ -10,7 +12,8 @@ use super::family::{Change, Family};
 use super::rows::parse_json;
 use crate::database::sql::{Sql, Transaction, Values, row};
 use crate::database::text::{check_text, json};
-use crate::{Catalog, CatalogError};
+use crate::forges::excluded::forge_key;
+use crate::{Catalog, CatalogError, Listing, NewRepository};
 
 row! {
     #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,7 +23,72 @@ row! {
     }
 }
 
+row! {
+    /// A connection's entry for a repository of its forge.
+    struct EntryRow {
+        kind: String,
+        url: String,
+        server_path: String,
+        forge_id: String,
+        name: String,
+        former_names: Vec<String>,
+    }
+}
+
+impl EntryRow {
+    fn forge(&self) -> String {
+        forge_key(&self.kind, &self.url, &self.server_path)
+    }
+}
+
+/// Lists have no ids that survive a rename.
+macro_rules! entries {
+    ($condition:literal) => {
+        concat!(
+            "SELECT o.kind, o.url, o.server_path, c.forge_id, c.name, c.former_names FROM codesearch_connections o \
+             JOIN codesearch_connected c ON c.connection_id = o.id WHERE o.kind <> 'list' AND ",
+            $condition
+        )
+    };
+}
+
 impl Transaction<'_> {
+    /// Gives a new repository the other names under which the tenant's connections have seen it on its forge, as before
+    /// a transfer from another connected owner. `listing` is the entry with its URL, if a person adds it.
+    pub(crate) async fn inherit_former_names(
+        &mut self,
+        new: &NewRepository,
+        listing: Option<&Listing>,
+    ) -> Result<(), CatalogError> {
+        let action = "keeping the former names of a repository";
+        let own: Vec<EntryRow> = match listing {
+            Some(Listing { connection, name, .. }) => {
+                self.all(action, entries!("o.id = $1 AND c.name = $2"), &[connection, name]).await?
+            }
+            None => self.all(action, entries!("c.repository_id = $1"), &[&new.id.0]).await?,
+        };
+        let mut names = BTreeSet::new();
+        for entry in own {
+            let sql = entries!("o.tenant = $1 AND c.forge_id = $2");
+            let all: Vec<EntryRow> = self.all(action, sql, &[&new.tenant, &entry.forge_id]).await?;
+            for same in all.into_iter().filter(|other| other.forge() == entry.forge()) {
+                names.extend(same.former_names);
+                if same.name != entry.name {
+                    names.insert(same.name);
+                }
+            }
+        }
+        if names.is_empty() {
+            return Ok(());
+        }
+        if let Some((_, known)) = self.names_of(new.id).await? {
+            names.extend(known);
+        }
+        names.remove(&new.name);
+        let sql = "UPDATE codesearch_repositories SET former_names = $2 WHERE id = $1";
+        self.execute(action, sql, &[&new.id.0, &json(&names)]).await.map(drop)
+    }
+
     /// Changes the former names of a family. `change` also gets the current name.
     async fn change_former_names(
         &mut self,

@@ -41,10 +41,11 @@ impl Transaction<'_> {
             for (number, id, shard) in &parts.new {
                 let sql = "INSERT INTO codesearch_repositories \
                      (id, tenant, name, url, url_key, branches, state, created_at, updated_at, \
-                      shard, part_of, part, parts, default_branch, fork, archived, public, topics, description) \
+                      shard, part_of, part, parts, default_branch, fork, archived, public, topics, description, \
+                      former_names) \
                      SELECT i.id, r.tenant, r.name, r.url, r.url_key, r.branches, 'approved', \
                       r.updated_at, r.updated_at, i.shard, r.id, i.part, r.parts, \
-                      r.default_branch, r.fork, r.archived, r.public, r.topics, r.description \
+                      r.default_branch, r.fork, r.archived, r.public, r.topics, r.description, r.former_names \
                      FROM codesearch_repositories r, \
                       (SELECT $1 AS id, CAST($2 AS BIGINT) AS shard, CAST($3 AS BIGINT) AS part) i \
                      WHERE r.id = $4 ON CONFLICT DO NOTHING";

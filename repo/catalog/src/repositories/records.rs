@@ -122,6 +122,7 @@ impl Catalog {
         let inserted = tx.execute(action, sql, values).await? == 1;
         if inserted {
             tx.follow_earlier(new).await?;
+            tx.inherit_former_names(new, listing).await?;
             tx.count_change(new.id.0).await?;
             tx.count_repositories().await?;
             tx.request_job(new.id.0, JobKind::Sync).await?;

@@ -12,7 +12,7 @@ use crate::{Catalog, CatalogError};
 /// Returns the query for [`Record`] with these clauses. The table of repositories is called `r`.
 fn select(revisions: &str, clauses: &str) -> AssertSqlSafe<String> {
     AssertSqlSafe(format!(
-        "SELECT r.id, r.tenant, r.name, r.url, r.branches, r.state, r.default_branch, r.fork, \
+        "SELECT r.id, r.tenant, r.name, r.former_names, r.url, r.branches, r.state, r.default_branch, r.fork, \
          r.archived, r.public, r.license, r.topics, r.description, r.created_at, r.updated_at, r.indexed_at, r.size_bytes, \
          r.document_count, r.removed_at, r.part_of, r.part, r.parts, j.attempts, j.last_error, j.last_error_code, \
          j.next_attempt_at, ({revisions}) AS revisions, CASE WHEN r.removed_at IS NULL THEN FALSE \
@@ -66,8 +66,12 @@ impl Record {
 
     #[doc(hidden)]
     pub fn texts(&self) -> ForgeTexts {
-        let Repository { topics, description, .. } = &self.repository;
-        ForgeTexts { topics: topics.clone(), description: description.clone() }
+        let Repository { topics, description, former_names, .. } = &self.repository;
+        ForgeTexts {
+            topics: topics.clone(),
+            description: description.clone(),
+            former_names: former_names.clone(),
+        }
     }
 }
 
@@ -91,6 +95,7 @@ impl Decoded for Record {
             parts: Vec::new(),
             tenant: row.get("tenant")?,
             name: row.get("name")?,
+            former_names: parse_json("the former names", &row.get::<String>("former_names")?)?,
             url: row.get("url")?,
             branches: parse_json("the branches", &row.get::<String>("branches")?)?,
             state: row.get("state")?,

@@ -252,6 +252,7 @@ fn account_source(
         repository: RepositoryId(row.id),
         tenant: row.tenant.clone(),
         name: row.name.clone(),
+        former_names: row.former_names.clone(),
         public: row.public,
         fork: row.fork,
         archived: row.archived,

@@ -45,6 +45,7 @@ row! {
         pub(super) tenant: String,
         pub(super) url: String,
         pub(super) name: String,
+        pub(super) former_names: Vec<String>,
         pub(super) public: bool,
         pub(super) fork: bool,
         pub(super) archived: bool,
@@ -234,7 +235,7 @@ impl Transaction<'_> {
         }
         if rows.changes.as_ref().is_none_or(|changes| !changes.is_empty()) {
             rows.repositories = read_table!(self, after,
-                "SELECT id, r.tenant, r.url, name, public, fork, archived, topics, description, default_branch, \
+                "SELECT id, r.tenant, r.url, name, former_names, public, fork, archived, topics, description, default_branch, \
                  created_at, (removed_at IS NOT NULL) AS is_removed, part_of, part, moved_to, \
                  COALESCE(needs_credential, NOT is_anonymous AND (default_branch IS NOT NULL OR indexed_at IS NOT NULL)) \
                  AS needs_credential FROM codesearch_repositories r LEFT JOIN codesearch_url_checks u \
