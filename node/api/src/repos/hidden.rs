@@ -28,8 +28,8 @@ impl HiddenRepository {
     pub fn deletion(&self) -> String {
         match &self.delete_at {
             Some(at) => format!("at {at}"),
-            None if self.archived => "only by `repo rm`, because it has an archive".to_owned(),
-            None => "only by `repo rm`, because its connection may not remove it".to_owned(),
+            None if self.archived => "only by a person, because it has an archive".to_owned(),
+            None => "only by a person, because its connection may not remove it".to_owned(),
         }
     }
 }
