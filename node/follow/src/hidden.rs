@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use aeterna_access::policy::Resource;
 use aeterna_access::{Action, Actor};
+use aeterna_index::RepositoryId;
 use aeterna_node_service::access::attributes_of;
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::HiddenRepository;
@@ -39,6 +40,16 @@ impl Forges {
             });
         }
         Ok(())
+    }
+
+    /// Returns whether a change of the forge waits for a repository. That may hide it, so until then its issues and pull
+    /// requests must not delete themselves.
+    pub(super) async fn has_pending_change(
+        &self,
+        code: RepositoryId,
+    ) -> Result<bool, ManagerError> {
+        let linked = self.manager.catalog().linked_entries(code).await?;
+        Ok(linked.iter().any(|one| one.is_pending))
     }
 
     pub(super) async fn erase_expired(&self) {

@@ -196,7 +196,18 @@ impl IssueSource {
         let forge = forge.map_err(|error| failed(error.to_string()))?;
         let found =
             forge.repository(id).await.map_err(|error| forge_failure(&connection.url, &error))?;
-        let repository = found.ok_or_else(gone)?;
+        let Some(repository) = found else {
+            let catalog = forges.manager.catalog();
+            let mut awaits_poll = catalog.repository_of(connection.id, id).await?.is_some();
+            if let Some(code) = catalog.linked_repository(connection.id, id).await? {
+                awaits_poll |= forges.has_pending_change(code).await?;
+            }
+            // The issues are hidden and kept with their repository.
+            if awaits_poll {
+                return Err(failed("the forge no longer has the repository".to_owned()));
+            }
+            return Err(gone());
+        };
         // Otherwise a forge could have the wiki of any repository fetched with the server's credential.
         if repository.has_wiki && !forges.is_url_of(&connection, id, &repository.url).await? {
             return Err(failed(

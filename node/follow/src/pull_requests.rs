@@ -88,7 +88,14 @@ impl Forges {
         let gone = || ManagerError::NotFound { what: address.to_owned() };
         let code = code_of_pull_requests(&StoredUrl::Documents { address }.to_string())
             .ok_or_else(gone)?;
-        let (id, forge_id, name) = catalog.pull_request_source(code).await?.ok_or_else(gone)?;
+        let Some((id, forge_id, name)) = catalog.pull_request_source(code).await? else {
+            if self.has_pending_change(code).await? {
+                let location = "the pull requests".to_owned();
+                let detail = "their repository is changing on the forge".to_owned();
+                return Err(GitError::Fetch { location, detail }.into());
+            }
+            return Err(gone());
+        };
         let connection = self.connection(id).await?.ok_or_else(gone)?;
         let companion = catalog.pull_requests_of(&connection.tenant, code).await?;
         let companion = companion.ok_or_else(gone)?.repository.id;
