@@ -61,6 +61,10 @@ fn a_restriction_follows_a_repository_until_its_former_name_is_released() {
     let ran = guarded.cli(ADMINISTRATOR, &Vec::from_iter(check.split(' ')));
     assert!(ran.code == 1 && ran.stdout.contains(r#"former name "Hr/Pay""#), "{ran:?}");
 
+    let body = json!({"documents": {"a": forbid(r#"name == "open/first""#)}, "dryRun": true});
+    let answer = signed("PUT", "/api/v1/policies", &root).json(&body).send(guarded.server.address);
+    assert!(answer.text().contains("matches a former name of `open/second`"), "{}", answer.text());
+
     let listed: Value =
         serde_json::from_str(&guarded.output(&root, &["policy", "former-names", "--json"]))
             .unwrap();

@@ -5,13 +5,14 @@
 
 use std::collections::BTreeSet;
 
-use aeterna_access::policy::{Mention, Mentioned, PolicyError, PolicyEvaluator};
-use aeterna_access::{Actor, Scope, any_actor};
+use aeterna_access::policy::{Mention, Mentioned, PolicyError, PolicyEvaluator, Resource};
+use aeterna_access::{Action, Actor, Scope, any_actor};
 use aeterna_node_api::similar::nearest;
 use aeterna_node_request::access::check_scope;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::tried::TriedRepository;
 use aeterna_node_service::sets::names::{full_name, missing_set_warning};
+use aeterna_repo::catalog::RenamedRepository;
 use aeterna_repo::catalog::saved::SavedKind;
 
 use super::items::{SavedItems, candidates};
@@ -23,6 +24,8 @@ const MAX_SUGGESTIONS: usize = 8;
 const MAX_NAMES: usize = 200;
 /// Maximum number of repositories with which a name is compared.
 const MAX_CANDIDATES: usize = 1_000;
+/// Maximum number of repositories with whose former names a name is compared.
+const MAX_RENAMED: u32 = 1_000;
 
 /// Returns the error of new policies that name a set which no tenant has. They must have their sets.
 pub async fn missing_set_error(
@@ -94,6 +97,7 @@ pub async fn repository_warnings(
         warnings.push(format!("only {MAX_NAMES} of {} repository names were checked", all.len()));
         all.truncate(MAX_NAMES);
     }
+    let renamed = if all.is_empty() { Vec::new() } else { renamed(state, caller).await? };
     for mention in all {
         let (is_owner, plain) = (mention.attribute == Mentioned::Owner, plain(mention));
         let longest = plain.pieces.iter().max_by_key(|piece| piece.len()).cloned();
@@ -104,6 +108,13 @@ pub async fn repository_warnings(
             continue;
         }
         let (written, is_cut) = (shown(&mention.text()), found.len() == MAX_CANDIDATES);
+        if let Some(one) = renamed.iter().find(|one| had_name(one, mention)) {
+            warnings.push(format!(
+                "`{written}` matches a former name of `{}`, so restrictions apply to that repository, and grants do not",
+                shown(&one.name)
+            ));
+            continue;
+        }
         let mut lower = plain.clone();
         lower.pieces.iter_mut().for_each(|piece| piece.make_ascii_lowercase());
         let spelling = found.into_iter().find(|one| lower.matches(&one.to_ascii_lowercase()));
@@ -144,6 +155,24 @@ pub async fn repository_warnings(
     }
     warnings.extend(uncorrected);
     Ok(warnings)
+}
+
+/// Returns the first renamed repositories, if the caller may list them.
+async fn renamed(state: &ServerState, caller: &Actor) -> Result<Vec<RenamedRepository>, Problem> {
+    if !state.access.allows(caller, Action::ChangePolicies, &Resource::Cluster) {
+        return Ok(Vec::new());
+    }
+    Ok(state.manager.catalog().renamed_repositories(&caller.tenant, "", MAX_RENAMED).await?)
+}
+
+fn had_name(repository: &RenamedRepository, mention: &Mention) -> bool {
+    let mut names = repository.former_names.iter();
+    if mention.attribute == Mentioned::Owner {
+        return names
+            .filter_map(|name| name.split_once('/'))
+            .any(|(owner, _)| mention.matches(owner));
+    }
+    names.any(|name| mention.matches(name))
 }
 
 /// Removes the spaces around a name, and the ending that it has in a URL.
