@@ -182,6 +182,9 @@ fn a_removed_repository_stays_away_until_its_url_is_added() {
     soon("the connection has it", || fixture.shown()["added"] == 1);
     fixture.lists_only(&[]);
     soon("it follows its forge", || fixture.hidden(ADMINISTRATOR).len() == 1);
+    fixture.repo(&["restore", "acme/shop", "--wait"]);
+    assert_eq!(fixture.found(ADMINISTRATOR), ["acme/shop"]);
+    assert!(fixture.found(&fixture.bob).is_empty());
 }
 
 #[test]

@@ -201,6 +201,7 @@ impl Catalog {
                 continue;
             }
             let sql = "UPDATE codesearch_repositories SET removed_at = NULL, topics = COALESCE($2, topics), \
+                 state = CASE WHEN state IN ('ready', 'error') THEN 'approved' ELSE state END, \
                  updated_at = $3 WHERE id = $1";
             match tx.execute(action, sql, &[&member.id, &topics, &now()]).await {
                 Err(error) if error.is_unique_violation() => return Ok(Unhidden::Taken),
