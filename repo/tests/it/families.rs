@@ -6,8 +6,8 @@ use aeterna_index::RepositoryId;
 use aeterna_repo::State;
 use aeterna_repo::catalog::naming::RepositoryChanges;
 use aeterna_repo::catalog::{
-    Catalog, CatalogError, Fence, ForgeDescription, IndexedFacts, JobKind, NewRepository,
-    PartLayout,
+    Catalog, CatalogError, Fence, ForgeDescription, ForgeRepository, IndexedFacts, JobKind,
+    NewConnection, NewRepository, PartLayout,
 };
 use aeterna_repo::collection::{ISSUES, PULL_REQUESTS, collection, pull_requests_url};
 use uuid::Uuid;
@@ -94,6 +94,60 @@ async fn one_transaction_changes_all_rows_and_tells_their_shards() {
         assert_eq!(removed(&catalog, ids).await, [false, true, true, false]);
         owner.remove_family(code).await.unwrap();
         assert_eq!(removed(&catalog, ids).await, [true; 4]);
+    }
+}
+
+async fn former_names(catalog: &Catalog, id: RepositoryId) -> Vec<String> {
+    catalog.record(id).await.unwrap().unwrap().repository.former_names
+}
+
+#[tokio::test]
+async fn all_rows_keep_their_former_names_until_a_release() {
+    let databases = Databases::new().await;
+    for catalog in databases.open().await {
+        let ids @ [code, ..] = family(&catalog).await;
+        for name in ["acme/shop", "acme/app", "other/store"] {
+            let to = RepositoryChanges { name: Some(name.to_owned()), branches: None };
+            owner(&catalog, 2).update_repository(code, &to).await.unwrap();
+        }
+        for id in ids {
+            assert_eq!(former_names(&catalog, id).await, ["acme/shop", "acme/app"]);
+        }
+        assert_eq!(catalog.repair_families(None).await.unwrap(), []);
+
+        let before = catalog.changes().await.unwrap();
+        catalog.release_former_names(code, &["acme/app".to_owned()]).await.unwrap();
+        let mut changed = HashSet::new();
+        for (shard, counters) in before {
+            for record in catalog.changed_since(shard, counters.changes).await.unwrap() {
+                assert_eq!(record.repository.former_names, ["acme/shop"]);
+                changed.insert(record.repository.id);
+            }
+        }
+        assert_eq!(changed, HashSet::from(ids));
+    }
+}
+
+#[tokio::test]
+async fn a_transferred_repository_gets_the_names_that_another_connection_has_seen() {
+    let databases = Databases::new().await;
+    for catalog in databases.open().await {
+        for (url, name) in [
+            ("https://git.example/acme", "acme/first"),
+            ("https://git.example/acme", "acme/second"),
+            ("https://elsewhere.example/acme", "acme/unrelated"),
+            ("https://git.example/other", "other/app"),
+        ] {
+            let connection = NewConnection { url: url.to_owned(), ..forge(false) };
+            let connection = catalog.connect(&connection).await.unwrap().0.id;
+            let listed = ForgeRepository { name: name.to_owned(), ..connected(&[]) };
+            catalog.record_connected(connection, &[listed], name == "other/app").await.unwrap();
+        }
+        let pending = catalog.pending_connected(None, 1).await.unwrap().remove(0);
+        let code = new("other/app", "https://git.example/other/app");
+        catalog.reserve(&pending, code.id).await.unwrap();
+        inserted(&catalog, &code).await;
+        assert_eq!(former_names(&catalog, code.id).await, ["acme/first", "acme/second"]);
     }
 }
 
