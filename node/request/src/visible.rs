@@ -29,6 +29,7 @@ pub async fn visible_repositories_in(
         filter.after = page.last().map(|last| last.name.clone());
         let ids: Vec<RepositoryId> = page.iter().map(|one| one.id).collect();
         state.access().load_readers_of(&ids).await?;
+        state.access().catch_up_with(caller, &page).await?;
         found.extend(page.into_iter().filter(may_find(state, caller)));
         if is_last || found.len() >= wanted {
             found.truncate(wanted);

@@ -265,10 +265,11 @@ fn files(path: &Path) -> Result<BTreeMap<String, String>, LoadError> {
 impl Control {
     /// Reloads the policies and the forges' permissions. A failure of one does not keep the other outdated.
     async fn refresh(&self, catalog: &Catalog) -> Result<(), LoadError> {
+        let asked_at = aeterna_repo::catalog::now();
         let (policies, readers) = match catalog.activity().await {
             Ok(activity) => (
                 self.policies.refresh_to(catalog, activity.policy_version()).await,
-                self.readers.refresh_to(catalog, activity.readers_version()).await,
+                self.readers.refresh_to(catalog, activity.readers_version(), asked_at).await,
             ),
             // The statement reads many tables. The separate queries report the failure if it concerns them.
             Err(_) => (self.policies.refresh(catalog).await, self.readers.refresh(catalog).await),

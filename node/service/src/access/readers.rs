@@ -2,16 +2,18 @@
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, Instant};
 
 use aeterna_access::Actor;
 use aeterna_index::{ChangeLog, RepositoryId};
 use aeterna_node_service_cache::visible::{effective_reader, forges_withhold};
-use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::resolver::Unlisted;
 use aeterna_repo::catalog::{
     Catalog, CatalogError, ForgeLinks, Permissions, ReaderTables, ReadersUpdate, ReadersVersion,
+    millis, now,
 };
+use aeterna_repo::{ManagerError, Repository};
 use parking_lot::RwLock;
 use tokio::sync::Mutex;
 
@@ -24,6 +26,8 @@ const MAX_WAITING: usize = 200;
 
 pub struct ForgeReaders {
     loaded: RwLock<VersionedReaders>,
+    /// `loaded` has every change before this time, in milliseconds.
+    confirmed_at: AtomicI64,
     /// Held during a reload, so that older permissions never replace newer ones.
     loading: Mutex<ReaderTables>,
     waiting: parking_lot::Mutex<Waiting>,
@@ -58,7 +62,7 @@ impl ForgeReaders {
     ) -> Result<Self, CatalogError> {
         let (loaded, waiting) = Default::default();
         let loading = Mutex::new(ReaderTables::new(same_names));
-        let loaded = Self { loaded, loading, waiting };
+        let loaded = Self { loaded, confirmed_at: AtomicI64::new(0), loading, waiting };
         loaded.refresh(catalog).await?;
         Ok(loaded)
     }
@@ -112,14 +116,16 @@ impl ForgeReaders {
 
     /// Loads the changes of the permissions if their version has changed. After an error, the old permissions remain.
     pub async fn refresh(&self, catalog: &Catalog) -> Result<(), CatalogError> {
-        self.refresh_to(catalog, catalog.readers_version().await?).await
+        let asked_at = now();
+        self.refresh_to(catalog, catalog.readers_version().await?, asked_at).await
     }
 
-    /// Like [`Self::refresh`], with a version that was just read.
+    /// Like [`Self::refresh`], with a version that was asked for at `asked_at`.
     pub(super) async fn refresh_to(
         &self,
         catalog: &Catalog,
         version: Option<ReadersVersion>,
+        asked_at: i64,
     ) -> Result<(), CatalogError> {
         let is_current = || {
             let loaded = self.loaded.read();
@@ -128,6 +134,7 @@ impl ForgeReaders {
                 && !loaded.is_unfinished
         };
         self.reload_unless(catalog, is_current).await?;
+        self.confirmed_at.fetch_max(asked_at, Ordering::AcqRel);
         self.request_awaited_lists(catalog).await;
         Ok(())
     }
@@ -213,6 +220,24 @@ impl Access {
     #[doc(hidden)]
     pub fn why_hidden(&self, id: RepositoryId) -> Option<String> {
         self.control.as_ref()?.readers.loaded.read().hidden.get(&id).map(Unlisted::to_string)
+    }
+
+    /// Loads the forges' permissions if one of these records is of a later indexing. A record names branches and commits, and
+    /// also reaches nodes that do not hold its contents.
+    pub async fn catch_up_with(
+        &self,
+        caller: &Actor,
+        records: &[Repository],
+    ) -> Result<(), ManagerError> {
+        let Some(control) = self.control_of(caller) else { return Ok(()) };
+        let confirmed_at = control.readers.confirmed_at.load(Ordering::Acquire);
+        let is_behind = records.iter().any(|one| one.indexed_at.map(millis) >= Some(confirmed_at));
+        let catalog = self.manager.catalog();
+        // During an outage, the records come from this node's memory.
+        if is_behind && catalog.is_available() {
+            control.readers.refresh(catalog).await?;
+        }
+        Ok(())
     }
 
     /// Loads the forges' permissions for repositories that were just read from the catalog, which are hidden until then.
