@@ -331,7 +331,13 @@ async fn run_opened(
     let ended = CancellationToken::new();
     if let (Some(cluster), Some(calls)) = (&cluster, calls) {
         let service = NodeService::new(Arc::clone(cluster), Arc::clone(&state), router);
-        cluster.serve(calls, ports::gate_for_nodes(&state.config), service, stop.clone(), ended.clone());
+        cluster.serve(
+            calls,
+            ports::gate_for_nodes(&state.config),
+            service,
+            stop.clone(),
+            ended.clone(),
+        );
         cluster.run(stop.clone());
     }
     // Scripts that use port 0 learn the port from this line.
