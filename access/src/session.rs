@@ -53,7 +53,8 @@ pub struct StoredGrant {
 
 impl StoredGrant {
     pub fn new(id: Digest, person: &Actor, recheck: Recheck) -> Self {
-        let (tenant, principal) = (person.tenant.clone(), person.principal.clone());
+        let tenant = person.tenant.clone();
+        let principal = person.principal.clone();
         Self { id, tenant, principal, method: person.sign_in, recheck }
     }
 

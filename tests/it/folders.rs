@@ -151,7 +151,9 @@ fn a_server_with_another_database_removes_nothing() {
 
 #[test]
 fn a_mirror_that_an_earlier_database_lacks_is_kept() {
-    let (data, first, second) = (tempfile::tempdir().unwrap(), text(), text());
+    let data = tempfile::tempdir().unwrap();
+    let first = text();
+    let second = text();
     let backup = tempfile::tempdir().unwrap();
     let copy_database = |from: &Path, to: &Path| {
         for name in ["catalog.db", "catalog.db-wal", "catalog.db-shm"] {

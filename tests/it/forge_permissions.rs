@@ -204,7 +204,8 @@ fn a_notice_says_who_finds_private_repositories() {
         let url = fixture.forge.url();
         fixture.guarded.cli(ADMINISTRATOR, &[&["connect", &url], options].concat())
     };
-    let (readers, everyone) = ("only if they may read it on the forge", "including private ones");
+    let readers = "only if they may read it on the forge";
+    let everyone = "including private ones";
     for (options, words) in [
         (&[][..], readers),
         (&["--permissions", "policies"], everyone),

@@ -52,7 +52,8 @@ fn with_shop(shop: &Git) -> Guarded {
 
 #[test]
 fn a_local_path_is_hidden_until_an_administrator_marks_it() {
-    let (shop, folder) = (shop(), tempfile::tempdir().unwrap());
+    let shop = shop();
+    let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("plan.txt"), "a plan\n").unwrap();
     let guarded = Guarded::start_with(&[ON, LOCAL_PATHS, UNLIMITED, "git.allow_folders=true"]);
     let address = guarded.server.address;

@@ -85,7 +85,8 @@ impl TlsSettings {
     pub fn derived(keys: &ClusterKeys) -> Result<Self, PeersError> {
         let SelfSigned { certificate, key } = SelfSigned::new(&keys.current)?;
         let verifier = Arc::new(KeyVerifier::new(keys)?);
-        let (certificate, key) = (certificate.as_bytes(), key.as_bytes());
+        let certificate = certificate.as_bytes();
+        let key = key.as_bytes();
         Ok(Self {
             server: server_config(certificate, key, Arc::clone(&verifier) as _)?,
             client: client_config(certificate, key).domain_name(SERVER_NAME),

@@ -192,7 +192,8 @@ impl Running {
         let stop = CancellationToken::new();
         let task = if is_plain {
             let service = guard.wrap(NodeServer::new(service));
-            let (incoming, stopped) = (TcpIncoming::from(socket), stop.clone().cancelled_owned());
+            let incoming = TcpIncoming::from(socket);
+            let stopped = stop.clone().cancelled_owned();
             tokio::spawn(async move {
                 let server = Server::builder();
                 server.serve_with_incoming_shutdown(service, incoming, stopped).await.unwrap();
@@ -393,7 +394,8 @@ async fn only_a_node_of_0_6_may_call_without_tls() {
         .await
         .unwrap_err();
     announce(&node.gossip, "new", "0.7.0", "");
-    let (new, unknown) = (config("new"), config("unknown"));
+    let new = config("new");
+    let unknown = config("unknown");
     let answers = tokio::join!(node.call_plainly(&new), node.call_plainly(&unknown));
     for answer in [answers.0, answers.1] {
         let error = answer.unwrap_err().to_string();

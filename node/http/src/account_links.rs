@@ -58,11 +58,10 @@ fn choose<'a>(forges: &'a BTreeSet<String>, named: Option<&str>) -> Option<&'a S
 
 fn no_such_forge(forges: &BTreeSet<String>) -> Problem {
     let names: Vec<&str> = forges.iter().map(String::as_str).collect();
-    let detail = match names.is_empty() {
-        true => {
-            "no connected forge decides who finds its repositories; connect one first".to_owned()
-        }
-        false => format!("`forge` must be one of: {}", names.join(", ")),
+    let detail = if names.is_empty() {
+        "no connected forge decides who finds its repositories; connect one first".to_owned()
+    } else {
+        format!("`forge` must be one of: {}", names.join(", "))
     };
     Problem::parameter("forge", detail)
 }

@@ -120,7 +120,9 @@ impl Ports {
 
     /// Also serves the API on a port, once that has been opened.
     pub fn serve_later(&self, port: oneshot::Receiver<TcpListener>, state: &ServerState) {
-        let (served, limits, stop) = (self.api.subscribe(), self.limits, state.stop.clone());
+        let served = self.api.subscribe();
+        let limits = self.limits;
+        let stop = state.stop.clone();
         tokio::spawn(async move {
             if let Ok(listener) = port.await {
                 listener::serve(listener, None, None, served, limits, stop).await;

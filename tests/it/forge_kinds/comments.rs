@@ -132,7 +132,8 @@ fn polls_find_edited_and_deleted_comments() {
         forge.has(&[(PULL, "redacted", EDITED)]);
         forge.shows(&["redacted"]);
         // Further polls read no comments of an issue.
-        let (read, polls) = (forge.api.count("/2/comments"), forge.api.count("/issues/comments"));
+        let read = forge.api.count("/2/comments");
+        let polls = forge.api.count("/issues/comments");
         soon("there are more polls", || forge.api.count("/issues/comments") > polls + 4);
         assert_eq!(forge.api.count("/2/comments"), read, "{kind}");
     }

@@ -21,7 +21,8 @@ fn with_both(settings: &[&str]) -> Fixture {
 #[test]
 fn a_lead_connects_private_repositories_for_their_readers_only() {
     let fixture = with_both(&[]);
-    let (guarded, url) = (&fixture.guarded, fixture.forge.url());
+    let guarded = &fixture.guarded;
+    let url = fixture.forge.url();
     let refused = guarded.cli(&fixture.bob, &["connect", &url, "--permissions", "policies"]);
     assert!(refused.code != 0 && refused.stderr.contains("ChangePolicies"), "{refused:?}");
     let post = |path: &str, body| signed("POST", path, &fixture.bob).json(&body);
@@ -65,7 +66,8 @@ fn the_form_applies_the_permissions_unless_an_administrator_declines_them() {
 #[test]
 fn private_repositories_wait_if_the_credential_may_not_list_their_readers() {
     let fixture = with_both(&[]);
-    let (guarded, url) = (&fixture.guarded, fixture.forge.url());
+    let guarded = &fixture.guarded;
+    let url = fixture.forge.url();
     fixture.forge.host.refuse("/api/v1/repos/acme/app/collaborators", 403);
     succeeded(&guarded.cli(&fixture.ann, &["connect", &url, "--wait"]));
     soon("both are indexed", || fixture.found(ADMINISTRATOR) == ["acme/app", "acme/site"]);
@@ -82,7 +84,8 @@ fn private_repositories_wait_if_the_credential_may_not_list_their_readers() {
 #[test]
 fn a_list_restricts_only_the_private_repositories_that_it_adds() {
     let fixture = Fixture::start(&[]);
-    let (guarded, host) = (&fixture.guarded, &fixture.forge.host);
+    let guarded = &fixture.guarded;
+    let host = &fixture.forge.host;
     let open = Forge::start();
     open.host.change_account("");
     let [private, by_hand] = ["acme/app", "acme/hand"].map(|name| {
@@ -107,11 +110,13 @@ fn a_list_restricts_only_the_private_repositories_that_it_adds() {
 #[test]
 fn turning_access_control_on_applies_the_permissions_unless_they_were_declined() {
     for (options, is_open) in [(&[][..], false), (&["--permissions", "policies"], true)] {
-        let (forge, data) = (Forge::start(), tempfile::tempdir().unwrap());
+        let forge = Forge::start();
+        let data = tempfile::tempdir().unwrap();
         let readers = Some(json!([{"login": "ann"}]));
         forge.host.set_answer("/api/v1/repos/acme/app/collaborators", readers);
         forge.has(&[forge.repository(1, "acme/app")]);
-        let (url, folder) = (forge.url(), tempfile::tempdir().unwrap());
+        let url = forge.url();
+        let folder = tempfile::tempdir().unwrap();
         {
             let server = Server::start_in(data.path(), &ServerOptions::set(&[PLAIN]));
             forge.add_credential(&server, "");
@@ -139,7 +144,8 @@ fn turning_access_control_on_applies_the_permissions_unless_they_were_declined()
 
 #[test]
 fn an_entry_of_the_configuration_adds_repositories_only_while_it_is_there() {
-    let (forge, data) = (Forge::start(), tempfile::tempdir().unwrap());
+    let forge = Forge::start();
+    let data = tempfile::tempdir().unwrap();
     let (url, entry) = (forge.url(), format!("connections=[{{url = '{}'}}]", forge.url()));
     let app = forge.repository(1, "acme/app");
     forge.has(std::slice::from_ref(&app));

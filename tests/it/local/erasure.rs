@@ -13,7 +13,8 @@ const KEY: &str = "q7Zx81LmPw4Tn";
 
 /// Returns a working tree with an uncommitted key, which the user's server has indexed.
 fn with_indexed_key() -> (Git, User) {
-    let (git, user) = (Git::with_files("shop", &[("a.txt", b"marker\n")]), User::new());
+    let git = Git::with_files("shop", &[("a.txt", b"marker\n")]);
+    let user = User::new();
     git.write("keys.txt", format!("made-up {KEY}\n").as_bytes());
     git.write("draft.txt", b"marker\n");
     assert_eq!(user.search(&git.path(), &["-l", "made-up"]), ["keys.txt"]);

@@ -95,7 +95,8 @@ fn a_restriction_follows_a_repository_until_its_former_name_is_released() {
 
 #[test]
 fn a_former_name_grants_nothing() {
-    let (docs, guarded) = (Git::with_files("docs", &[("a.txt", b"needle\n")]), Guarded::start());
+    let docs = Git::with_files("docs", &[("a.txt", b"needle\n")]);
+    let guarded = Guarded::start();
     guarded.add(ADMINISTRATOR, &docs.url());
     guarded.with_policy(
         r#"permit (principal in Aeterna::Role::"guest", action, resource is CodeSearch::Repository)

@@ -41,7 +41,8 @@ fn sign_in(provider: &Provider, guarded: &Guarded) -> String {
 fn tokens_and_alerts_follow_the_provider_after_the_session() {
     let (provider, guarded) = Provider::with_server(&[]);
     let session = sign_in(&provider, &guarded);
-    let (own, feed) = (own_token(&guarded, &session), feed(&guarded, &session));
+    let own = own_token(&guarded, &session);
+    let feed = feed(&guarded, &session);
     let further = own_token(&guarded, &own);
     execute(&guarded, "DELETE FROM codesearch_sessions");
     execute(&guarded, DAY_EARLIER);
@@ -140,7 +141,8 @@ fn the_command_line_and_the_checks_use_each_refresh_token_once() {
 fn an_owner_who_cannot_be_checked_must_sign_in_each_day() {
     let (provider, guarded) = Provider::with_server(&[]);
     let ann = provider.token("ann", &[], 100);
-    let (own, feed) = (own_token(&guarded, &ann), feed(&guarded, &ann));
+    let own = own_token(&guarded, &ann);
+    let feed = feed(&guarded, &ann);
     let program = guarded.token("default", "ann", "developer");
     assert_eq!([status(&guarded, &own), guarded.server.get(&feed).status], [200; 2]);
 

@@ -195,7 +195,8 @@ fn a_restricted_set_keeps_a_renamed_member_and_a_missing_set_restricts_everythin
 #[test]
 fn a_missing_set_is_refused_unless_it_was_missing_before() {
     let text = grant(r#"resource.sets.contains("@ann/pay")"#);
-    let (whole, lacking) = (with_set(&text, &[]), with_set(&text, &["@ann/pay"]));
+    let whole = with_set(&text, &[]);
+    let lacking = with_set(&text, &["@ann/pay"]);
     let error = lacking.check_sets(&whole, |_| None).unwrap_err().to_string();
     assert!(error.starts_with("test.cedar:1:") && error.contains("no set `@ann/pay`"), "{error}");
     assert_eq!(lacking.check_sets(&lacking, |_| None), Ok(()));

@@ -16,7 +16,8 @@ use crate::support::{
 /// Checks that a file with these bytes is found by some queries and not by others.
 fn finds(bytes: &[u8], found: &[&str], not: &[&str]) {
     let folder = tempfile::tempdir().unwrap();
-    let (set, source) = (open(folder.path()), Memory::default());
+    let set = open(folder.path());
+    let source = Memory::default();
     index(&set, &source, &info(1, "a/b"), &[("the-file", bytes), ("other", b"nothing here")]);
     for query in found {
         assert_eq!(paths(&all(&set, query)), ["the-file"], "{query}");
@@ -54,7 +55,8 @@ fn undecodable_text_is_searched_as_bytes() {
 #[test]
 fn a_mark_before_utf_8_changes_nothing() {
     let folder = tempfile::tempdir().unwrap();
-    let (set, source) = (open(folder.path()), Memory::default());
+    let set = open(folder.path());
+    let source = Memory::default();
     let files: [(&str, &[u8]); 3] = [
         ("a.cs", b"\xef\xbb\xbfusing System;\r\nclass A {}\r\n"),
         ("b.h", b"\xef\xbb\xbf#define FIRST_LIMIT 1\nint a;\n"),
@@ -95,7 +97,8 @@ fn results_have_the_bytes_of_the_file_and_its_text() {
 #[test]
 fn files_are_read_again_when_their_declared_encoding_changes() {
     let folder = tempfile::tempdir().unwrap();
-    let (set, source) = (open(folder.path()), Memory::default());
+    let set = open(folder.path());
+    let source = Memory::default();
     let repository = info(1, "a/b");
     let text = "// да\n";
     let koi8 = Encoding::from_label(b"koi8-r");
@@ -138,7 +141,8 @@ fn utf_16_with_a_mark_is_searched_as_text() {
 #[test]
 fn utf_16_without_a_mark_and_nul_bytes_are_binary() {
     let folder = tempfile::tempdir().unwrap();
-    let (set, source) = (open(folder.path()), Memory::default());
+    let set = open(folder.path());
+    let source = Memory::default();
     let repository = info(1, "a/b");
     let bare = &utf16("plain", u16::to_le_bytes)[2..];
     index(
@@ -187,7 +191,8 @@ fn a_carriage_return_alone_ends_lines_in_every_encoding() {
         ("latin.py", Encoding::from_label(b"latin1").unwrap().encode(text)),
     ];
     let folder = tempfile::tempdir().unwrap();
-    let (set, source) = (open(folder.path()), Memory::default());
+    let set = open(folder.path());
+    let source = Memory::default();
     let files: Vec<(&str, &[u8])> = files.iter().map(|(path, bytes)| (*path, &bytes[..])).collect();
     index(&set, &source, &info(1, "a/b"), &files);
     settle(&set);
@@ -229,7 +234,8 @@ fn hundred_megabytes() -> Vec<u8> {
 #[test]
 fn a_file_of_a_hundred_megabytes() {
     let folder = tempfile::tempdir().unwrap();
-    let (set, source) = (open(folder.path()), Memory::default());
+    let set = open(folder.path());
+    let source = Memory::default();
     let text = hundred_megabytes();
     index(&set, &source, &info(1, "a/b"), &[("big.log", &text)]);
     for (query, at) in [
@@ -252,7 +258,8 @@ fn a_file_of_a_hundred_megabytes() {
 #[test]
 fn one_line_of_fifty_megabytes() {
     let folder = tempfile::tempdir().unwrap();
-    let (set, source) = (open(folder.path()), Memory::default());
+    let set = open(folder.path());
+    let source = Memory::default();
     let mut text = b"var x=[1,2,3],".repeat((50 << 20) / 14);
     let middle = (400 << 16) - 5;
     text[middle..middle + 11].copy_from_slice(b"needle_here");
@@ -277,7 +284,8 @@ fn processor_time() -> Duration {
 #[test]
 fn the_time_limit_holds_within_one_long_line() {
     let folder = tempfile::tempdir().unwrap();
-    let (set, source) = (open(folder.path()), Memory::default());
+    let set = open(folder.path());
+    let source = Memory::default();
     let mut random = Random::new(1);
     let text: Vec<u8> = (0..20 << 20).map(|_| b'a' + random.index(2) as u8).collect();
     index(&set, &source, &info(1, "a/b"), &[("slow", &text)]);
@@ -293,7 +301,8 @@ fn the_time_limit_holds_within_one_long_line() {
 #[test]
 fn results_before_a_limit_are_returned() {
     let folder = tempfile::tempdir().unwrap();
-    let (set, source) = (open(folder.path()), Memory::default());
+    let set = open(folder.path());
+    let source = Memory::default();
     let text = b"needle in the hay\n".repeat(1_000);
     let names: Vec<String> = (0..200).map(|number| format!("file-{number}")).collect();
     // The contents must differ, as equal ones are verified only once.
@@ -351,7 +360,8 @@ fn a_file_with_half_a_million_trigrams() {
 #[test]
 fn a_hundred_thousand_files_in_one_folder() {
     let folder = tempfile::tempdir().unwrap();
-    let (set, source) = (open(folder.path()), Memory::default());
+    let set = open(folder.path());
+    let source = Memory::default();
     let repository = info(1, "a/b");
     let shared: Vec<ContentId> =
         (0..100).map(|n| source.put(format!("shared {n}\n").as_bytes())).collect();
@@ -373,7 +383,8 @@ fn a_hundred_thousand_files_in_one_folder() {
 #[test]
 fn paths_of_any_bytes() {
     let folder = tempfile::tempdir().unwrap();
-    let (set, source) = (open(folder.path()), Memory::default());
+    let set = open(folder.path());
+    let source = Memory::default();
     let repository = info(1, "a/b");
     let content = source.put(b"text\n");
     let odd: [&[u8]; 5] = [
@@ -406,7 +417,8 @@ fn paths_of_any_bytes() {
 #[test]
 fn a_source_that_fails_changes_nothing() {
     let folder = tempfile::tempdir().unwrap();
-    let (set, source) = (open(folder.path()), Memory::default());
+    let set = open(folder.path());
+    let source = Memory::default();
     let repository = info(1, "a/b");
     index(&set, &source, &repository, &[("old", b"old text\n")]);
     let before = crate::support::files_of(&folder.path().join("0000"));
@@ -469,7 +481,8 @@ fn sentences_of(content: u64) -> impl Iterator<Item = u64> {
 #[test]
 fn many_contents_share_a_dictionary() {
     let folder = tempfile::tempdir().unwrap();
-    let (set, source) = (open(folder.path()), Memory::default());
+    let set = open(folder.path());
+    let source = Memory::default();
     let files = |numbers: std::ops::Range<u64>| -> Vec<FileEntry> {
         let text =
             |n| format!("content {n}\n") + &sentences_of(n).map(sentence).collect::<String>();
@@ -502,7 +515,8 @@ fn many_contents_share_a_dictionary() {
 #[test]
 fn a_cancelled_search_has_no_answer() {
     let folder = tempfile::tempdir().unwrap();
-    let (set, source) = (open(folder.path()), Memory::default());
+    let set = open(folder.path());
+    let source = Memory::default();
     index(&set, &source, &info(1, "a/b"), &[("f", b"needle\n")]);
     let request = request("needle");
     assert!(search(&set, &request).is_ok());

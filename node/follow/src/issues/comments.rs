@@ -159,10 +159,12 @@ impl IssueSource {
         &self,
         cursor: &Cursor,
     ) -> Result<Differences, ManagerError> {
-        let (known, mut found) = (&cursor.comments, Differences::default());
-        let Some(since) = cursor.since.as_deref().filter(|_| !known.discussions.is_empty()) else {
+        let known = &cursor.comments;
+        let mut found = Differences::default();
+        if known.discussions.is_empty() {
             return Ok(found);
-        };
+        }
+        let Some(since) = cursor.since.as_deref() else { return Ok(found) };
         let edited = self.tickets()?.edited_comments(&self.repository, since).await;
         for edit in edited.map_err(|error| self.failed(&error))? {
             let digest = edit_digest(&edit);

@@ -33,10 +33,10 @@ pub async fn missing_set_error(
     caller: &Actor,
     policies: &PolicyEvaluator,
 ) -> Result<Option<PolicyError>, Problem> {
-    let in_force = state.access.policies_in_force();
-    let Some(in_force) = in_force.filter(|_| !policies.missing_sets().is_empty()) else {
+    if policies.missing_sets().is_empty() {
         return Ok(None);
-    };
+    }
+    let Some(in_force) = state.access.policies_in_force() else { return Ok(None) };
     let visible = visible_sets(state, caller).await?;
     Ok(policies.check_sets(&in_force, |name| nearest(name, &visible).map(str::to_owned)).err())
 }

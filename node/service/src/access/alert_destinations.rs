@@ -60,7 +60,8 @@ impl Access {
             return Ok(Err(ENDED));
         };
         let Some(control) = &self.control else { return Ok(Ok(sign_in.caller.clone())) };
-        let (catalog, credential) = (self.manager.catalog(), sign_in.credential());
+        let catalog = self.manager.catalog();
+        let credential = sign_in.credential();
         match control.current_caller(catalog, credential, Freshness::Current).await? {
             Ok(owner) => Ok(Ok(owner)),
             Err(Ended::NoAnswer) => Err(PermissionsUnavailable::Provider),

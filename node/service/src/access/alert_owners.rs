@@ -109,7 +109,8 @@ impl Access {
             return Ok(Err(SIGN_IN_UNKNOWN));
         };
         let Some(control) = &self.control else { return Ok(Ok(sign_in.caller)) };
-        let (catalog, credential) = (self.manager.catalog(), sign_in.credential());
+        let catalog = self.manager.catalog();
+        let credential = sign_in.credential();
         let recorded = control.recorded_caller(catalog, credential, Freshness::Current).await?;
         Ok(recorded.map(|recorded| recorded.caller).map_err(|ended| match ended {
             Ended::Token => TOKEN_ENDED,

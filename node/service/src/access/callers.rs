@@ -174,9 +174,10 @@ impl KnownToken {
     async fn load(catalog: &Catalog, id: Uuid) -> Result<Option<Self>, CatalogError> {
         let Some(lineage) = catalog.token_lineage(id).await? else { return Ok(None) };
         let TokenRecord { tenant, principal, .. } = lineage.token();
-        let person = match lineage.is_of_person() {
-            true => Some(Arc::new(catalog.person_record(tenant, principal).await?)),
-            false => None,
+        let person = if lineage.is_of_person() {
+            Some(Arc::new(catalog.person_record(tenant, principal).await?))
+        } else {
+            None
         };
         Ok(Some(Self { lineage, person, is_use_noted: AtomicBool::new(false) }))
     }
@@ -376,9 +377,10 @@ impl Control {
         // Recording what was taken from the last sign-in would keep it valid forever.
         let has_borrowed = caller != *own.0 || unknown.groups != own.1.groups;
         // A token without groups must not outrank an earlier one that has them.
-        let issued_at = match unknown.groups {
-            true => issued_at.min(person.issued_at.unwrap_or(OffsetDateTime::UNIX_EPOCH)),
-            false => issued_at,
+        let issued_at = if unknown.groups {
+            issued_at.min(person.issued_at.unwrap_or(OffsetDateTime::UNIX_EPOCH))
+        } else {
+            issued_at
         };
         let is_recorded = last.is_some_and(|(last, at)| {
             (last, person.unknown) == (&caller, unknown)

@@ -103,10 +103,12 @@ impl From<CatalogError> for CheckFailure {
 impl Grants {
     /// Checks a grant if that is due.
     pub(super) async fn recheck(&self, mut grant: StoredGrant, trigger: Trigger) -> Verdict {
-        let (catalog, begun) = (self.catalog(), Instant::now());
+        let catalog = self.catalog();
+        let begun = Instant::now();
         let confirmed_at = grant.recheck.confirmed_at();
         while begun.elapsed() < MAX_WAIT && catalog.is_available() {
-            let (state, now) = (&grant.recheck, OffsetDateTime::now_utc());
+            let state = &grant.recheck;
+            let now = OffsetDateTime::now_utc();
             if state.is_due(now) {
                 match self.check(&grant, trigger).await {
                     Ok(Some(_)) => return Verdict::Renewed,
@@ -136,7 +138,8 @@ impl Grants {
 
     /// Checks a grant now, and returns its renewed tokens. Returns `None` if the catalog lacks it or is unavailable.
     pub(super) async fn renew(&self, id: Digest) -> Result<Option<Confirmed>, CheckFailure> {
-        let (catalog, begun) = (self.catalog(), Instant::now());
+        let catalog = self.catalog();
+        let begun = Instant::now();
         while begun.elapsed() < MAX_WAIT {
             if !catalog.is_available() {
                 return Ok(None);
@@ -189,7 +192,8 @@ impl Check {
             Ok(confirmed) => return Ok(confirmed),
             Err(failure) => failure,
         };
-        let (catalog, principal) = (self.grants.catalog(), &self.grant.principal);
+        let catalog = self.grants.catalog();
+        let principal = &self.grant.principal;
         let stored = if let Some(refusal) = failure.refusal() {
             tracing::info!(error = %failure, principal, "a sign-in ends because its provider no longer confirms it");
             catalog.end_grant(&self.grant, refusal).await
@@ -259,7 +263,8 @@ impl Check {
         let id_token = tokens.id_token.clone();
         let tokens = GrantedTokens::OpenId(tokens);
         self.store_renewed(&tokens).await?;
-        let (id_token, previous) = (id_token.expose(), before.id_token.expose());
+        let id_token = id_token.expose();
+        let previous = before.id_token.expose();
         if id_token == previous {
             self.record(&person, OffsetDateTime::now_utc().truncate_to_second()).await?;
             return Ok(Confirmed { person, tokens });

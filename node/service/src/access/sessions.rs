@@ -53,7 +53,9 @@ impl Access {
         self.link_by_id_token(caller, tokens.id_token.expose()).await?;
         let session = StoredSession::new(caller.clone(), None, OffsetDateTime::now_utc());
         let cookie = self.store_session(&session).await?;
-        if let Some(control) = self.control.as_ref().filter(|_| tokens.refresh_token.is_some()) {
+        if let Some(control) = &self.control
+            && tokens.refresh_token.is_some()
+        {
             let id = StoredSession::hash(cookie.expose());
             let tokens = GrantedTokens::OpenId(tokens.clone());
             if let Err(error) = control.grants.keep(id, caller, &tokens, session.expires_at).await {
@@ -145,7 +147,8 @@ impl Access {
             _ => {}
         }
         let freshness = Box::pin(control.check_session(cookie, &session, grant, freshness)).await?;
-        let (caller, administrator) = (&session.caller, session.administrator);
+        let caller = &session.caller;
+        let administrator = session.administrator;
         let stored = Credential::Stored { caller, administrator, since: None };
         let current = control.current_caller(catalog, stored, freshness).await;
         match current.map_err(|error| unavailable(&error))? {

@@ -235,7 +235,8 @@ impl WorkingFolder {
     /// Returns whether files that the index has were changed or deleted since. This blocks.
     pub(crate) fn has_replaced_files(&self, shard: &Shard) -> bool {
         let Some(indexed) = self.indexed_in(shard) else { return false };
-        let (index, commit) = (shard.snapshot(), indexed.snapshot.commit.to_string());
+        let index = shard.snapshot();
+        let commit = indexed.snapshot.commit.to_string();
         let is_indexed = |path: &[u8]| {
             !index.lacks_path(self.repository, &commit, path).is_ok_and(|lacks| lacks)
         };

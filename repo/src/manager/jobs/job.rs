@@ -149,7 +149,8 @@ async fn remove(inner: &Arc<Inner>, id: RepositoryId) -> Result<(), ManagerError
 
 /// A copy of the shard that cannot reach the catalog shows all that its index has.
 async fn unindex(inner: &Arc<Inner>, job: &Job) -> Result<(), ManagerError> {
-    let (shared, id) = (inner.clone(), job.repository);
+    let shared = inner.clone();
+    let id = job.repository;
     blocking::run("unindex", move || {
         shared.index.shard_of(id)?.remove_repository(id)?;
         Ok(())

@@ -46,7 +46,8 @@ async fn the_last_refused_grant_ends_the_sign_in() {
 async fn only_one_node_claims_a_check() {
     let databases = Databases::new().await;
     for [one, other] in pairs(&databases).await {
-        let (grant, now) = (grant_of(&Actor::local(), "a"), OffsetDateTime::now_utc());
+        let grant = grant_of(&Actor::local(), "a");
+        let now = OffsetDateTime::now_utc();
         one.store_grant(&grant, now).await.unwrap();
         let claimed = grant.recheck.claimed(now);
         let first = one.replace_recheck(&grant, claimed.clone()).await.unwrap();
@@ -61,7 +62,8 @@ async fn a_persons_newest_grant_outlives_its_sign_in() {
     for [one, other] in pairs(&databases).await {
         let [ann, bob] = ["ann", "bob"].map(|name| Actor::local().with_principal(name));
         let now = OffsetDateTime::now_utc();
-        let (past, future) = (now - Duration::HOUR, now + Duration::HOUR);
+        let past = now - Duration::HOUR;
+        let future = now + Duration::HOUR;
         one.record_sign_in(&ann).await.unwrap();
         let all =
             [(&ann, "held", future), (&ann, "old", past), (&bob, "b", past), (&ann, "new", past)];

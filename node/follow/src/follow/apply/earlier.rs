@@ -57,7 +57,8 @@ impl Forges {
         pending: &PendingRepository,
         url_key: &str,
     ) -> Result<Option<Applied>, ManagerError> {
-        let (catalog, entry) = (self.manager.catalog(), applier.entry(pending));
+        let catalog = self.manager.catalog();
+        let entry = applier.entry(pending);
         if catalog.is_excluded(&entry, url_key).await? {
             catalog.exclude_entry(&entry, url_key).await?;
             return Ok(Some(Applied::Gone));
@@ -94,7 +95,8 @@ impl Forges {
         pending: &PendingRepository,
         id: RepositoryId,
     ) -> Result<Applied, ManagerError> {
-        let (catalog, entry) = (self.manager.catalog(), applier.entry(pending));
+        let catalog = self.manager.catalog();
+        let entry = applier.entry(pending);
         let is_hidden = catalog.record(id).await?.is_some_and(|record| record.is_kept);
         if !is_hidden
             && let Some((url, None)) = self.locate(&pending.tenant, &pending.connected.url).await?

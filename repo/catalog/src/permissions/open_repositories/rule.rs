@@ -195,7 +195,7 @@ impl PublicFacts {
         // A forge that lists a path of this server sets the same flag, but cannot vouch for it.
         let is_marked = row.public && !self.listed.contains_key(&row.id);
         if row.is_local() {
-            return self.local_until(&row.url).filter(|_| is_marked);
+            return if is_marked { self.local_until(&row.url) } else { None };
         }
         if StoredUrl::read(&row.url).folder().is_some() {
             return is_marked.then_some(ALWAYS);

@@ -316,7 +316,7 @@ impl Catalog {
         let clock = self.clock().await?;
         let hidden = rows.into_iter().filter_map(|row| {
             let HiddenRow { tenant, connection_id: connection, forge, forge_id, .. } = row;
-            let expires_at = row.expires_at.filter(|_| !row.has_archive);
+            let expires_at = if row.has_archive { None } else { row.expires_at };
             let left = expires_at.map(|at| at.saturating_sub(clock.steady).max(0));
             Some(HiddenRepository {
                 repository: repositories.remove(&row.repository_id)?,

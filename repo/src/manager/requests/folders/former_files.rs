@@ -55,7 +55,8 @@ impl RepoManager {
         if let Some(failure) = self.serve_request(id, JobKind::Sync, None).await? {
             return Err(UpdateError::Job(failure));
         }
-        let (inner, shard) = (Arc::clone(&self.inner), Arc::clone(shard));
+        let inner = Arc::clone(&self.inner);
+        let shard = Arc::clone(shard);
         let erase = move || {
             if erase_from_index(&inner, &shard)? {
                 mirror.end_erasure()?;
@@ -72,7 +73,8 @@ impl RepoManager {
         id: RepositoryId,
     ) -> Result<(), UpdateError> {
         for folder in self.inner.folders.of(id) {
-            let (listed, shard) = (Arc::clone(&folder), Arc::clone(shard));
+            let listed = Arc::clone(&folder);
+            let shard = Arc::clone(shard);
             let look = move || Ok(listed.has_replaced_files(&shard));
             if blocking::run("list-folder", look).await? {
                 self.update_folder(&folder, false).await?;
