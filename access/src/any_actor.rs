@@ -16,7 +16,6 @@ use crate::caller::{Actor, AsActor};
 /// The type of a parameter that accepts any [`AsActor`], also behind an `Rc` or a `RefCell`'s guard.
 ///
 /// It serves released functions. New functions take `&Actor`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! any_actor {
     () => {
@@ -37,7 +36,6 @@ pub trait Inferred {
 }
 
 /// The kind of every [`AsActor`].
-#[non_exhaustive]
 pub struct Direct;
 
 /// The kind of a pointer that is not `Sync`, whose target has the kind `K`.

@@ -32,7 +32,6 @@ pub const VISITOR: &str = "(visitor)";
 /// It is serialised in the format of earlier releases, which `compat.rs` defines.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(from = "EncodedActor", into = "EncodedActor")]
-#[non_exhaustive]
 pub struct Actor {
     /// Name of the person or service, unique in its tenant.
     pub principal: String,
@@ -57,7 +56,6 @@ pub struct Actor {
 /// Earlier releases cannot read the methods after `OpenId`, and therefore refuse such callers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub enum SignInMethod {
     /// No sign-in: the server has no access control and only serves its own machine.
     Local,

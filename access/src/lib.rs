@@ -44,16 +44,13 @@
 //! ```
 
 pub mod action;
-#[doc(hidden)]
 pub mod any_actor;
 pub mod audit;
 pub mod caller;
 mod compat;
 pub mod credential;
-#[doc(hidden)]
 pub mod http_client;
 mod memberships;
-#[doc(hidden)]
 pub mod names;
 pub mod network;
 pub mod networks;

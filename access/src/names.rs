@@ -26,7 +26,6 @@ pub fn listed_in(group: &str) -> Vec<&str> {
 
 /// A name in a policy.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub struct Name {
     pub kind: NameKind,
     pub text: String,

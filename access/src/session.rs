@@ -23,7 +23,6 @@ const TRUSTED_FOR: Duration = Duration::hours(1);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct StoredSession {
     pub caller: Actor,
     /// Fingerprint of the administrator token, if the session was started with that token. The session ends when the
@@ -36,7 +35,6 @@ pub struct StoredSession {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recheck: Option<Recheck>,
     /// The tenant and name of the person at the proxy who uses the session. The catalog expects this field last.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proxied: Option<(String, String)>,
 }

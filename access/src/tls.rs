@@ -49,7 +49,6 @@ pub(crate) fn of_system() -> Vec<CertificateDer<'static>> {
 }
 
 /// Returns the system's usable certificates as PEM, for a library that takes no TLS configuration.
-#[doc(hidden)]
 pub fn system_pem() -> String {
     let is_usable = |one: &CertificateDer<'static>| RootCertStore::empty().add(one.clone()).is_ok();
     of_system().into_iter().filter(is_usable).map(to_pem).collect()

@@ -45,14 +45,12 @@ pub mod supervisor {
     }
 }
 
-#[doc(hidden)]
 impl Consensus {
     pub fn has_a_past(&self) -> bool {
         self.has_been_member()
     }
 }
 
-#[doc(hidden)]
 impl RaftDisk {
     pub async fn remains(
         &self,
@@ -84,7 +82,6 @@ impl RaftDisk {
     }
 }
 
-#[doc(hidden)]
 impl Router {
     pub fn unattended_for(&self) -> Duration {
         self.time_since_map_check()
@@ -95,14 +92,12 @@ impl Router {
     }
 }
 
-#[doc(hidden)]
 impl ShardMap {
     pub fn made_anew(self, incarnation: u32, known: &BTreeMap<ShardId, Epoch>) -> Self {
         self.recreated(incarnation, known)
     }
 }
 
-#[doc(hidden)]
 impl Supervisor {
     pub async fn leave_name(&self) {
         self.release_name().await;

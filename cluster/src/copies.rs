@@ -8,7 +8,6 @@ use crate::shard_map::ShardMap;
 
 /// Why a copy is missing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Cause {
     /// The node is still downloading the shard, or its copy is behind.
     Incomplete,
@@ -21,7 +20,6 @@ pub enum Cause {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct MissingCopy {
     /// The node that should have the copy, if the map names one.
     pub node: Option<NodeName>,
@@ -30,7 +28,6 @@ pub struct MissingCopy {
 
 /// The copies of one shard, its owner's included.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Copies {
     /// The running nodes that have a complete and current copy.
     pub holders: Vec<NodeName>,

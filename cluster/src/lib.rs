@@ -45,7 +45,6 @@ pub mod copies;
 #[cfg(any(feature = "fuzzing", test))]
 pub mod fuzzing;
 pub mod gossip;
-#[doc(hidden)]
 pub mod health;
 pub mod name;
 pub mod peers;

@@ -184,7 +184,6 @@ impl Router {
     }
 
     /// Returns how many shards no node searches, by what the nodes report.
-    #[doc(hidden)]
     pub fn unsearched_shards(&self) -> usize {
         let (map, view, holdings) = (self.map(), self.membership.peers(), self.holdings());
         let unsearched = (0u32..).map(ShardId).zip(map.shards()).filter(|&(id, shard)| {
@@ -194,12 +193,10 @@ impl Router {
         unsearched.count()
     }
 
-    #[doc(hidden)]
     pub fn holdings(&self) -> Arc<HoldingsView> {
         self.membership.holdings()
     }
 
-    #[doc(hidden)]
     pub fn target_of(&self, node: &NodeName) -> Option<Target> {
         self.target(node, &self.membership.peers()).ok()
     }

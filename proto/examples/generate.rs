@@ -25,11 +25,6 @@ pub(crate) fn generate(contract: &str, package: &str) -> Result<String, Box<dyn 
     let folder = std::env::var("CARGO_MANIFEST_DIR")?;
     let descriptors = protox::compile([contract], [format!("{folder}/proto")])?;
     let out = tempfile::tempdir()?;
-    tonic_prost_build::configure()
-        .bytes(".")
-        .message_attribute("SubmoduleScope", "#[doc(hidden)]")
-        .message_attribute("SubmoduleSearchRequest", "#[doc(hidden)]")
-        .out_dir(out.path())
-        .compile_fds(descriptors)?;
+    tonic_prost_build::configure().bytes(".").out_dir(out.path()).compile_fds(descriptors)?;
     Ok(std::fs::read_to_string(out.path().join(format!("{package}.rs")))?)
 }

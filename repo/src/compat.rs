@@ -52,7 +52,6 @@ impl RepoManager {
 }
 
 // New code calls these on `RepoManager::for_caller` or `RepoManager::for_tenant`.
-#[doc(hidden)]
 #[boxed]
 impl RepoManager {
     pub async fn add(&self, add: AddRepository) -> Result<Added, ManagerError> {
@@ -138,7 +137,6 @@ impl RepoManager {
     }
 }
 
-#[doc(hidden)]
 #[boxed]
 impl Operations<'_> {
     pub async fn keepings(

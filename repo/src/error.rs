@@ -184,7 +184,6 @@ impl ManagerError {
     }
 
     /// See [`GitError::retry_after`].
-    #[doc(hidden)]
     pub fn retry_after(&self) -> Option<std::time::Duration> {
         if let Self::Git(error) = self { error.retry_after() } else { None }
     }
@@ -229,7 +228,6 @@ impl ManagerError {
 
 /// An error of an operation that takes patterns of excluded paths.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ExclusionError {
     #[error("paths cannot be excluded by {pattern:?}: {reason}")]
     Invalid { pattern: String, reason: String },

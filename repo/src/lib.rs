@@ -56,7 +56,6 @@ pub use aeterna_repo_catalog as catalog;
 pub use aeterna_repo_folder::SERVER_MARK;
 #[doc(inline)]
 pub use aeterna_repo_git as git;
-#[doc(hidden)]
 pub use aeterna_repo_model::failpoint;
 pub use aeterna_repo_model::{StoredUrl, collection, mask_password, repository};
 use aeterna_repo_model::{spans, stage};
@@ -80,9 +79,7 @@ pub use repository::{
 };
 pub use stage::{Stage, UnknownStage};
 
-#[doc(hidden)]
 pub use compat::manager::*;
-#[doc(hidden)]
 pub use manager::{
     MAX_LISTED_PULL_REQUESTS, OpenPullRequest, OpenPullRequests, PULL_REQUEST_BRANCHES,
 };

@@ -34,5 +34,4 @@ pub(crate) use sealed::SealingKeys;
 pub use store::IdentityStore;
 pub use trial::Trial;
 
-#[doc(hidden)]
 pub use crate::compat::credential::*;

@@ -154,13 +154,11 @@ impl IdentityStore {
     }
 
     /// Returns the credentials of all tenants, for [`Self::import`].
-    #[doc(hidden)]
     pub async fn export(&self) -> Result<Vec<Credential>, CredentialError> {
         Ok(self.newest().await?.credentials.clone())
     }
 
     /// Replaces the credentials of all tenants.
-    #[doc(hidden)]
     pub async fn import(&self, all: &[Credential]) -> Result<(), CredentialError> {
         self.change(|credentials| {
             all.clone_into(credentials);
@@ -291,7 +289,6 @@ impl IdentityStore {
 
     /// Names the holder of the rate limit that the login of [`Self::login_on`] counts against. The name is the same on all
     /// nodes, outlasts an app's hourly tokens, and changes with [`Self::rotate`].
-    #[doc(hidden)]
     pub async fn account_on(
         &self,
         tenant: &str,

@@ -4,7 +4,6 @@ use crate::token::RandomnessError;
 
 /// Reason why a forge gave no token or no answer. It is meant for people and for the log, and has no secret.
 #[derive(Clone, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum OAuthError {
     #[error("the forge's URL is refused: {0}")]
     Url(#[from] RefusedUrl),
@@ -42,7 +41,6 @@ impl From<SignInError> for OAuthError {
     }
 }
 
-#[doc(hidden)]
 impl From<ProviderError> for OAuthError {
     fn from(error: ProviderError) -> Self {
         match error {

@@ -18,7 +18,6 @@ const PRINCIPAL_PREFIX: &str = "github:";
 const EVERYONE: &str = "*";
 
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct GitHubSettings {
     /// Root of GitHub's pages, such as `https://github.com`.
     pub url: String,
@@ -36,7 +35,6 @@ pub struct GitHubSettings {
 
 /// An invalid `github` setting. The message omits its key, which [`Self::setting`] returns.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum GitHubSettingsError {
     #[error("expected the root of GitHub's pages, such as https://github.com")]
     Url,
@@ -66,7 +64,6 @@ impl GitHubSettingsError {
 
 /// Reason why a person is not admitted. It is meant for that person and for the log.
 #[derive(Clone, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum GitHubError {
     #[error(transparent)]
     OAuth(#[from] OAuthError),
@@ -196,7 +193,6 @@ impl GitHub {
     }
 
     /// Returns why nobody who signs in here can have a name in any spelling.
-    #[doc(hidden)]
     pub fn impossible_name(&self, name: &Name) -> Option<&'static str> {
         let text = folded(&name.text);
         let organization = text.split('/').next().unwrap_or_default();

@@ -33,7 +33,6 @@ const MAX_RESPONSE_BYTES: usize = 4 << 20;
 
 /// The kind of forge, which decides the paths and scopes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Dialect {
     GitHub,
     GitLab,
@@ -42,7 +41,6 @@ pub enum Dialect {
 }
 
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum ClientSecret {
     Value(Secret),
     /// A file that is read for each use, so that the secret can be replaced without a restart.
@@ -60,7 +58,6 @@ pub struct OAuthClient {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ForgeAccount {
     /// The forge's id of the account. Unlike the login name, it never passes to someone else.
     pub id: u64,

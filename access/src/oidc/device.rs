@@ -41,7 +41,6 @@ pub struct DeviceSignIn {
 }
 
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum DeviceLogin {
     /// The person has not confirmed yet; poll again after this time.
     Pending(Duration),

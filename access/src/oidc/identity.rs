@@ -22,7 +22,6 @@ use crate::policy::PolicyEvaluator;
 /// The configured claims that a sign-in lacks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct MissingClaims {
     pub tenant: bool,
     pub roles: bool,
@@ -37,7 +36,6 @@ impl MissingClaims {
 
 /// The bearer of a verified token.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Identity {
     /// The caller by the token's own claims.
     pub caller: Actor,

@@ -61,7 +61,6 @@ impl Proxied {
 }
 
 #[derive(Clone, Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ProxyError {
     #[error("the header {name} is unusable: {reason}")]
     Header { name: String, reason: &'static str },
@@ -151,7 +150,6 @@ impl Proxy {
     }
 
     /// Returns the tenant and name of the person in the headers, even if the header for groups is unusable.
-    #[doc(hidden)]
     pub async fn person(
         &self,
         headers: &HeaderMap,
@@ -166,7 +164,6 @@ impl Proxy {
     }
 
     /// Returns whether a request has the proxy's header, without checking it.
-    #[doc(hidden)]
     pub fn has_header(&self, headers: &HeaderMap) -> bool {
         match &self.evidence {
             Evidence::Token { header, .. } => !matches!(token_in(headers, header), Ok(None)),
@@ -176,7 +173,6 @@ impl Proxy {
 
     /// Returns whether one of a caller's groups looks like a list with another separator, and hides a group that the policies
     /// or roles name. Splitting it would be unsafe: someone may have created a group called `x|leads`.
-    #[doc(hidden)]
     pub fn hides_group(&self, caller: &Actor, policies: &PolicyEvaluator) -> bool {
         let mut lists =
             caller.groups.iter().filter(|group| group.contains(OTHER_SEPARATORS)).peekable();
@@ -193,7 +189,6 @@ impl Proxy {
     }
 
     /// Returns why nobody who signs in here can have a name.
-    #[doc(hidden)]
     pub fn impossible_name(&self, name: &Name) -> Option<&'static str> {
         let Evidence::Headers { groups, separator, .. } = &self.evidence else { return None };
         Some(match name.kind {

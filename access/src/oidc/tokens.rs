@@ -22,7 +22,6 @@ const MAX_LIFETIME: i64 = 3600;
 
 /// A completed sign-in at the provider.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Login {
     pub caller: Actor,
     pub tokens: Tokens,

@@ -21,7 +21,6 @@ const SHARE_OF_ALL: usize = 8;
 
 /// The resources on which an action becomes allowed, or denied.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Difference {
     pub action: Action,
     /// Whether the new policies allow the action; the old ones decide the opposite.

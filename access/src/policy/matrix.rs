@@ -55,7 +55,6 @@ pub struct PermissionChange {
 
 /// Like [`PermissionChange`], for callers who have not signed in.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct VisitorChange {
     pub action: Action,
     pub before: Permission,
@@ -245,7 +244,6 @@ impl PolicyEvaluator {
 
     /// Returns whether the scope of any `permit` for an action includes the caller. If not, the action is denied on every
     /// resource.
-    #[doc(hidden)]
     pub fn has_permit_for(&self, caller: &Actor, action: Action) -> bool {
         let Some(policies) = self.actions.get(&action) else { return false };
         caller.cases().all(|caller| {

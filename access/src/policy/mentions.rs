@@ -17,7 +17,6 @@ pub enum Mentioned {
 
 /// A literal or a pattern that a policy compares with an attribute of the resource.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub struct Mention {
     pub attribute: Mentioned,
     /// The text between the wildcards. A literal has one piece.

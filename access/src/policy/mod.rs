@@ -32,13 +32,11 @@ use std::thread;
 use cedar_policy::{Authorizer, EntityUid};
 use uuid::Uuid;
 
-#[doc(hidden)]
 pub use self::comparison::{Comparison, Difference};
 pub use self::decision::{Decision, Reason};
 pub use self::documents::{MAX_BYTES, MAX_DEPTH, MAX_DOCUMENTS, MAX_POLICIES};
 pub use self::error::{Finding, PolicyError};
 pub use self::matrix::{Holder, Permission, PermissionChange, VisitorChange};
-#[doc(hidden)]
 pub use self::mentions::{Mention, Mentioned};
 pub use self::per_caller::PerActor;
 pub use self::resource::{RepositoryAttributes, RequestAttributes, Resource, host_of};
@@ -213,12 +211,10 @@ impl PolicyEvaluator {
     }
 
     /// Returns the users, roles and groups that the policies compare with the principal.
-    #[doc(hidden)]
     pub fn names(&self) -> &BTreeSet<Name> {
         &self.names
     }
 
-    #[doc(hidden)]
     pub fn mentions(&self) -> &BTreeSet<Mention> {
         &self.mentions
     }

@@ -10,7 +10,6 @@ use super::types::{RaftId, RaftNode};
 use crate::codec::CodecError;
 
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum ConsensusError {
     #[error("the Raft group cannot run with these settings: {0}")]
     Settings(String),
@@ -50,7 +49,6 @@ pub enum ConsensusError {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[non_exhaustive]
 pub enum ProposeError {
     #[error("this node does not lead the Raft group; {}", leads(leader))]
     NotLeader { leader: Option<RaftNode> },
@@ -79,7 +77,6 @@ pub enum ProposeError {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[non_exhaustive]
 pub enum TransportError {
     /// The node could not be reached, or refused the message.
     #[error("{0}")]

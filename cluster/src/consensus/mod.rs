@@ -57,7 +57,6 @@ use store::{Identity, PublishedMap, StateMachine, Store};
 use types::{Raft, Request};
 use watcher::StatusWatcher;
 
-#[doc(hidden)]
 pub use crate::compat::consensus::*;
 
 const MADE: &str = "made the shard map";

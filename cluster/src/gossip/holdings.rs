@@ -22,7 +22,6 @@ const MAX_MACHINE_BYTES: usize = 253;
 
 /// A node's report about its disk, and about what it reaches. The default is a working node with an empty disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Holdings {
     /// The shards, owned or not, of which the node has a complete and current copy. A copy that is still being
     /// downloaded, lacks its mirrors or has been behind for long is missing here; one that is a moment behind is not.
@@ -40,35 +39,24 @@ pub struct Holdings {
     /// Whether the database has recently refused a further connection.
     pub lacks_connections: bool,
     /// Whether the database refuses the node's password, which a replaced file may mend.
-    #[doc(hidden)]
     pub awaits_password: bool,
     /// The replicas that can be searched, but are not among `copies`.
-    #[doc(hidden)]
     pub incomplete_copies: BTreeSet<ShardId>,
-    #[doc(hidden)]
     pub reaches_cold_storage: bool,
     /// Whether the node is checking the database and cold storage, and both work.
-    #[doc(hidden)]
     pub has_passed_checks: bool,
     /// The live nodes that do not answer this one. Empty with `cannot_call_many`.
-    #[doc(hidden)]
     pub cannot_call: BTreeSet<NodeName>,
-    #[doc(hidden)]
     pub cannot_call_many: bool,
     /// Whether writes to the disk neither end nor fail.
-    #[doc(hidden)]
     pub has_hung_disk: bool,
     /// The shards that the node searches although the shard map does not name it, because none of their holders does.
-    #[doc(hidden)]
     pub stand_ins: BTreeSet<ShardId>,
     /// Whether the node takes a share of such shards while there is no leader.
-    #[doc(hidden)]
     pub may_stand_in: bool,
     /// Whether the node hands shards over to their replicas without a move in the shard map.
-    #[doc(hidden)]
     pub swaps: bool,
     /// Nodes on one machine fail together.
-    #[doc(hidden)]
     pub machine: Option<String>,
 }
 
@@ -106,7 +94,6 @@ impl Holdings {
     }
 
     /// Returns whether the node answers reads of a shard, even from an incomplete copy.
-    #[doc(hidden)]
     pub fn searches(&self, shard: ShardId) -> bool {
         self.has_copy(shard)
             || self.incomplete_copies.contains(&shard)

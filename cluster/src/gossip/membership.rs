@@ -239,7 +239,6 @@ impl Membership {
     }
 
     /// Returns the senders of the last minute's packets for this cluster with an unknown key. Anyone can forge these.
-    #[doc(hidden)]
     pub fn other_keys(&self) -> Vec<SocketAddr> {
         self.counting.other_keys()
     }

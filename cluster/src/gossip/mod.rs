@@ -37,5 +37,4 @@ pub(crate) use membership::differ_in_age_only;
 pub use observe::{Liveness, Peer};
 pub use restores::RestoreProgress;
 
-#[doc(hidden)]
 pub use crate::compat::gossip::*;

@@ -121,7 +121,6 @@ impl Checks {
     }
 
     /// Returns whether a node is dead, or its checks have failed for some time.
-    #[doc(hidden)]
     pub fn cannot_call(&self, name: &NodeName) -> bool {
         self.membership.peers().get(name).is_some_and(|peer| !peer.alive())
             || self.results.lock().failing.get(name).is_some_and(|calls| calls.has_lasted)

@@ -39,7 +39,6 @@ use channel::Identity;
 use releases::PlainNodes;
 use tls::TlsSettings;
 
-#[doc(hidden)]
 pub use crate::compat::peers::*;
 
 pub const CLUSTER_HEADER: &str = "aeterna-cluster";
@@ -57,7 +56,6 @@ const MAX_CHANNELS: usize = 2_048;
 pub type WallClock = Arc<dyn Fn() -> u64 + Send + Sync>;
 
 pub type NodeClient = aeterna_proto::node_client::NodeClient<PeerChannel>;
-#[doc(hidden)]
 pub type SubmodulesClient = aeterna_proto::submodules_client::SubmodulesClient<PeerChannel>;
 
 /// `Debug` does not show the keys.
@@ -160,7 +158,6 @@ impl Peers {
     }
 
     /// Like [`Self::node`], for searches with submodules.
-    #[doc(hidden)]
     pub fn submodules(
         &self,
         name: &NodeName,

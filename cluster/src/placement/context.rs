@@ -8,7 +8,6 @@ use crate::name::{NodeName, ShardId};
 
 /// The unused space on a node's disk, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Space {
     pub free: u64,
     /// The part of the free space that is below the high watermark.

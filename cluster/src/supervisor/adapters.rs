@@ -108,7 +108,6 @@ impl GossipAdapter {
     }
 
     /// Without `has_all_ages`, only suspected peers have the age of their heartbeat, so that the view seldom changes.
-    #[doc(hidden)]
     pub fn with_ages(
         membership: &Membership,
         disk_full_permille: u64,

@@ -65,7 +65,6 @@ pub use mistakes::{delete_shards_at_once, take_votes_along};
 pub use rebalance::{Load, RebalancePlan, RebalanceReport};
 pub use run::{Supervisor, SupervisorConfig, SupervisorParts};
 
-#[doc(hidden)]
 pub use crate::compat::supervisor::*;
 
 /// The shards on this node's disk. Calls for the same shard overlap only where a method says so.
@@ -100,13 +99,11 @@ pub trait ShardHost: Send + Sync + 'static {
     ///
     /// # Errors
     /// The call is retried.
-    #[doc(hidden)]
     async fn stand_in(&self, shard: ShardId, epoch: Epoch) -> Result<(), HostError> {
         self.replicate(shard, epoch).await
     }
 
     /// Makes a running [`ShardHost::hand_over`] fail soon, without blocking. It is called repeatedly until then.
-    #[doc(hidden)]
     fn interrupt_hand_over(&self, shard: ShardId) {
         let _ = shard;
     }
@@ -138,7 +135,6 @@ pub trait ShardHost: Send + Sync + 'static {
     fn held(&self) -> Vec<HostedShard>;
 
     /// Returns a number that grows whenever [`ShardHost::held`] changes in more than sizes, if the host keeps one.
-    #[doc(hidden)]
     fn changes(&self) -> Option<u64> {
         None
     }
@@ -241,7 +237,6 @@ pub trait ConsensusApi: Send + Sync + 'static {
     async fn remove(&self, id: RaftId) -> Result<(), ProposeFailure>;
 
     /// Sets whether this node leaves the leadership to others. It still votes.
-    #[doc(hidden)]
     fn abstain(&self, abstains: bool) {
         let _ = abstains;
     }
@@ -263,7 +258,6 @@ pub trait MembershipApi: Send + Sync + 'static {
 
     /// Returns the time since the last heartbeat of a node that leads with a majority; `None` if no node says that it
     /// does. By default, a leader is always heard.
-    #[doc(hidden)]
     fn leader_heartbeat_age(&self) -> Option<Duration> {
         Some(Duration::ZERO)
     }

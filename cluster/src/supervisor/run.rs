@@ -132,43 +132,36 @@ impl Supervisor {
     }
 
     /// Returns the nodes that fail where others succeed, by the reports that this node has.
-    #[doc(hidden)]
     pub fn impaired(&self) -> BTreeMap<NodeName, Impairment> {
         self.shared.memory.lock().health.impaired()
     }
 
     /// Returns whether the group has removed this node, although its own log still names it as a member.
-    #[doc(hidden)]
     pub fn is_replaced(&self) -> bool {
         self.shared.proposals.is_replaced()
     }
 
     /// Returns whether no leader has been heard for a heartbeat timeout.
-    #[doc(hidden)]
     pub fn lacks_leader(&self) -> bool {
         self.shared.stand_ins.lock().lacks_leader()
     }
 
     /// Returns the shards in which this node stands in, or is about to.
-    #[doc(hidden)]
     pub fn stand_ins(&self) -> BTreeSet<ShardId> {
         self.shared.stand_ins.lock().shards.clone()
     }
 
     /// Takes the catalog's epoch of each shard, which shows an owner without a leader that it was replaced.
-    #[doc(hidden)]
     pub fn note_recorded_epochs(&self, epochs: Arc<BTreeMap<u32, u64>>) {
         self.shared.stand_ins.lock().recorded_epochs = epochs;
     }
 
     /// Sets whether a majority is known to go on without this node, which then needs no stand-ins.
-    #[doc(hidden)]
     pub fn set_excluded(&self, is_excluded: bool) {
         self.shared.stand_ins.lock().is_excluded = is_excluded;
     }
 
     /// Replaces [`Rules::restart_grace`].
-    #[doc(hidden)]
     pub fn set_restart_grace(&self, grace: Duration) {
         self.shared.memory.lock().restart_grace = Some(grace);
     }

@@ -124,7 +124,6 @@ impl RepositoryInfo {
 /// What the branches of a repository are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum BranchKind {
     /// Branches and tags, all of which a query without `rev:` searches.
     Revisions,

@@ -108,7 +108,6 @@ pub mod languages {
         Language, LanguageType, detect, is_documentation, is_example, is_generated, is_test,
         is_vendored,
     };
-    #[doc(hidden)]
     pub use aeterna_syntax::languages::{further_languages, is_build_output};
 
     pub use crate::attributes::{Attributes, PathAttributes};
@@ -116,7 +115,6 @@ pub mod languages {
 
 /// Finds definitions in source code.
 pub mod symbols {
-    #[doc(hidden)]
     pub use aeterna_syntax::package;
     pub use aeterna_syntax::{Extractor, Limits, Symbol, SymbolError, SymbolKind};
 }
@@ -133,11 +131,8 @@ pub use mailmap::Mailmap;
 pub use options::{NoProgress, ProgressSink, ShardOptions, yield_to_searches};
 pub use owners::{CodeOwners, OwnersFile};
 pub use remote::{RemoteFile, RemoteFiles};
-#[doc(hidden)]
 pub use shard::known_commits::KnownCommits;
-#[doc(hidden)]
 pub use shard::pull_requests::{PullRequest, PullRequests};
-#[doc(hidden)]
 pub use shard::tally::RepositoryTally;
 pub use shard::{
     Applied, Changed, CommitNode, CommitUpdate, Coverage, Damage, ExclusionRules, Exclusions,

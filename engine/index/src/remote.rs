@@ -26,7 +26,6 @@ pub trait RemoteFile: Send + Sync {
 
     /// Reports bytes that have arrived and do not fit their checksum. If they are fetched again, [`Self::wait_for`]
     /// waits for that.
-    #[doc(hidden)]
     fn fetch_again(&self, _range: Range<u64>) {}
 }
 

@@ -25,7 +25,6 @@ use super::tree::{Case, Filter, Matcher, Mode, Node, Pattern, QueryOptions, Scop
 
 /// The meaning of a query.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Tree {
     /// The condition on documents, not simplified yet: see [`simplify`].
     pub root: Node,

@@ -54,7 +54,6 @@ impl Node {
 
 /// How the words of a query are read, and what it searches.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Mode {
     /// Set by `patterntype:`.
     pub pattern_type: PatternType,
@@ -72,7 +71,6 @@ pub struct Mode {
 
 /// Text to search for, and where.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Pattern {
     /// The text or regular expression.
     pub matcher: Matcher,
@@ -130,7 +128,6 @@ pub enum Case {
 
 /// The parts of a document that a [`Pattern`] searches.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum Scope {
     /// The content and the path.
     Either,
@@ -159,7 +156,6 @@ pub enum Scope {
 
 /// An attribute that a document must have.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum Filter {
     /// The repository's name matches, ignoring case.
     Repository(NameMatch),

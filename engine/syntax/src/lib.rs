@@ -34,7 +34,6 @@ mod extractor;
 mod grammar;
 mod grammars;
 pub mod highlight;
-#[doc(hidden)]
 pub mod json;
 pub mod languages;
 pub mod navigation;

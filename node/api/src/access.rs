@@ -12,7 +12,6 @@ use utoipa::ToSchema;
 use super::time_of;
 
 /// Code of the alert for a caller whose role or token does not include searching.
-#[doc(hidden)]
 pub const NOT_PERMITTED: &str = "not-permitted";
 
 /// The identity and permissions of the caller.
@@ -362,7 +361,6 @@ pub struct Checked {
 }
 
 /// The access decision for a hypothetical request.
-#[doc(hidden)]
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = Checked)]

@@ -15,7 +15,6 @@ pub const UNLINKED_PREFIX: &str = "private repositories of ";
 /// Gives a person the permissions of an account on a forge.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct AccountLink {
     /// Name of the person, in lower case.
     pub principal: String,
@@ -48,7 +47,6 @@ impl From<catalog::AccountLink> for AccountLink {
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct AccountLinkList {
     pub links: Vec<AccountLink>,
     /// The forges whose permissions apply in the caller's tenant.
@@ -65,7 +63,6 @@ impl AccountLinkList {
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct AccountLinkRequest {
     /// Name of the person here.
     pub principal: String,

@@ -257,7 +257,6 @@ fn page_on_forge(url: &str, repository: &str, server: &str) -> String {
 /// An event with the pull request that it is about.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct AlertEventReport {
     #[serde(flatten)]
     pub event: AlertEvent,
@@ -267,7 +266,6 @@ pub struct AlertEventReport {
 }
 
 impl AlertEventReport {
-    #[doc(hidden)]
     pub fn new(event: AlertEvent, mut pull_request: Option<PullRequest>, server: &str) -> Self {
         if let Some(one) = &mut pull_request {
             one.url = page_on_forge(&one.url, &event.repository, server);
@@ -279,7 +277,6 @@ impl AlertEventReport {
 /// Events, the newest first.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = AlertEventList)]
-#[non_exhaustive]
 pub struct AlertEventReports {
     pub events: Vec<AlertEventReport>,
     /// A sentence that names the watched repositories whose updates fail, so that they cause no events.

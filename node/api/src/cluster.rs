@@ -58,7 +58,6 @@ pub struct ClusterStatus {
 /// The status, with what the nodes report about their disks.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct ClusterReport {
     #[serde(flatten)]
     pub status: ClusterStatus,
@@ -102,7 +101,6 @@ impl ClusterReport {
 /// A node that fails where others succeed. It gives up its shards and the leadership, and is not ready.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct ImpairedNode {
     /// Name of the node.
     pub node: String,
@@ -113,7 +111,6 @@ pub struct ImpairedNode {
 }
 
 impl ImpairedNode {
-    #[doc(hidden)]
     pub fn new(node: String, cause: String, reason: String) -> Self {
         Self { node, cause, reason }
     }
@@ -122,7 +119,6 @@ impl ImpairedNode {
 /// What a node has on its disk.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct NodeHoldings {
     /// Name of the node.
     pub node: String,
@@ -161,7 +157,6 @@ impl NodeHoldings {
 /// A copy of a shard that should exist, and does not.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct MissingCopy {
     /// Number of the shard.
     pub shard: u32,

@@ -84,7 +84,6 @@ impl ClusterFacts {
         }
     }
 
-    #[doc(hidden)]
     pub fn is_green(&self) -> bool {
         self.health == Some(Health::Green)
     }

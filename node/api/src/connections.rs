@@ -15,7 +15,6 @@ use crate::repos::{ExcludedRepository, HiddenRepository};
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schema(as = ConnectRequest)]
-#[non_exhaustive]
 pub struct ConnectionChange {
     /// The forge, or one of its organisations, groups or users: `https://git.example.com/acme`.
     pub url: String,
@@ -280,7 +279,6 @@ pub struct ConnectionList {
 /// A connection with all its settings.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct ConnectionReport {
     #[serde(flatten)]
     pub connection: Connection,
@@ -328,7 +326,6 @@ impl ConnectionReport {
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = ConnectionList)]
-#[non_exhaustive]
 pub struct ConnectionReports {
     /// All connections of the caller's tenant, ordered by URL.
     pub connections: Vec<ConnectionReport>,

@@ -12,7 +12,6 @@ use utoipa::{IntoParams, ToSchema};
 
 #[allow(deprecated)]
 pub use self::compat::{CountAnswer, TrendAnswer, TrendParameters};
-#[doc(hidden)]
 pub use self::progress::{CountEvent, CountProgress, CountReader, PREFER_PROGRESS};
 pub use self::trend::{FIRST_CURSOR, Trend, TrendProgress, TrendRequest};
 use super::search::{Relation, SearchNotice, Skipped};
@@ -39,7 +38,6 @@ pub struct CountParameters {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = CountAnswer)]
-#[non_exhaustive]
 pub struct Counts {
     /// The most frequent first. A file with several owners counts for each.
     pub values: Vec<CountedValue>,
@@ -129,7 +127,6 @@ pub fn add_skipped(all: &mut Vec<Skipped>, skipped: Skipped) {
 
 /// A number as far as it was counted. It is displayed as `12`, `12+` or `?`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Figure {
     Exact(u64),
     /// Never 0.
@@ -170,7 +167,6 @@ impl fmt::Display for Figure {
 
 /// A value or a day, as it is shown.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Row {
     pub value: String,
     pub matches: Figure,

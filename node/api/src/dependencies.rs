@@ -9,7 +9,6 @@ use utoipa::ToSchema;
 /// A package that a manifest or lock file lists.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Dependency {
     /// 1-based number of the line that names the package.
     pub line: u32,
@@ -27,13 +26,11 @@ pub struct Dependency {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub locked_by: Option<String>,
     /// Whether the notes name the ecosystem. A client sets it for an answer that has several.
-    #[doc(hidden)]
     #[serde(skip)]
     pub shows_ecosystem: bool,
 }
 
 /// The ecosystems in the results of an answer so far.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Ecosystems {
     first: Option<String>,
@@ -64,7 +61,6 @@ impl Ecosystems {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 #[schema(as = VersionPrecision)]
-#[non_exhaustive]
 pub enum Precision {
     Exact,
     /// A declared range allows a matching version, and no lock file decides.
@@ -107,7 +103,6 @@ impl fmt::Display for Dependency {
     }
 }
 
-#[doc(hidden)]
 impl From<&DependencyEntry> for Dependency {
     fn from(entry: &DependencyEntry) -> Self {
         Self {

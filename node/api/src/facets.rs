@@ -9,7 +9,6 @@ use super::search::{Count, FacetValue, Facets, Relation, SearchNotice, Skipped};
 #[derive(Clone, Debug, Default, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-#[non_exhaustive]
 pub struct FacetParameters {
     /// The query, with its qualifiers.
     pub q: String,
@@ -20,7 +19,6 @@ pub struct FacetParameters {
 
 /// The documents that match a query, by attribute.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct FacetCounts {
     /// Whether all numbers are estimates, usually within 5 to 15 % for the total. Rare values may then be missing, and a
     /// `relation` says only whether everything was covered.

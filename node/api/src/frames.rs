@@ -29,7 +29,6 @@ const EXTENSIONS: &str = "c cc cjs clj cljs cmake cpp cr cs cshtml css cts cu cx
 
 /// One frame of a stack trace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Frame {
     /// The path with `/` between its parts. It may be longer or shorter than that in the repository.
     pub path: String,

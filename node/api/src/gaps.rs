@@ -23,7 +23,6 @@ impl Skipped {
     }
 
     /// Returns the state of the repositories among the items.
-    #[doc(hidden)]
     pub fn cause(&self) -> Option<engine::GapCause> {
         self.decode()?.cause
     }

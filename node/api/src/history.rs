@@ -131,7 +131,6 @@ pub struct FileBlame {
 
 /// For each line of a file, the commit that last changed it, as far as the time limit allowed.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct BlameReport {
     #[serde(flatten)]
     pub blame: FileBlame,

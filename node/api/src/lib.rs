@@ -38,12 +38,10 @@ pub mod cluster_events;
 pub mod commits;
 mod compat;
 pub mod connections;
-#[doc(hidden)]
 pub mod copies;
 pub mod counts;
 pub mod credentials;
 mod decoded;
-#[doc(hidden)]
 pub mod definitions;
 pub mod dependencies;
 pub mod facets;
@@ -51,30 +49,22 @@ pub mod former_names;
 pub mod frames;
 mod gaps;
 pub mod history;
-#[doc(hidden)]
 pub mod indexing;
-#[doc(hidden)]
 pub mod kinds;
 pub mod limits;
 pub mod lines;
 pub mod links;
-#[doc(hidden)]
 pub mod names;
 pub mod navigation;
-#[doc(hidden)]
 pub mod notes;
-#[doc(hidden)]
 pub mod order;
 pub mod origin;
 pub mod pasted;
 pub mod problem;
-#[doc(hidden)]
 pub mod pull_request_file;
 pub mod query;
 pub mod question;
-#[doc(hidden)]
 pub mod reading;
-#[doc(hidden)]
 pub mod report;
 pub mod repos;
 pub mod requests;
@@ -85,7 +75,6 @@ pub mod search;
 pub mod similar;
 pub mod summary;
 pub mod usage;
-#[doc(hidden)]
 pub mod visitors;
 pub mod worth;
 

@@ -48,7 +48,6 @@ pub struct OrderParameter {
 
 /// All parameters of a search. The default order is not written, as earlier releases refuse the parameter.
 #[derive(Clone, Debug, Default, Serialize)]
-#[non_exhaustive]
 pub struct OrderedSearch {
     #[serde(flatten)]
     pub parameters: SearchParameters,

@@ -14,7 +14,6 @@ const USUAL_START: &[u8] = b"{\"type\":";
 
 /// An open pull request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct PullRequest {
     /// Number of the pull request in its repository.
     pub number: u64,
@@ -25,7 +24,6 @@ pub struct PullRequest {
     pub url: String,
 }
 
-#[doc(hidden)]
 impl From<&aeterna_index::PullRequest> for PullRequest {
     fn from(stored: &aeterna_index::PullRequest) -> Self {
         Self {
@@ -40,7 +38,6 @@ impl From<&aeterna_index::PullRequest> for PullRequest {
 /// The place at which a searched repository includes the repository of a result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = ResultSubmodule)]
-#[non_exhaustive]
 pub struct Submodule {
     /// Name of the outermost parent repository.
     pub repository: String,
@@ -58,7 +55,6 @@ impl Submodule {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = ResultOrigin)]
-#[non_exhaustive]
 pub struct Origin {
     /// The pull request that changes the file, for `pr:`. `commit` is then its head, and `branches` is empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -67,7 +63,6 @@ pub struct Origin {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub submodule: Option<Submodule>,
     /// The files that are folded into this result, with `Prefer: copies=fold`.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub copies: Option<Copies>,
     /// The matching packages by line, for `type:dependency`. A line has several if branches lock different versions.
@@ -77,7 +72,6 @@ pub struct Origin {
 
 impl Origin {
     /// Returns whether a result in the JSON of an answer has one of these fields.
-    #[doc(hidden)]
     pub fn occurs_in(answer: &[u8]) -> bool {
         std::str::from_utf8(answer).is_ok_and(|text| {
             text.contains("\"pullRequest\":")
@@ -99,7 +93,6 @@ impl Origin {
 
 /// A result with all of its fields. [`SearchResult`] cannot get new ones.
 #[derive(Clone, Debug, Serialize, Deserialize, derive_more::Deref, derive_more::DerefMut)]
-#[doc(hidden)]
 pub struct FoundResult {
     #[serde(flatten)]
     pub origin: Origin,
@@ -111,13 +104,11 @@ pub struct FoundResult {
 
 impl FoundResult {
     /// Describes the matching dependencies of a line, if it has any.
-    #[doc(hidden)]
     pub fn dependencies_in(&self, line: u64) -> Option<String> {
         self.dependencies_beside(line, b"")
     }
 
     /// Like [`Self::dependencies_in`], but does not repeat the `text` of the line.
-    #[doc(hidden)]
     pub fn dependencies_beside(&self, line: u64, text: &[u8]) -> Option<String> {
         let all = &self.origin.dependencies;
         let rest = all.iter().skip(all.partition_point(|one| u64::from(one.line) < line));

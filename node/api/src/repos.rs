@@ -15,7 +15,6 @@ pub use self::events::{Event, EventList, Transition, TransitionList};
 pub use self::files::{File, Tree, TreeEntry};
 pub use self::hidden::{EXCLUDED_HEADER, ExcludedRepository, HiddenRepositories, HiddenRepository};
 pub use self::not_indexed::{NotIndexedFile, NotIndexedList};
-#[doc(hidden)]
 pub use self::submodules::{PinnedCommits, SubmoduleEntry, SubmoduleList};
 use super::time_of;
 
@@ -57,7 +56,6 @@ pub struct ChangeRequest {
 impl AddRequest {
     /// Returns the change that applies this request to an earlier addition that failed. Excluded paths stay unless the
     /// request names others.
-    #[doc(hidden)]
     pub fn correction_of(&self, earlier: &Repository) -> Option<ChangeRequest> {
         let has_failed = earlier.state == "error"
             && earlier.indexed_at.is_none()
@@ -185,10 +183,8 @@ impl Archive {
 }
 
 /// A repository, the state of its index, and its archived history.
-#[doc(hidden)]
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema, derive_more::Deref)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct RepositoryReport {
     #[serde(flatten)]
     #[deref]
@@ -220,7 +216,6 @@ impl RepositoryReport {
 }
 
 /// A page of repositories, by name.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = RepositoryList)]

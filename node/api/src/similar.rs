@@ -43,7 +43,6 @@ pub fn nearest<'a>(typed: &str, names: &'a [String]) -> Option<&'a str> {
 }
 
 /// Returns the names that have a minimum similarity, as a whole or after their last separator, the most similar first.
-#[doc(hidden)]
 pub fn ranked<'a>(
     typed: &str,
     names: impl IntoIterator<Item = &'a str>,

@@ -37,7 +37,6 @@ impl Summary {
 
     /// Like [`Self::new`], with a first item for the event's pull request. Anyone may choose its title, so the headline,
     /// which is shown in subjects and notifications, has only its number.
-    #[doc(hidden)]
     pub fn of_report(report: &AlertEventReport, most: usize) -> Self {
         let Some(PullRequest { number, title, author, url, .. }) = &report.pull_request else {
             return Self::new(&report.event, most);

@@ -41,7 +41,6 @@ impl LineWorths {
     }
 
     /// Like [`Self::new`]. For several words, it also prefers lines with all of them, or with the rarest.
-    #[doc(hidden)]
     pub fn in_file(chunks: &[Chunk], query: &Query, path: &str) -> Self {
         Self::weighed(chunks, query.text(), several_words(query), path)
     }
@@ -61,7 +60,6 @@ impl LineWorths {
     }
 
     /// Returns whether a line has only one of several words, and adds nothing to the better lines.
-    #[doc(hidden)]
     pub fn is_minor(&self, line: u64) -> bool {
         self.of_line(line) == Some(0)
     }
@@ -80,7 +78,6 @@ impl LineWorths {
 }
 
 /// Returns the words in lower case that each result of a search of code has, if there are several.
-#[doc(hidden)]
 pub fn several_words(query: &Query) -> Vec<String> {
     fn add(node: &Node, words: &mut Vec<String>) {
         match node {

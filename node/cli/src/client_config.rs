@@ -25,7 +25,6 @@ pub struct ClientConfigError {
 }
 
 /// Returns a command for a server that can be pasted into the same shell.
-#[doc(hidden)]
 pub fn command_for(words: &str, url: &str) -> String {
     let is_usual =
         server_of_environment().or_else(|| server().ok()).is_some_and(|usual| usual == url);

@@ -78,7 +78,6 @@ impl ProgressDisplay {
     }
 
     /// Shows a text in place of a repository's progress.
-    #[doc(hidden)]
     pub fn show(&mut self, line: String) {
         match &self.bar {
             Some(bar) => bar.set_message(line),

@@ -10,7 +10,6 @@ use crate::selection::Select;
 
 /// No variant may have the name of one of [`Request`](crate::Request), as both arrive on the same socket.
 #[derive(Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Call<S = Select> {
     /// Answered with a [`Selected`](crate::Selected).
     Select(S),
@@ -29,7 +28,6 @@ pub enum Call<S = Select> {
 
 /// A line that the server sends after a [`Call`]. Each but [`Self::Progress`] is the last.
 #[derive(Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Outcome<T> {
     Progress(String),
     Answer(T),
@@ -39,7 +37,6 @@ pub enum Outcome<T> {
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct FolderSize {
     pub root: PathBuf,
     pub repository: String,

@@ -12,7 +12,6 @@ const FILE: &str = "folders.json";
 
 /// A folder can be listed with several repositories, because two clones in one project cannot share theirs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct IndexedFolder {
     pub root: PathBuf,
     pub repository: String,

@@ -42,7 +42,6 @@ pub enum ControlError {
 
 /// The space on a file system that this user may still take.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct FreeSpace {
     pub bytes: u64,
     pub files: u64,

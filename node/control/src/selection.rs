@@ -10,7 +10,6 @@ use crate::messages::{Directory, Places};
 /// Asks in which files ripgrep may find a match.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Select {
     pub directories: Vec<Directory>,
     /// Regular expressions; every match satisfies at least one.
@@ -31,7 +30,6 @@ pub struct Select {
 /// The answer to a [`Select`].
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Selected {
     /// One entry for each directory; `None` if all its files must be searched.
     pub places: Vec<Option<Places>>,
@@ -50,7 +48,6 @@ impl Selected {
 
 /// The files in one directory.
 #[derive(Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Listed {
     /// The path from the directory of the request; empty for that one itself.
     pub directory: String,

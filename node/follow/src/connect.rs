@@ -42,7 +42,6 @@ pub enum ConnectError {
     Manager(#[from] ManagerError),
 }
 
-#[doc(hidden)]
 impl From<CatalogError> for ConnectError {
     fn from(error: CatalogError) -> Self {
         Self::Manager(error.into())
@@ -59,7 +58,6 @@ pub struct ConnectOutcome {
     pub is_new: bool,
 }
 
-#[non_exhaustive]
 pub struct Preview {
     pub address: Address,
     /// The first page of the forge's repositories, without those that the filter leaves out.

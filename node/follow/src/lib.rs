@@ -177,7 +177,6 @@ impl Forges {
     }
 
     /// Applies the setting `forges.requests_per_hour`.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_requests_per_hour(self, requests_per_hour: u64) -> Self {
         Self { requests_per_hour: (requests_per_hour > 0).then_some(requests_per_hour), ..self }
@@ -223,7 +222,6 @@ impl Forges {
     }
 
     /// Like [`Self::handle_webhook`], with what the message says about permissions.
-    #[doc(hidden)]
     pub async fn handle_message(
         &self,
         connection: Uuid,

@@ -55,7 +55,6 @@ pub trait LocalShards: Send + Sync + 'static {
     async fn replicate(&self, shard: u32, epoch: u64) -> Result<(), ManagerError>;
 
     /// See [`ShardHost::stand_in`].
-    #[doc(hidden)]
     async fn stand_in(&self, shard: u32, epoch: u64) -> Result<(), ManagerError> {
         self.replicate(shard, epoch).await
     }
@@ -63,7 +62,6 @@ pub trait LocalShards: Send + Sync + 'static {
     async fn hand_over(&self, shard: u32) -> Result<(), ManagerError>;
 
     /// See [`ShardHost::interrupt_hand_over`].
-    #[doc(hidden)]
     fn interrupt_hand_over(&self, shard: u32) {
         let _ = shard;
     }
@@ -74,7 +72,6 @@ pub trait LocalShards: Send + Sync + 'static {
     fn states(&self) -> Vec<ShardStatus>;
 
     /// See [`ShardHost::changes`].
-    #[doc(hidden)]
     fn changes(&self) -> Option<u64> {
         None
     }

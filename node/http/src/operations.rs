@@ -44,7 +44,6 @@ pub fn router(state: Arc<ServerState>) -> Router {
     router_with(state, false)
 }
 
-#[doc(hidden)]
 pub fn router_with(state: Arc<ServerState>, names_tenants: bool) -> Router {
     let routes = Router::new()
         .route("/livez", get(health::live))

@@ -32,7 +32,6 @@ pub trait Api: Send + Sync + 'static {
     }
 
     /// Searches the history in another order. Without it, the argument `order` fails.
-    #[doc(hidden)]
     fn search_ordered(
         &self,
         _search: OrderedSearch,
@@ -41,13 +40,11 @@ pub trait Api: Send + Sync + 'static {
     }
 
     /// Returns the folder whose project the API searches, if it is that of the local server.
-    #[doc(hidden)]
     fn local_folder(&self) -> Option<&Path> {
         None
     }
 
     /// Returns the local server's API for another folder.
-    #[doc(hidden)]
     fn in_folder(&self, _folder: &Path) -> Option<Self>
     where
         Self: Sized,
@@ -56,14 +53,12 @@ pub trait Api: Send + Sync + 'static {
     }
 
     /// Returns the repositories of the local folder's project.
-    #[doc(hidden)]
     fn checkouts(&self) -> impl Future<Output = Result<Vec<Checkout>, Failure>> + Send {
         std::future::ready(Ok(Vec::new()))
     }
 }
 
 /// A repository of the local server, and the folder with its files.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Checkout {
     pub(crate) repository: String,

@@ -101,7 +101,6 @@ impl CheckedRepository {
         fn restore() -> ();
         fn pin(is_pinned: bool) -> ();
         fn set_public(is_public: bool) -> ();
-        #[doc(hidden)]
         fn set_followed(is_followed: bool) -> ();
         fn transitions(limit: u32) -> Vec<Transition>;
         fn events(limit: u32) -> Vec<Event>;

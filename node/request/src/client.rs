@@ -13,7 +13,6 @@ const FORWARDED_FOR: &str = "x-forwarded-for";
 
 /// The origin of a request. It is in the request's extensions only with TCP and access control.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Client {
     /// The other end of the connection.
     pub peer: IpAddr,

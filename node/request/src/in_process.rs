@@ -61,7 +61,6 @@ impl InProcess {
     }
 
     /// Sends the header `Prefer` with each request.
-    #[doc(hidden)]
     pub fn preferring(self, preference: &'static str) -> Self {
         Self { preference: Some(preference), ..self }
     }
@@ -102,7 +101,6 @@ impl InProcess {
     }
 
     /// Like [`Self::ask`], for a body that is read as it arrives.
-    #[doc(hidden)]
     pub async fn open(
         &self,
         method: Method,

@@ -296,7 +296,6 @@ impl From<ManagerError> for Problem {
     }
 }
 
-#[doc(hidden)]
 impl From<CatalogError> for Problem {
     fn from(error: CatalogError) -> Self {
         ManagerError::from(error).into()

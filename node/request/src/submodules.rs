@@ -45,7 +45,6 @@ pub struct Located {
 }
 
 /// Where a path into a submodule leads.
-#[doc(hidden)]
 pub enum Entered {
     Inside(Located),
     /// The caller can read the pinned commit in no repository.
@@ -87,7 +86,6 @@ impl InProcess {
     }
 
     /// Like [`Self::enter_submodule`], but a submodule that is not indexed is no error.
-    #[doc(hidden)]
     pub async fn follow_submodules(
         &self,
         mut at: Located,

@@ -89,13 +89,11 @@ pub fn rarities(functions: &[&Counts], terms: usize) -> Vec<f32> {
 }
 
 /// Guesses from a line alone, in any language.
-#[doc(hidden)]
 pub fn is_comment(line: &str) -> bool {
     ["//", "# ", "* ", "/*"].iter().any(|start| line.trim_start().starts_with(start))
 }
 
 /// Returns whether each line is a comment, or a part of a block comment or a docstring.
-#[doc(hidden)]
 pub fn comments<'t>(lines: impl Iterator<Item = &'t str>) -> Vec<bool> {
     const QUOTES: &str = "\"\"\"";
     // The mark that ends the open block, and whether that block is a comment.

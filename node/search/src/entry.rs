@@ -27,7 +27,6 @@ use crate::state::ServerState;
 impl ServerState {
     /// Builds a caller's request, in which `query` replaces `parameters.q`. On a page or in a pipe, a log that is longer than
     /// a query may be loses its middle, and the answer says so.
-    #[doc(hidden)]
     pub fn request(
         &self,
         caller: &Actor,

@@ -18,7 +18,6 @@ use crate::state::ServerState;
 
 impl ServerState {
     /// Builds the request for facets. If the caller may not find everything, an estimate depends only on the visible matches.
-    #[doc(hidden)]
     pub fn facet_request(
         &self,
         caller: &Actor,

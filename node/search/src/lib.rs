@@ -85,5 +85,4 @@ mod submodules;
 
 pub use self::compat::request;
 pub use self::routes::routes;
-#[doc(hidden)]
 pub use self::run::Search;

@@ -202,7 +202,6 @@ impl RepositoryLists {
 
 impl Search<'_> {
     /// Names the stale repositories that a query selects, without reading their contents. Blocks.
-    #[doc(hidden)]
     pub fn stale_among(&self, query: Query) -> Result<Option<Gap>, Problem> {
         if self.state.manager.stale().is_empty() {
             return Ok(None);

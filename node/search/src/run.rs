@@ -25,7 +25,6 @@ type Stage = fn(Search<'_>, &mut dyn Sink, Next<'_>) -> Outcome;
 
 /// A request of a caller on this server. The methods that search block.
 #[derive(Clone, Copy)]
-#[non_exhaustive]
 pub struct Search<'a> {
     pub state: &'a ServerState,
     pub caller: &'a Actor,

@@ -53,7 +53,6 @@ pub struct ServerState {
     /// For the parts of other nodes' searches. With shared slots, two full nodes would wait for each other.
     pub(crate) part_slots: Admission,
     /// For the repository operations that are forwarded from or to this node.
-    #[doc(hidden)]
     pub forward_slots: Admission,
     pub default_sets: DefaultSets,
     pub(crate) repository_lists: RepositoryLists,
@@ -119,7 +118,6 @@ impl ServerState {
 
     /// Returns the number of blocking threads that admitted searches can occupy. The runtime needs more than that, because
     /// its own queue serves tasks in order of arrival.
-    #[doc(hidden)]
     pub fn max_search_threads(config: &Config) -> usize {
         // In a cluster: the search, this node's part of it, and this node's part of its question.
         const THREADS_PER_SEARCH: usize = 3;

@@ -54,7 +54,6 @@ use axum::middleware::{from_fn, from_fn_with_state};
 use axum::routing::{get, post};
 
 use self::admin::{audit, cluster, credentials, forges, policies, repositories, requests, tokens};
-#[doc(hidden)]
 pub use self::browse::preview::fuzzing;
 use self::browse::{files, forge_paths};
 use self::manual::Page;

@@ -87,7 +87,6 @@ pub fn find<'a>(manual: &'a [Page], name: &str) -> Option<&'a Page> {
 }
 
 /// Returns the pages that an unknown name may mean: those with the name in a heading, or else the one with the nearest name.
-#[doc(hidden)]
 pub fn offers(manual: &[Page], name: &str) -> Vec<&'static str> {
     let words = name.to_lowercase().replace('-', " ");
     let listed = || manual.iter().filter(|page| page.section.is_some());

@@ -27,7 +27,6 @@ pub use crate::{
 };
 
 /// The number of a request that records an indexing without a fetch. No stored job has it, so none is completed.
-#[doc(hidden)]
 pub const REQUEST_WITHOUT_FETCH: i64 = -1;
 /// A job archives a history only while it has this number. Any later request turns it into a sync.
 pub(crate) const FIRST_REQUEST: i64 = 1;
@@ -72,7 +71,6 @@ pub(crate) const ARCHIVE_COLUMNS: &str = "phase, bundle, bytes, changed_at, CASE
 
 impl Archive {
     /// Returns whether the repository is searched, while its git data is only in this archive.
-    #[doc(hidden)]
     pub fn keeps_text(&self) -> bool {
         self.phase == ArchivePhase::Restored && self.is_cleared
     }
@@ -92,7 +90,6 @@ impl SoleServer {
 
 #[deprecated(note = "use `PersonRecord`")]
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Person {
     pub last_sign_in: Option<(Caller, OffsetDateTime)>,
     pub issued_at: Option<OffsetDateTime>,
@@ -176,14 +173,12 @@ impl Catalog {
     }
 }
 
-#[doc(hidden)]
 impl Job {
     pub fn waits(&self, now: i64, longest: i64) -> Option<i64> {
         self.delay_millis(now, longest)
     }
 }
 
-#[doc(hidden)]
 #[boxed]
 impl Catalog {
     pub async fn keepings(

@@ -154,7 +154,6 @@ impl CatalogError {
     }
 
     /// Returns whether this node has closed the catalog, as it does when it stops.
-    #[doc(hidden)]
     pub fn is_closed(&self) -> bool {
         matches!(self, Self::Database { source: sqlx::Error::PoolClosed, .. })
     }

@@ -92,7 +92,6 @@ pub use people::tokens::TokenFilter;
 pub use permissions::open_repositories;
 pub use permissions::policies::{PolicySet, PolicyVersion};
 pub use permissions::readers::{ForgeLinks, ReaderTables, Readers, ReadersUpdate, ReadersVersion};
-#[doc(hidden)]
 pub use permissions::readers::{Permissions, lists::Names};
 pub use permissions::restrictions::Restrictions;
 pub use repositories::archives::{Archive, ArchiveStatus};
@@ -125,7 +124,6 @@ use self::permissions::readers::lists::ListPool;
 use self::repositories::memory::Memory;
 
 // For the other crates of the program only.
-#[doc(hidden)]
 pub use self::{
     cluster::{leases::LeasedEpochs, retired::Retired, shards::Changes},
     database::{clock::Clock, import},
@@ -135,7 +133,6 @@ pub use self::{
     repositories::{failures, jobs::host_in, paging::PageFilter, polls::PollTarget, usage::today},
 };
 
-#[doc(hidden)]
 pub use self::compat::*;
 
 /// SQLite's timeout for another writer's lock, and for a free connection.
@@ -294,18 +291,15 @@ async fn lock_migrations(path: PathBuf) -> Result<File, CatalogError> {
     locked.map_err(|error| CatalogError::database("locking the database")(sqlx::Error::Io(error)))
 }
 
-#[doc(hidden)]
 pub fn now() -> i64 {
     millis(OffsetDateTime::now_utc())
 }
 
-#[doc(hidden)]
 pub fn millis(at: OffsetDateTime) -> i64 {
     i64::try_from(at.unix_timestamp_nanos() / 1_000_000).unwrap_or(i64::MAX)
 }
 
 /// Converts milliseconds since 1970 to a time; out-of-range values become 1970.
-#[doc(hidden)]
 pub fn time_of(millis: i64) -> OffsetDateTime {
     OffsetDateTime::from_unix_timestamp_nanos(i128::from(millis) * 1_000_000)
         .unwrap_or(OffsetDateTime::UNIX_EPOCH)

@@ -11,7 +11,6 @@ pub fn mount_table() -> Option<String> {
 
 /// How a folder may differ for another process, given that both see the same directory at its path.
 #[derive(Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct View {
     /// Whether both have the same mounts everywhere, and thus the same files with rules.
     pub is_same: bool,

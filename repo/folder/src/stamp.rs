@@ -11,7 +11,6 @@ const COARSE_TICK: i64 = 2 * NANOSECONDS + FINE_TICK;
 
 /// The identity, size and times of a file. The default is that of a file whose attributes cannot be read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Stamp {
     pub inode: u64,
     pub size: u64,

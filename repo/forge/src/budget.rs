@@ -27,7 +27,6 @@ pub enum Priority {
 
 /// The rate limit that a request counts against.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Meter {
     pub resource: &'static str,
     pub is_anonymous: bool,
@@ -35,7 +34,6 @@ pub struct Meter {
 
 /// A rate limit, as the headers of a response describe it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct RateLimit {
     pub limit: u64,
     pub remaining: u64,
@@ -71,7 +69,6 @@ impl RateLimit {
 
 /// The effect of a response on a budget.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Charge {
     pub is_counted: bool,
     pub is_accepted: bool,

@@ -116,7 +116,6 @@ fn lists_members(url: &Url) -> bool {
 
 impl ResponseCache {
     /// Returns a cache that shares this one's memory.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_store(&self, store: Option<Arc<dyn ResponseStore>>) -> Self {
         Self { entries: Arc::clone(&self.entries), store }

@@ -66,7 +66,6 @@ impl FeedCursor {
 
 /// Repositories with changes: on GitLab their ids, on GitHub their names in lower case.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Changes {
     pub repositories: BTreeSet<String>,
     /// Those of `repositories` in which a pull request has changed.

@@ -11,7 +11,6 @@ use super::http::{ClientOptions, GERRIT_PREFIX, Http};
 
 /// What a server reveals about the API at an address.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum Evidence {
     /// It answers as this kind of forge does.
     Recognised,

@@ -55,7 +55,6 @@ mod pauses;
 mod public;
 mod pull_requests;
 mod repository;
-#[doc(hidden)]
 pub mod sets;
 #[cfg(test)]
 mod testing;
@@ -71,25 +70,20 @@ use url::Url;
 
 pub use accounts::Account;
 pub use address::{Address, AddressError, Kind};
-#[doc(hidden)]
 pub use budget::{Budget, CORE, Charge, Meter, Priority, RateLimit};
 pub use cache::ResponseCache;
-#[doc(hidden)]
 pub use cache::{ResponseStore, StoredResponse};
-#[doc(hidden)]
 pub use changes::{Changes, Feed, FeedCursor};
 pub use detect::{Evidence, probe};
 pub use error::ForgeError;
 pub use http::{ClientOptions, Login};
 pub use pauses::Pause;
-#[doc(hidden)]
 pub use pull_requests::PullRequest;
 pub use repository::{
     DetailsPage, IdentifiedReaders, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
 };
 pub use tickets::{Comment, CommentCounts, EditedComment, Names, Ticket, TicketPage, Tickets};
 
-#[doc(hidden)]
 pub use crate::compat::root::*;
 
 #[async_trait]
@@ -136,7 +130,6 @@ pub trait Forge: Send + Sync {
     }
 
     /// Returns a client for teams and groups; `None` if this kind of forge has to be asked for each repository.
-    #[doc(hidden)]
     fn sets(&self) -> Option<&dyn sets::Sets> {
         None
     }
@@ -153,7 +146,6 @@ pub trait Forge: Send + Sync {
 
     /// Returns the newest open pull requests of a repository, up to a limit. Returns `None` if the forge has no such
     /// list, or hides it from readers whom [`IdentifiedReaders`] cannot tell apart.
-    #[doc(hidden)]
     async fn open_pull_requests(
         &self,
         _id: &str,
@@ -164,7 +156,6 @@ pub trait Forge: Send + Sync {
     }
 
     /// Returns the repositories with changes since a cursor; `None` if the forge has no such list for this credential.
-    #[doc(hidden)]
     async fn changes(
         &self,
         _feed: Feed,
@@ -174,7 +165,6 @@ pub trait Forge: Send + Sync {
     }
 
     /// Like [`Self::changes`], for the issues and pull requests of the named repositories.
-    #[doc(hidden)]
     async fn changes_in(
         &self,
         _names: &[&str],
@@ -193,7 +183,6 @@ pub trait Forge: Send + Sync {
     }
 
     /// Like [`Forge::account`], and whether the forge shows the profile without a sign-in.
-    #[doc(hidden)]
     async fn profile(&self, login: &str) -> Result<Option<(Account, bool)>, ForgeError> {
         Ok(self.account(login).await?.map(|account| (account, true)))
     }
@@ -226,7 +215,6 @@ pub fn open_with_pauses(
 
 /// Returns a client for one task, which asks a budget before each request. It waits like that of [`open_with_pauses`] if
 /// it has `pauses`, and otherwise like that of [`open`].
-#[doc(hidden)]
 pub fn open_with_budget(
     address: &Address,
     access: ClientOptions,

@@ -9,7 +9,6 @@ use super::http::{Http, MAX_PAGES};
 use super::repository::Identified;
 
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct PullRequest {
     pub number: u64,
     pub title: String,

@@ -37,7 +37,6 @@ pub struct ListedRepository {
 
 impl ListedRepository {
     /// Returns a repository about which nothing else is known, with the strictest visibility.
-    #[doc(hidden)]
     pub fn new(id: String, name: String, url: String) -> Self {
         Self {
             id,
@@ -100,13 +99,11 @@ impl From<BTreeSet<String>> for Readers {
 
 /// [`Readers`] with the ids of their accounts, which stay the same when an account is renamed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct IdentifiedReaders {
     pub logins: Readers,
     /// By login name. A reader whose id the forge does not tell is missing.
     pub ids: BTreeMap<String, u64>,
     /// The readers of both the code and the pull requests, if they differ from [`Readers::issues`].
-    #[doc(hidden)]
     pub pull_requests: Option<BTreeSet<String>>,
 }
 
@@ -125,17 +122,14 @@ pub struct Page {
 
 /// A repository with all its clone URLs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct RepositoryDetails {
     pub repository: ListedRepository,
     /// The clone URLs other than [`ListedRepository::url`], such as the one for SSH. They are sorted, and have no
     /// passwords.
     pub clone_urls: Vec<String>,
     /// Text that changes with the settings and counts that no [`Feed`](crate::Feed) reports.
-    #[doc(hidden)]
     pub stamp: String,
     /// The sets that have all its readers besides its teams and direct members, if there are such sets.
-    #[doc(hidden)]
     pub sets: Option<Vec<String>>,
 }
 
@@ -159,7 +153,6 @@ impl From<ListedRepository> for RepositoryDetails {
 
 /// A [`Page`] with all clone URLs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct DetailsPage {
     pub repositories: Vec<RepositoryDetails>,
     /// Token of the next page; `None` on the last one.

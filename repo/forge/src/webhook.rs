@@ -15,9 +15,7 @@ use serde_json::Value;
 use super::address::Kind;
 use super::gitlab_tickets::merge_request;
 
-#[doc(hidden)]
 pub use self::access::AccessChange;
-#[doc(hidden)]
 pub use crate::compat::webhook::*;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,7 +96,6 @@ impl Request<'_> {
     }
 
     /// Like [`Self::read`], with what the message says about permissions.
-    #[doc(hidden)]
     pub fn read_all(
         &self,
         kind: Kind,

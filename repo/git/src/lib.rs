@@ -52,11 +52,9 @@ pub use trees::patch::{Patch, PatchHunk};
 pub use trees::source::MirrorSource;
 pub use trees::submodules::submodule_urls;
 pub use trees::tree::{Difference, Listing, Trees};
-#[doc(hidden)]
 pub use trees::versions::file_versions;
 
 // For the manager only.
-#[doc(hidden)]
 pub use self::{
     commits::ancestry::{Ancestry, MAX_ANCESTORS},
     commits::blame::BlameWalk,
@@ -92,5 +90,4 @@ pub use self::{
     trees::submodules::{DeclaredSubmodule, cloned_from, declared_submodules},
 };
 
-#[doc(hidden)]
 pub use self::compat::*;

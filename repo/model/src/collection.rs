@@ -6,24 +6,20 @@ use aeterna_index::RepositoryId;
 use aws_lc_rs::digest::{Context, SHA256};
 use uuid::Uuid;
 
-#[doc(hidden)]
 pub use crate::compat::{code_of_pull_requests, is_of_pull_requests, pull_requests_url};
 pub use crate::compat::{collection, is_of_documents, is_of_issues, tenant_of};
 
 pub const ISSUES: &str = "issues";
 pub const ACCOUNTS: &str = "accounts";
 /// The files that open pull requests change. Their titles and comments belong to [`ISSUES`].
-#[doc(hidden)]
 pub const PULL_REQUESTS: &str = "pull-requests";
 
 /// Returns whether each repository of a collection belongs to a code repository, whose permissions also apply to it.
-#[doc(hidden)]
 pub fn belongs_to_code(tenant: &str) -> bool {
     is_of_issues(tenant) || is_of_pull_requests(tenant)
 }
 
 /// Returns the id that takes the place of an [`account`] whose profile needs a sign-in.
-#[doc(hidden)]
 pub fn behind_sign_in(account: RepositoryId) -> RepositoryId {
     RepositoryId(Uuid::from_u128(account.0.as_u128() ^ 1))
 }

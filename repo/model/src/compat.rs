@@ -49,7 +49,6 @@ pub fn code_of_pull_requests(url: &str) -> Option<RepositoryId> {
 
 /// Where the files of a repository come from. It is displayed as the repository's URL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
-#[non_exhaustive]
 pub enum StoredUrl<'a> {
     /// A remote or a local path.
     Git(&'a str),

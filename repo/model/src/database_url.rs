@@ -32,13 +32,11 @@ impl DatabaseUrl {
     }
 
     /// Reads the whole PostgreSQL URL from a file, which may be replaced at any time.
-    #[doc(hidden)]
     pub fn with_url_file(self, path: PathBuf) -> Self {
         Self { url_file: Some(UrlFile::Whole(path)), ..self }
     }
 
     /// Gives a replica's URL without a user the user and password from the URL file of its primary, if there is one.
-    #[doc(hidden)]
     pub fn with_login_of(self, primary: &Self) -> Self {
         match &primary.url_file {
             Some(UrlFile::Whole(path)) if login(&self.address).is_empty() => {
@@ -53,24 +51,20 @@ impl DatabaseUrl {
         Self { replicas, ..self }
     }
 
-    #[doc(hidden)]
     pub fn replicas(&self) -> &[Self] {
         &self.replicas
     }
 
-    #[doc(hidden)]
     pub fn password(&self) -> io::Result<Option<String>> {
         self.password_file.as_deref().map(read_secret).transpose()
     }
 
     /// Returns whether the password comes from a file.
-    #[doc(hidden)]
     pub fn has_file(&self) -> bool {
         self.url_file.is_some() || self.password_file.is_some()
     }
 
     /// Like [`Self::expose`], with the current content of the URL file.
-    #[doc(hidden)]
     pub fn read(&self) -> io::Result<String> {
         match &self.url_file {
             None => Ok(self.address.clone()),
@@ -94,7 +88,6 @@ impl DatabaseUrl {
         (!path.is_empty() && path != ":memory:").then(|| PathBuf::from(path))
     }
 
-    #[doc(hidden)]
     pub fn sqlite_folder(&self) -> Option<PathBuf> {
         self.sqlite_path()?.parent().map(Path::to_owned)
     }

@@ -4,7 +4,6 @@
 /// Defines a failpoint. `fail::cfg` chooses its action: `return` causes an I/O error
 /// (`return(full)` a full disk); `pause`, `panic` and `abort` work as usual.
 #[macro_export]
-#[doc(hidden)]
 macro_rules! failpoint {
     ($name:literal) => {{
         #[cfg(feature = "failpoints")]

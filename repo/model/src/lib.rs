@@ -29,7 +29,6 @@ mod database_url;
 mod disk_full;
 mod failpoint;
 pub mod git;
-#[doc(hidden)]
 pub mod kind;
 pub mod repository;
 mod secrets;

@@ -14,7 +14,6 @@ named_enum! {
     /// Stage of a repository: a [`State`], or one of the stages of archiving, restoring and removal.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
     #[serde(rename_all = "lowercase")]
-    #[non_exhaustive]
     pub enum Stage {
         /// Added, and not yet approved or scheduled.
         Requested = "requested",
@@ -75,7 +74,6 @@ impl Stage {
         self == to || self.next().contains(&to)
     }
 
-    #[doc(hidden)]
     pub fn matching_state(self) -> Option<State> {
         self.as_str().parse().ok()
     }
@@ -102,7 +100,6 @@ named_enum! {
         Restored = "restored",
     }
 
-    #[doc(hidden)]
     pub fn as_str(self) -> &'static str;
 }
 

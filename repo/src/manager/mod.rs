@@ -44,7 +44,6 @@ use crate::repository::State;
 use crate::shards::{follow, upload};
 use crate::{ManagerError, blocking};
 pub use background::commit_index::HistoryTotals;
-#[doc(hidden)]
 pub use background::progress::IndexingTotals;
 pub use folders::working_folder::{Candidates, GrepCaller, NoCandidates, WorkingFolder};
 pub use model::document_source::{
@@ -60,7 +59,6 @@ pub use model::validation::check_connection_branches;
 pub use reading::commits::{ChangedFile, Comparison, Diff};
 pub use reading::pushes::{PushReader, PushedFiles};
 pub use reading::scip::CommitFiles;
-#[doc(hidden)]
 pub use reading::submodules::ResolvedSubmodule;
 pub use requests::exclusions::ExcludedFile;
 pub use requests::folders::{PendingWork, UpdateError, project_name};
@@ -69,9 +67,7 @@ pub use requests::operations::{ForgeFacts, NewUrl, Operations};
 pub use state::counters::RestoredMirrors;
 pub use state::handle::RepoManager;
 pub use state::permission_gate::{Arrival, PermissionLoader};
-#[doc(hidden)]
 pub use state::rates::StageTotals;
-#[doc(hidden)]
 pub use state::supervisor::WatchedTasks;
 
 pub use crate::catalog::ListFilter;
@@ -80,11 +76,9 @@ pub use crate::shards::{
     Activated, CopyStatus, SearchedCopy, ShardSource, ShardState, ShardStatus,
 };
 
-#[doc(hidden)]
 pub use crate::compat::manager::*;
 
 // For `aeterna cluster import` only.
-#[doc(hidden)]
 pub use self::{mirrors::import_mirror, state::attempts::SET_ASIDE};
 
 const HEALTH_CHECK_TIMEOUT: Duration = Duration::from_secs(2);
@@ -209,7 +203,6 @@ impl RepoManager {
     }
 
     /// Returns the rate limits that git shares with the clients of forges.
-    #[doc(hidden)]
     pub fn budgets(&self) -> &crate::catalog::forge_budgets::Budgets {
         &self.inner.remotes.budgets
     }
@@ -230,7 +223,6 @@ impl RepoManager {
     }
 
     /// Returns a set for the node's other loops, which [`Self::health`] reports like the manager's own.
-    #[doc(hidden)]
     pub fn watched_tasks(&self) -> WatchedTasks {
         self.supervisor.tasks()
     }

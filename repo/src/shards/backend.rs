@@ -48,7 +48,6 @@ pub trait ShardBackend: Send + Sync + 'static {
     }
 
     /// Returns whether background work will add to a shard's last change, such as its definitions.
-    #[doc(hidden)]
     fn has_pending_work(&self, _shard: u32) -> bool {
         false
     }
@@ -72,7 +71,6 @@ pub trait ShardBackend: Send + Sync + 'static {
     }
 
     /// Reserves disk space for a stand-in that is about to download `bytes` of its index. Fails if there is too little.
-    #[doc(hidden)]
     fn reserve_space(
         &self,
         _held: &ShardHandle,
@@ -133,7 +131,6 @@ pub trait ShardBackend: Send + Sync + 'static {
     ) -> impl Future<Output = Result<(), ManagerError>> + Send;
 
     /// Like [`Self::show_copy`], but needs the catalog, and returns whether the open shard agrees with it.
-    #[doc(hidden)]
     fn confirm_copy(
         &self,
         _held: &ShardHandle,

@@ -5,7 +5,6 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Decides which rounds of a loop do its work, from a cheap key such as [`Shards::changes`](super::Shards::changes).
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct Rounds<K> {
     last: Option<(K, Instant)>,

@@ -227,7 +227,6 @@ pub async fn replicate(
 ///
 /// # Errors
 /// Also if the [disk has no room](ShardBackend::reserve_space) for the shard.
-#[doc(hidden)]
 pub async fn stand_in(
     backend: &impl ShardBackend,
     shards: &Shards,

@@ -24,7 +24,6 @@ mod turns;
 mod uploads;
 
 pub use self::backend::{Exchange, ShardBackend, ShardEvent};
-#[doc(hidden)]
 pub use self::changes::Rounds;
 pub(crate) use self::copies::catch_up;
 pub use self::copies::follow;
@@ -39,10 +38,8 @@ pub(crate) use self::registry::MAX_BEHIND;
 pub use self::registry::Shards;
 pub use self::report::DiskReport;
 pub use self::state::{Activated, SearchedCopy, ShardSource, ShardState, ShardStatus};
-#[doc(hidden)]
 pub use self::table::{CopyEntry, ShardEntry};
 pub use self::uploads::upload;
 pub(crate) use self::uploads::{repair_and_collect, upload_now};
 
-#[doc(hidden)]
 pub use crate::compat::shards::*;

@@ -83,7 +83,6 @@ impl Shards {
 
     /// Returns a number that grows when a shard is held or released, changes its state or its copy, gets ahead of cold
     /// storage or is uploaded, and when the [`DiskReport`](super::DiskReport) changes.
-    #[doc(hidden)]
     pub fn changes(&self) -> u64 {
         self.table.changes()
     }
@@ -129,7 +128,6 @@ impl Shards {
     }
 
     /// Makes a running [`hand_over`](super::hand_over) fail. A later one is not affected.
-    #[doc(hidden)]
     pub fn interrupt_hand_over(&self, shard: u32) {
         if let Some(held) = self.held(shard) {
             held.hand_over.send_replace(());

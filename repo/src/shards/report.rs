@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct DiskReport {
     /// The [current copies](super::Shards::current_copies) that also have their mirrors, sorted.
     pub copies: Vec<u32>,

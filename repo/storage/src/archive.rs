@@ -40,7 +40,6 @@ impl ArchiveManifest {
 impl ColdStorage {
     /// Uploads the files of a repository to a new folder, and verifies them by reading them back.
     /// Returns the key and size of the bundle.
-    #[doc(hidden)]
     pub async fn upload_archive(
         &self,
         id: Uuid,
@@ -84,7 +83,6 @@ impl ColdStorage {
         Ok(())
     }
 
-    #[doc(hidden)]
     pub async fn read_archive(&self, bundle: &str) -> Result<ArchiveManifest, ColdError> {
         self.read_archive_manifest(format!("{}/{ARCHIVE_MANIFEST}", folder_of(bundle))).await
     }
@@ -145,7 +143,6 @@ impl ColdStorage {
     }
 
     /// Lists the folders of a repository's archives, also of incomplete ones, oldest first.
-    #[doc(hidden)]
     pub async fn archive_folders(&self, id: Uuid) -> Result<Vec<String>, ColdError> {
         let all = self.calls.list(&layout::archives_folder(id), None).await?;
         let mut folders = Vec::from_iter(all.iter().map(|(key, _)| folder_of(key).to_owned()));
@@ -154,7 +151,6 @@ impl ColdStorage {
     }
 
     /// Returns the key of the bundle of a repository's newest complete archive.
-    #[doc(hidden)]
     pub async fn newest_archive(&self, id: Uuid) -> Result<Option<String>, ColdError> {
         let all = self.calls.list(&layout::archives_folder(id), None).await?;
         for (key, _) in all.into_iter().rev() {

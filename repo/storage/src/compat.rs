@@ -7,7 +7,6 @@ pub use crate::{
     ManifestScope as Place, ScopeGarbage as PlaceGarbage, Verification as Verified,
 };
 
-#[doc(hidden)]
 impl ColdStorage {
     pub fn trouble(&self) -> Option<ColdFailure> {
         self.ongoing_failure()

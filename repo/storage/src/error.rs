@@ -48,7 +48,6 @@ pub enum ColdError {
 }
 
 impl ColdError {
-    #[doc(hidden)]
     pub fn io(
         action: &'static str,
         path: impl Into<PathBuf>,

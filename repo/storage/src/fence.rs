@@ -50,7 +50,6 @@ impl ShardFence {
     }
 
     /// Returns the position of this writer's last manifest.
-    #[doc(hidden)]
     pub fn position(&self) -> Position {
         self.position
     }
@@ -101,7 +100,6 @@ impl ColdStorage {
 
     /// Like [`Self::fence`], but writes nothing if the fence at `own` is still the last manifest. The caller must have
     /// written that fence, found no content behind it, and attempted no upload since.
-    #[doc(hidden)]
     pub async fn resume_fence(&self, shard: u32, own: Position) -> Result<ShardFence, ColdError> {
         match self.positions(shard.into(), None).await?.last() == Some(&own) {
             true => Ok(ShardFence::new(shard, own, Uuid::new_v4())),

@@ -45,7 +45,6 @@ impl ColdStorage {
         }
     }
 
-    #[doc(hidden)]
     pub async fn collect_mirror_garbage(
         &self,
         newest: &ColdManifest,
@@ -55,7 +54,6 @@ impl ColdStorage {
     }
 
     /// Removes the mirror and the archives of a removed repository.
-    #[doc(hidden)]
     pub async fn collect_removed(&self, id: Uuid) -> Result<(), ColdError> {
         for folder in [layout::MIRRORS, layout::ARCHIVES] {
             self.collect_folder(&format!("{folder}/{id}")).await?;
@@ -64,7 +62,6 @@ impl ColdStorage {
     }
 
     /// Removes a mirror or archives. Manifests go first, so that the rest of an interrupted removal passes for neither.
-    #[doc(hidden)]
     pub async fn collect_folder(&self, folder: &str) -> Result<(), ColdError> {
         self.pace_upkeep(1).await;
         self.calls.remove_unfinished(folder, Duration::ZERO).await;
@@ -76,7 +73,6 @@ impl ColdStorage {
     }
 
     /// Waits until the budget of the upkeep allows more requests.
-    #[doc(hidden)]
     pub async fn pace_upkeep(&self, requests: u64) {
         self.calls.upkeep.take(requests).await;
     }
@@ -102,7 +98,6 @@ impl ColdStorage {
 
     /// Like [`Self::collect_garbage`], for files that were listed while `newest` was the newest content and no upload
     /// ran. Later uploads may run meanwhile.
-    #[doc(hidden)]
     pub async fn collect_among(
         &self,
         files: StoredFiles,

@@ -15,7 +15,6 @@ use super::{ColdError, ColdStorage};
 impl ColdStorage {
     /// Returns the name of an object or folder that shows another use than this import's. `has_archives` says that the
     /// server keeps its own archives here.
-    #[doc(hidden)]
     pub async fn obstacle_to_import(
         &self,
         is_repeated: bool,
@@ -39,7 +38,6 @@ impl ColdStorage {
 
     /// Removes what an interrupted import has uploaded, except for the mirrors and archives of these repositories.
     /// Without a set of archives, all archives stay.
-    #[doc(hidden)]
     pub async fn prune_import(
         &self,
         mirrors: &HashSet<Uuid>,
@@ -65,7 +63,6 @@ impl ColdStorage {
 
     /// Copies an archive under the same keys, unless it is here already. Its files pass through the empty folder
     /// `temporary`.
-    #[doc(hidden)]
     pub async fn import_archive(
         &self,
         from: &Self,

@@ -97,7 +97,6 @@ pub use self::layout::{ManifestScope, Position};
 pub use self::manifest::{ColdFile, ColdManifest};
 #[cfg(feature = "mistakes")]
 pub use self::mistakes::let_former_owners_upload;
-#[doc(hidden)]
 pub use self::probe::ColdProbe;
 pub use self::recovery::Recovery;
 pub use self::verify::{AuditProblem, Depth, Garbage, Verification};
@@ -105,7 +104,6 @@ pub use self::verify::{AuditProblem, Depth, Garbage, Verification};
 use self::calls::{Calls, Store};
 
 // For the manager only.
-#[doc(hidden)]
 pub use self::{
     archive::{ArchiveManifest, BUNDLE},
     layout::{archives_folder, is_mirror_folder},
@@ -116,7 +114,6 @@ pub use self::{
     upload::LocalFile,
 };
 
-#[doc(hidden)]
 pub use self::compat::*;
 
 /// Receives the finished and the total number of bytes.

@@ -50,7 +50,6 @@ impl ColdStorage {
     }
 
     /// Lists the files of a manifest's shard or mirror, and logs if some of the manifest are lost.
-    #[doc(hidden)]
     pub async fn check_files(&self, manifest: &ColdManifest) -> Result<StoredFiles, ColdError> {
         let stored = self.stored_in(&layout::files(manifest.place)).await?;
         stored.log_losses(manifest);
@@ -58,7 +57,6 @@ impl ColdStorage {
     }
 
     /// Returns the files of a shard, or `None` if a part of its last upload is lost. The next upload then replaces that.
-    #[doc(hidden)]
     pub async fn check_upload(
         &self,
         fence: &mut ShardFence,
@@ -76,7 +74,6 @@ impl ColdStorage {
     }
 
     /// Returns whether the archive with this bundle has all its files.
-    #[doc(hidden)]
     pub async fn has_archive(&self, bundle: &str) -> Result<bool, ColdError> {
         let archive = match self.read_archive(bundle).await {
             Err(error) if error.is_lost() => return Ok(false),

@@ -32,7 +32,6 @@ impl ColdFile {
             && Checksums::of(path, self.bytes).is_ok_and(|found| found.sha256 == self.sha256)
     }
 
-    #[doc(hidden)]
     pub fn has_content(&self, content: &[u8]) -> bool {
         hex_string(digest(&SHA256, content).as_ref()) == self.sha256
     }

@@ -25,7 +25,6 @@ impl ColdStorage {
     }
 
     /// Like [`Self::newest_mirror`], and also returns the stored files. Logs if some of the manifest are lost.
-    #[doc(hidden)]
     pub async fn check_mirror(
         &self,
         id: Uuid,
@@ -40,7 +39,6 @@ impl ColdStorage {
     }
 
     /// Like [`Self::newest_mirror`], but lists only the manifests after `known`, as long as that one exists.
-    #[doc(hidden)]
     pub async fn newest_mirror_from(
         &self,
         id: Uuid,
@@ -58,14 +56,12 @@ impl ColdStorage {
     }
 
     /// Returns whether a mirror has a manifest after `known`, without reading any.
-    #[doc(hidden)]
     pub async fn has_newer_mirror(&self, id: Uuid, known: Position) -> Result<bool, ColdError> {
         Ok(!self.positions(ManifestScope::Mirror(id), Some(known)).await?.is_empty())
     }
 
     /// Uploads files of a mirror under the epoch of its shard's owner. Files in `kept` were uploaded before. `known`
     /// is the position of the newest manifest, which the caller has just looked up.
-    #[doc(hidden)]
     pub async fn upload_mirror(
         &self,
         (id, epoch): (Uuid, u64),
@@ -97,14 +93,12 @@ impl ColdStorage {
     }
 
     /// Returns whether the newest upload of a mirror has all its files.
-    #[doc(hidden)]
     pub async fn has_mirror(&self, id: Uuid) -> Result<bool, ColdError> {
         let (newest, stored) = self.check_mirror(id).await?;
         Ok(newest.is_some_and(|newest| stored.has_all(&newest)))
     }
 
     /// Only for an import, before a cluster has claimed the store. A cluster leaves deletions to its upkeep.
-    #[doc(hidden)]
     pub async fn remove_mirror(&self, id: Uuid) -> Result<(), ColdError> {
         self.collect_folder(&ManifestScope::Mirror(id).to_string()).await
     }

@@ -44,7 +44,6 @@ impl ColdStorage {
     }
 
     /// Fetches and verifies a file of a mirror or archive, but does not sync it.
-    #[doc(hidden)]
     pub async fn restore_mirror_file(
         &self,
         object: &ColdFile,
@@ -60,7 +59,6 @@ impl ColdStorage {
 
 impl ColdManifest {
     /// Like [`ColdFile::is_at`], by the fastest checksum that this manifest has of the file.
-    #[doc(hidden)]
     pub fn has_file_at(&self, file: &ColdFile, path: &Path) -> bool {
         let (hasher, checksum) = Hasher::of(file, self.xxh3_of(file));
         fs::metadata(path).is_ok_and(|found| found.is_file() && found.len() == file.bytes)

@@ -28,7 +28,6 @@ struct Call {
 #[boxed]
 impl ColdStorage {
     /// Replaces any earlier call, and returns the id of the new one.
-    #[doc(hidden)]
     pub async fn open_roll_call(&self) -> Result<Uuid, ColdError> {
         self.clear_roll_call().await?;
         let id = Uuid::new_v4();
@@ -37,7 +36,6 @@ impl ColdStorage {
     }
 
     /// Returns `None` if another call has replaced this one, so that answers may be missing.
-    #[doc(hidden)]
     pub async fn roll_call_answers(&self, id: Uuid) -> Result<Option<Vec<RunningNode>>, ColdError> {
         let (listed, start) =
             (self.calls.list(ROLL_CALL, None).await?, format!("{ROLL_CALL}/{id}."));
@@ -49,7 +47,6 @@ impl ColdStorage {
         Ok((self.current_roll_call().await? == Some(id)).then_some(answers))
     }
 
-    #[doc(hidden)]
     pub async fn close_roll_call(&self, id: Uuid) -> Result<(), ColdError> {
         match self.current_roll_call().await? == Some(id) {
             true => self.clear_roll_call().await,
@@ -58,7 +55,6 @@ impl ColdStorage {
     }
 
     /// Answers the open call unless its id is `answered`, and returns that id.
-    #[doc(hidden)]
     pub async fn answer_roll_call(
         &self,
         node: &RunningNode,

@@ -55,7 +55,6 @@ impl RemoteFiles for PagedFiles {
 impl ColdStorage {
     /// Creates the files of a manifest in a folder, without content. The folder must be empty or that of an `earlier`
     /// restore. That restore ends, and the files that it has in common with the manifest keep their bytes.
-    #[doc(hidden)]
     pub async fn begin_restore(
         &self,
         manifest: &ColdManifest,

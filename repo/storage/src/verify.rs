@@ -201,13 +201,11 @@ impl ColdStorage {
     }
 
     /// Lists the repositories that have a folder of archives. In a local store, the folder may be empty.
-    #[doc(hidden)]
     pub async fn archived(&self) -> Result<Vec<Uuid>, ColdError> {
         self.calls.folders(layout::ARCHIVES).await
     }
 
     /// Returns the folders of a repository's mirror and of its archives, each only if it has objects.
-    #[doc(hidden)]
     pub async fn git_folders(&self, id: Uuid) -> Result<[Option<String>; 2], ColdError> {
         let mut folders = [None, None];
         for (at, parent) in [layout::MIRRORS, layout::ARCHIVES].into_iter().enumerate() {

@@ -54,7 +54,6 @@ impl ValueEnum for Mistake {
 
 /// Bugs in the use of the nodes' reports about their disks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-#[non_exhaustive]
 pub enum DiskMistake {
     /// A copy counts for green as soon as the shard map names it.
     GreenByNames,

@@ -20,7 +20,6 @@ mod snapshots;
 mod submodules;
 mod verify;
 
-#[doc(hidden)]
 pub use aeterna_dependencies::{
     Entry as DependencyEntry, Question as DependencyQuestion, Version as DependencyVersion,
 };
@@ -29,17 +28,14 @@ pub use compat::*;
 pub use compile::mode::results_per_page;
 pub use compile::prepared::PreparedQuery;
 pub use compile::query::{Linguist, new_query};
-#[doc(hidden)]
 pub use compile::wording::is_definition_keyword;
 pub use counting::CountMethod;
-#[doc(hidden)]
 pub use dependencies::{affects_dependencies, decides_dependencies};
 pub use gaps::cause::{GapCause, HISTORY_ARCHIVED};
 pub use gaps::files_left_out::CONTENT_ELSEWHERE;
 pub use gaps::gap::{Gap, GapItem, GapReason};
 pub use gaps::ledger::CatalogFacts;
 pub use gaps::parts::{CoveredPart, PartSelection};
-#[doc(hidden)]
 pub use history::OmittedKind;
 pub use history::{FoundChange, FoundHunk, FoundLine};
 pub use paging::cursor::{cursor_at, place_of, states_of};
@@ -66,9 +62,7 @@ pub use running::budget::Cancel;
 pub use running::execute::SearchRun;
 pub(crate) use running::execute::Searcher;
 pub use snapshots::pin::cursor_fits;
-#[doc(hidden)]
 pub use submodules::mounted::PIN_NOT_FETCHED;
-#[doc(hidden)]
 pub use submodules::{
     FoundSubmodule, Gitlinks, Mount, Parent, SELECTS_SUBMODULES, SubmoduleReport, SubmoduleScope,
     SubmoduleStep,

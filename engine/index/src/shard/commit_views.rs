@@ -199,7 +199,6 @@ impl Shard {
     }
 
     /// Returns the repositories whose history lacks the commits that their code is at.
-    #[doc(hidden)]
     pub fn commits_behind(&self) -> Vec<RepositoryId> {
         let view = self.commit_view();
         view.gaps.iter().filter(|(_, gap)| matches!(gap, Gap::Behind)).map(|(id, _)| *id).collect()

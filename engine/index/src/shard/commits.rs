@@ -83,7 +83,6 @@ pub enum HistoryCut {
 
 /// How much of a repository's history is indexed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Coverage {
     /// Number of indexed commits.
     pub commits: u64,
@@ -131,7 +130,6 @@ pub struct CommitUpdate {
 
 /// A change of a file whose lines are not indexed, because they exceed a limit or cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct OmittedChange {
     /// Sort key, which [`Shard::omitted_changes`] accepts as `after`.
     pub position: Vec<u8>,

@@ -12,7 +12,6 @@ use crate::document::RepositoryId;
 /// Rules that leave paths out of the index.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct ExclusionRules {
     /// Patterns as in `.gitignore`.
     pub patterns: Vec<String>,
@@ -23,7 +22,6 @@ pub struct ExclusionRules {
 /// The rules of a repository, and the work that their last change has left.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Exclusions {
     /// The rules with which the documents were indexed.
     pub rules: ExclusionRules,

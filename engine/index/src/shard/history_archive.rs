@@ -6,7 +6,6 @@ use crate::document::RepositoryId;
 
 impl Shard {
     /// Returns the name of the archive that has a repository's commits.
-    #[doc(hidden)]
     pub fn history_archive(&self, id: RepositoryId) -> Option<String> {
         self.snapshot().manifest.repositories.get(&id)?.history_archive.clone()
     }
@@ -16,7 +15,6 @@ impl Shard {
     ///
     /// # Errors
     /// When a manifest cannot be written.
-    #[doc(hidden)]
     pub fn set_history_archive(
         &self,
         id: RepositoryId,

@@ -31,7 +31,6 @@ impl Shard {
     ///
     /// # Errors
     /// When the index cannot be read. Damaged segments are left out.
-    #[doc(hidden)]
     pub fn known_commits(
         &self,
         id: RepositoryId,
@@ -63,7 +62,6 @@ impl Shard {
     ///
     /// # Errors
     /// As [`Shard::known_commits`].
-    #[doc(hidden)]
     pub fn known_changes(
         &self,
         known: &KnownCommits,

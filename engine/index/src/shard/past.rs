@@ -91,7 +91,6 @@ pub trait CommitSource {
     fn list(&self, commit: &str, stop: &dyn Fn() -> bool) -> Result<Vec<FileEntry>, String>;
 
     /// Lists the files of several commits, each with the positions of consecutive commits that have it.
-    #[doc(hidden)]
     fn list_versions(
         &self,
         commits: &[&str],

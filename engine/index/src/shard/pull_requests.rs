@@ -13,7 +13,6 @@ const BRANCH_PREFIX: &str = "pull/";
 
 /// An open pull request.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct PullRequest {
     pub number: u64,
     pub title: String,
@@ -38,7 +37,6 @@ impl PullRequest {
 
 /// The open pull requests of one repository.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct PullRequests {
     /// Sorted by number.
     pub open: Vec<PullRequest>,
@@ -80,7 +78,6 @@ impl RepositoryState {
 
 impl Shard {
     /// Returns the pull requests that were set for a repository.
-    #[doc(hidden)]
     pub fn pull_requests(&self, id: RepositoryId) -> Option<Arc<PullRequests>> {
         self.snapshot().manifest.repositories.get(&id)?.pull_requests.clone()
     }
@@ -89,7 +86,6 @@ impl Shard {
     ///
     /// # Errors
     /// When the manifest cannot be written, or the shard is closed.
-    #[doc(hidden)]
     pub fn set_pull_requests(
         &self,
         id: RepositoryId,

@@ -110,7 +110,6 @@ impl ShardSet {
     }
 
     /// Returns the first id from `first` on that is in the shard of `other`, if there are `count` shards.
-    #[doc(hidden)]
     pub fn id_beside(other: RepositoryId, first: RepositoryId, count: u32) -> RepositoryId {
         let (mut id, count) = (first, count.max(1));
         while shard_number(id, count) != shard_number(other, count) {

@@ -11,7 +11,6 @@ use crate::document::{RepositoryId, RepositoryInfo};
 
 /// The bytes of a segment with several repositories are divided by their numbers of documents.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct RepositoryTally {
     /// Name and attributes.
     pub info: Arc<RepositoryInfo>,
@@ -53,13 +52,11 @@ fn shares(loaded: &Loaded) -> impl Iterator<Item = Share> {
 
 impl Shard {
     /// Returns a number that changes whenever [`Shard::tallies`] may have changed.
-    #[doc(hidden)]
     pub fn tally_stamp(&self) -> u64 {
         self.snapshot().state() ^ self.commit_shard().snapshot().state().rotate_left(1)
     }
 
     /// Counts the documents, commits and bytes of each repository.
-    #[doc(hidden)]
     pub fn tallies(&self) -> Vec<RepositoryTally> {
         let (code, commits) = (self.snapshot(), self.commit_shard().snapshot());
         let mut all = BTreeMap::new();

@@ -72,7 +72,6 @@ impl<'a> Updates<'a> {
 
     /// Lets the updates use texts that are stored for other repositories, if their own sources supply the same.
     /// Otherwise only a later merge stores such texts once.
-    #[doc(hidden)]
     pub fn set_sharing(&mut self, sharing: Sharing) {
         self.sharing = Some(sharing);
     }

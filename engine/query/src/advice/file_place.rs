@@ -11,7 +11,6 @@ const MAX_PARTS: usize = 6;
 
 /// A line of a file. The path may be longer or shorter than that in the repository.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct FilePlace {
     /// The path, with `/` between its parts.
     pub path: String,

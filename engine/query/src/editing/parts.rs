@@ -15,7 +15,6 @@ use crate::tree::Node;
 
 /// The only word of a search for code, apart from filters.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct OnlyWord {
     pub text: String,
     /// Byte range of the word in the query.

@@ -46,7 +46,6 @@ impl Query {
     }
 
     /// Returns the words of a query with `type:dependency`, such as `lodash@<4`.
-    #[doc(hidden)]
     pub fn packages(&self) -> Vec<&str> {
         let tokens = if self.searches_dependencies() { self.parsed_tokens() } else { &[] };
         let words = terms(tokens).filter(|term| term.name == Name::None);
@@ -54,7 +53,6 @@ impl Query {
     }
 
     /// Returns the same query with `type:dependency`, if all of its words look like `NAME@VERSION`.
-    #[doc(hidden)]
     pub fn as_dependency_search(&self) -> Option<Self> {
         if !self.text().contains('@') || self.has(Qualifier::Type) {
             return None;

@@ -72,7 +72,6 @@ pub(crate) fn may_be_of_history(input: &str) -> bool {
 named_enum! {
     /// The part of a commit that a pattern searches.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-    #[non_exhaustive]
     pub enum Field {
         Added = "added",
         Removed = "removed",

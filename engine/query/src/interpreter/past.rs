@@ -11,7 +11,6 @@ const DAY_LENGTH: usize = "2026-01-31".len();
 
 /// A commit in a repository's history, which need not be the tip of an indexed branch or tag.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct PastRevision {
     /// A branch, tag or commit id, followed by any number of `~N` and `^N`.
     pub start: String,

@@ -66,7 +66,6 @@ impl RegionSet {
 
 /// The value that `select:value.…` names.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ValueOf {
     /// A group of a regular expression; 0 is the whole match.
     Group(usize),
@@ -83,7 +82,6 @@ pub enum ValueOf {
 
 /// A term `select:value.…`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ValueTerm {
     pub of: ValueOf,
     /// If set, only matches with this value count. Otherwise each result lists its values.

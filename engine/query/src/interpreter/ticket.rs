@@ -59,7 +59,6 @@ impl TicketKind {
 named_enum! {
     /// An attribute of issues, pull requests and wiki pages that searches can filter by.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-    #[non_exhaustive]
     pub enum TicketAttribute {
         State = "state",
         Author = "author",
@@ -75,7 +74,6 @@ named_enum! {
 
 /// A condition on an attribute of a ticket.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct TicketFilter {
     pub attribute: TicketAttribute,
     /// The value that the attribute must have, ignoring case; `None` for a time.

@@ -15,7 +15,6 @@ use crate::interpreter::structure::RegionSet;
 named_enum! {
     /// How unquoted words are interpreted, as set by `patterntype:`.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-    #[non_exhaustive]
     pub enum PatternType {
         #[default]
         Literal = "exact",

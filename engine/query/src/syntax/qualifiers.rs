@@ -6,7 +6,6 @@ use crate::interpreter::interpret::quoted;
 
 /// The meaning of the name before a colon. Most qualifiers have several names, such as `lang:` and `l:`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Qualifier {
     Repository,
     Organisation,

@@ -10,7 +10,6 @@ use crate::parse::find_pattern_type;
 
 /// An operator, a parenthesis or a term.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Token<'q> {
     pub kind: TokenKind,
     /// The token as it was typed.
@@ -25,7 +24,6 @@ pub struct Token<'q> {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum TokenKind {
     Open,
     Close,

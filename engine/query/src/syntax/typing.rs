@@ -9,7 +9,6 @@ const OPEN_QUOTE: &str = r#""(?:\\.|[^"\\])*"#;
 /// Regular expressions in JavaScript's syntax, for a browser that cannot wait for [`tokens`](crate::tokens). They only
 /// approximate the lexer, so they must never decide what a query means.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct TypingPatterns {
     /// Finds the name of a qualifier with its colon and its `-`.
     pub qualifier: String,
@@ -64,7 +63,6 @@ fn in_any_case<'a>(words: impl IntoIterator<Item = &'a str>) -> String {
 
 /// The word that ends at the caret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct PartialTerm<'q> {
     /// The negations and opening parentheses before the term.
     pub before: &'q str,

@@ -15,13 +15,10 @@ mod table;
 mod vendored;
 
 pub use detect::detect;
-#[doc(hidden)]
 pub use detect::name_allows;
 pub use generated::is_generated;
-#[doc(hidden)]
 pub use overlap::further_languages;
 pub use paths::{is_documentation, is_example, is_test};
-#[doc(hidden)]
 pub use vendored::is_build_output;
 pub use vendored::is_vendored;
 

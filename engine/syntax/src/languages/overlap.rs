@@ -83,7 +83,6 @@ pub(super) fn parents(language: Language) -> &'static [Language] {
 
 /// Returns the languages other than `detected` whose searches find a file. `path` is `None` if the repository states
 /// the file's language, so that its extension does not count.
-#[doc(hidden)]
 #[must_use]
 pub fn further_languages(detected: Option<Language>, path: Option<&[u8]>) -> Vec<Language> {
     let name = base_name(path.unwrap_or_default());

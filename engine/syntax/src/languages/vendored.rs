@@ -42,7 +42,6 @@ pub fn is_vendored(path: &[u8]) -> bool {
 }
 
 /// Returns whether a build has written the file, whoever owns its sources.
-#[doc(hidden)]
 #[must_use]
 pub fn is_build_output(path: &[u8]) -> bool {
     let name = base_name(path);

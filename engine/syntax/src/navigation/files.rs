@@ -30,13 +30,11 @@ pub trait Files {
 
     /// Returns the manifests that declare an imported package, the best first. They are in the repository of the
     /// import, or with `everywhere` in the others.
-    #[doc(hidden)]
     fn manifests(&self, import: &Import<'_>, everywhere: bool) -> Vec<Manifest> {
         import.manifests_by_word(self, everywhere)
     }
 
     /// Of the files in other repositories that fit an import, keeps the best. Returns whether the choice is certain.
-    #[doc(hidden)]
     fn choose(&self, _import: &Import<'_>, files: &mut Vec<FileId>) -> bool {
         let is_original = |file: &FileId| !is_vendored(file.path.as_bytes());
         let has_original = files.iter().any(is_original);

@@ -13,7 +13,6 @@ const MAX_MODULE_DEPTH: usize = 12;
 pub(super) const GO_STANDARD: &str = "std";
 
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Import<'a> {
     pub from: &'a FileId,
     pub ecosystem: Ecosystem,
@@ -23,7 +22,6 @@ pub struct Import<'a> {
 
 /// A manifest that declares an imported package.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Manifest {
     pub file: FileId,
     pub package: String,

@@ -18,7 +18,6 @@ mod resolver;
 mod supertypes;
 
 pub use files::{FileId, Files, Kinds, Paths, Search, distance};
-#[doc(hidden)]
 pub use imports::{Import, Manifest, manifest_names};
 pub use model::ParsedFile;
 pub use parse::MAX_FILE_BYTES;

@@ -29,7 +29,6 @@ pub use shape::{Shape, ShapeError, ShapeMatch, ShapeMatches};
 
 /// Reason why the structure of a file is not known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Unparsed {
     UnknownLanguage,
     /// The pattern is not valid code in the file's language.

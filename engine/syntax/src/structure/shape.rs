@@ -33,7 +33,6 @@ pub struct ShapeError {
 
 /// The matches in a file. An outer match comes before those within it.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct ShapeMatches {
     pub matches: Vec<ShapeMatch>,
     /// Whether a syntax error may hide further matches.
@@ -41,7 +40,6 @@ pub struct ShapeMatches {
 }
 
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct ShapeMatch {
     pub range: Range<usize>,
     /// The bytes of each requested variable; empty for one that stands for no node.

@@ -43,7 +43,6 @@ impl Alerts {
     }
 
     /// Like [`Self::disclose`], with the events' pull requests.
-    #[doc(hidden)]
     pub async fn reports(
         &self,
         events: Vec<stored::AlertEvent>,

@@ -112,7 +112,6 @@ pub async fn check_query(
 }
 
 /// Refuses a query whose `path:` selects only files of submodules, as no push to the parent contains these.
-#[doc(hidden)]
 pub async fn check_paths(
     state: &Arc<ServerState>,
     caller: &Arc<Actor>,

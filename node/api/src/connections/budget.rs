@@ -6,7 +6,6 @@ use utoipa::ToSchema;
 /// The use of a forge's rate limit, and how late changes may be noticed without a webhook.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct ConnectionBudget {
     /// Counted requests to the forge's API in the last hour, by all nodes and all connections with this credential.
     pub requests_last_hour: u64,
@@ -30,7 +29,6 @@ pub struct ConnectionBudget {
 
 impl ConnectionBudget {
     /// Returns labels and texts for everything but the warnings.
-    #[doc(hidden)]
     pub fn facts(&self) -> Vec<(&'static str, String)> {
         let mut requests = format!("{} in the last hour", self.requests_last_hour);
         if let (Some(left), Some(limit), Some(at)) = (self.remaining, self.limit, &self.resets_at) {
@@ -52,7 +50,6 @@ impl ConnectionBudget {
 }
 
 /// Formats seconds in the largest unit of which there are two, rounded up.
-#[doc(hidden)]
 pub fn span(seconds: u64) -> String {
     let mut units = [(86_400, "days"), (3600, "hours"), (60, "minutes")].into_iter();
     let (size, unit) = units.find(|(size, _)| seconds >= 2 * size).unwrap_or((1, "s"));

@@ -10,7 +10,6 @@ pub const PREFER_PROGRESS: &str = "progress";
 const EVENT_START: &[u8] = b"data:";
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct CountProgress {
     /// Number of matches so far.
     pub matches: u64,
@@ -22,7 +21,6 @@ pub struct CountProgress {
 
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub enum CountEvent {
     Progress(CountProgress),
     Counts(Counts),

@@ -15,7 +15,6 @@ pub const FIRST_CURSOR: &str = "start";
 #[derive(Clone, Debug, Default, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-#[non_exhaustive]
 pub struct TrendRequest {
     /// The query, without `rev:`.
     pub q: String,

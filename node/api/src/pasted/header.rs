@@ -16,7 +16,6 @@ const CALENDAR: &str =
 const INTRODUCTIONS: [&str; 5] = ["Caused by:", "PHP", "Fatal error:", "Uncaught", "(in promise)"];
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Severity {
     #[default]
     Info,

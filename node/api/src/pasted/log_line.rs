@@ -31,7 +31,6 @@ const CHECKS: [(&str, &str); 3] = [
 
 /// The parts of pasted text that code may have printed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct LogMessage {
     /// The time, the level and the logger of the first line.
     pub header: String,
@@ -41,9 +40,7 @@ pub struct LogMessage {
     pub cause: String,
     /// Whether the text has a time or the fields of a log, which nobody types.
     pub is_log: bool,
-    #[doc(hidden)]
     pub severity: Severity,
-    #[doc(hidden)]
     pub origins: Vec<Origin>,
 }
 

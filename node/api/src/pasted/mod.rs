@@ -17,7 +17,6 @@ use aeterna_query::{About, Qualifier, Query, TokenKind, all_of, quoted, tokens};
 
 use self::colours::without_colours;
 pub use self::log_line::LogMessage;
-#[doc(hidden)]
 pub use self::{
     header::{Severity, is_exception},
     origin::Origin,
@@ -51,7 +50,6 @@ const OTHER_SEARCHES: [Qualifier; 5] =
 
 /// The kind of the related results for pasted text. They answer it better than its matches do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum PastedKind {
     Message,
     Frames,
@@ -113,7 +111,6 @@ impl PastedKind {
 
 /// The evidence that a text was pasted, not typed. With weaker evidence, a line must fit the text better.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Certainty {
     /// Several words, which may as well be keywords.
     Plain,
@@ -208,12 +205,10 @@ impl PastedText {
         Self { text, filters, plain, outline, message, certainty }
     }
 
-    #[doc(hidden)]
     pub fn without_colours(&self) -> &str {
         &self.plain
     }
 
-    #[doc(hidden)]
     pub fn outline(&self) -> &Outline {
         &self.outline
     }
@@ -274,7 +269,6 @@ fn split_at_ends(
 }
 
 /// Returns whether a character is a letter of a script, such as Chinese, that has no spaces between words.
-#[doc(hidden)]
 pub fn is_unspaced(c: char) -> bool {
     c >= '\u{2e80}' && c.is_alphabetic()
 }

@@ -4,7 +4,6 @@ use super::header::is_exception;
 use crate::frames::frames;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Origin {
     /// The likely name of the file, without its folder and extension.
     pub stem: String,

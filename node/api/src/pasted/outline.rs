@@ -18,7 +18,6 @@ const HEADINGS: [&str; 3] = ["## ", "### ", "#### "];
 
 /// Who wrote a text, as far as its form tells.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Author {
     #[default]
     Program,
@@ -28,7 +27,6 @@ pub enum Author {
 }
 
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Outline {
     /// One for each line that is no frame, in their order. Lines that differ only in numbers count once.
     pub messages: Vec<LogMessage>,

@@ -37,7 +37,6 @@ pub struct SubmoduleEntry {
 /// Commits of a repository that other repositories pin as a submodule.
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct PinnedCommits {
     /// From 1 to 100 full commit ids, in lower case.
     pub commits: Vec<String>,

@@ -49,7 +49,6 @@ fn shortage(spent: &Spending, has_credential: bool, has_other_work: bool) -> Opt
 
 impl Forges {
     /// Returns `None` if the connection's address or credential is unusable, which its polls report.
-    #[doc(hidden)]
     pub async fn budget(
         &self,
         connection: &Connection,

@@ -197,7 +197,6 @@ impl ZoektReply {
     }
 
     /// Returns the message that names stale repositories.
-    #[doc(hidden)]
     pub fn stale(&self) -> Option<&str> {
         let code = engine::GapCause::Stale.alert_code()?;
         self.result

@@ -111,7 +111,6 @@ pub fn build(
 }
 
 /// Like [`build`], with files from any source.
-#[doc(hidden)]
 pub fn build_with(
     parts: &[impl AsRef<[u8]>],
     (root, indexer): (&str, Option<&str>),

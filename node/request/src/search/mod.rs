@@ -128,12 +128,10 @@ impl Request {
     }
 
     /// Returns the repositories that forges withheld from the caller just before the visible ones were determined.
-    #[doc(hidden)]
     pub fn withheld(&self) -> &HashSet<RepositoryId> {
         &self.withheld
     }
 
-    #[doc(hidden)]
     pub fn with_withheld(self, withheld: Arc<HashSet<RepositoryId>>) -> Self {
         Self { withheld, ..self }
     }
@@ -154,17 +152,14 @@ impl Request {
         &self.position
     }
 
-    #[doc(hidden)]
     pub fn submodules(&self) -> Option<&Arc<SubmoduleScope>> {
         self.submodules.as_ref()
     }
 
-    #[doc(hidden)]
     pub fn mounts(&self) -> &[Mount] {
         self.submodules.as_ref().map_or(&[], |scope| &scope.mounts)
     }
 
-    #[doc(hidden)]
     pub fn with_submodules(self, step: SubmoduleStep, mounts: Vec<Mount>) -> Self {
         Self { submodules: Some(Arc::new(SubmoduleScope { step, mounts })), ..self }
     }

@@ -49,7 +49,6 @@ pub(crate) use self::error::GatherFailure;
 pub use self::part::{PartStream, ShardEpochs};
 use self::plan::Plan;
 pub(crate) use self::scope::{NameLookups, shards_of};
-#[doc(hidden)]
 pub use self::serve::PartService;
 use self::shards::UnservedShard;
 pub use self::wire::{

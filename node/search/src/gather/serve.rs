@@ -29,7 +29,6 @@ const HEADERS_WAIT: Duration = Duration::from_millis(20);
 
 type Parts = Response<BoxStream<proto::SearchPart>>;
 
-#[doc(hidden)]
 pub struct PartService {
     cluster: Arc<Cluster>,
     state: Arc<ServerState>,

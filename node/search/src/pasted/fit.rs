@@ -240,8 +240,7 @@ mod tests {
     use crate::pasted::template::templates;
 
     fn fit_of(text: &str, code: &str) -> Fit {
-        let mut log = LogMessage::default();
-        log.text = text.to_owned();
+        let log = LogMessage { text: text.to_owned(), ..LogMessage::default() };
         fit(&Message::new(&log, &log.text), &templates(code)[0]).unwrap()
     }
 

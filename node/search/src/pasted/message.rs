@@ -306,8 +306,10 @@ mod tests {
 
     #[test]
     fn runs_skip_values_and_explained_words() {
-        let mut log = LogMessage::default();
-        log.text = "sync failed: cannot lease vol-7 to node=12".to_owned();
+        let log = LogMessage {
+            text: "sync failed: cannot lease vol-7 to node=12".to_owned(),
+            ..LogMessage::default()
+        };
         let mut message = Message::new(&log, &log.text);
         let expected = [
             "content:\"sync failed\"",

@@ -81,7 +81,6 @@ pub async fn policy_warnings(
 ///
 /// Only repositories that the caller finds are read, so a hidden one looks like a missing one. A
 /// name that may be hidden is therefore reported only if it is not among the `earlier` ones.
-#[doc(hidden)]
 pub async fn repository_warnings(
     state: &ServerState,
     caller: &Actor,

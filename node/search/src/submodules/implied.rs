@@ -83,7 +83,6 @@ fn plain_start(path: &str) -> Option<&str> {
 
 impl Search<'_> {
     /// Returns the reason and a remedy if a `path:` selects only files of submodules.
-    #[doc(hidden)]
     pub fn only_submodules(&self) -> Result<Option<String>, Problem> {
         let query = self.request.query();
         let paths = query.conditions().into_iter().filter(|one| one.on == ConditionOn::Path);

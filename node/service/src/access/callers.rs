@@ -201,7 +201,6 @@ impl KnownToken {
 
 impl Access {
     /// Returns the people whose last sign-in still counts, the newest first, and whether the limit left some out.
-    #[doc(hidden)]
     pub async fn signed_in_callers(
         &self,
         tenant: &str,
@@ -216,7 +215,6 @@ impl Access {
     }
 
     /// Returns the callers of the valid tokens, the newest first, and whether a limit left some out.
-    #[doc(hidden)]
     pub async fn token_callers(
         &self,
         tenant: &str,

@@ -26,7 +26,6 @@ use crate::config::{Fault, NodeConfig};
 
 /// Reason why a sign-in with GitHub has failed. The message is safe to show to the person.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum GitHubFailure {
     #[error(transparent)]
     GitHub(#[from] GitHubError),

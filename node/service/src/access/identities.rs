@@ -18,7 +18,6 @@ use super::AccessError;
 use crate::config::Config;
 
 /// The folder of a single server's credentials, in its data folder.
-#[doc(hidden)]
 pub const CREDENTIALS_FOLDER: &str = "credentials";
 /// The token of a Kubernetes pod's service account.
 const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
@@ -59,7 +58,6 @@ pub fn remotes(
 }
 
 /// Returns the file with the keys that encrypt credentials.
-#[doc(hidden)]
 pub fn key_path(config: &Config, is_in_cluster: bool) -> PathBuf {
     let named = config.credentials_key_file.0.as_ref();
     let named = named.or(config.cluster_key_file.0.as_ref().filter(|_| is_in_cluster));

@@ -162,7 +162,6 @@ impl Access {
 
     /// Logs the tables of `forges.links` that have no effect. They cannot be judged before a forge is connected, because
     /// the path of a URL may be an owner or a part of the forge's root.
-    #[doc(hidden)]
     pub async fn check_link_settings(&self) {
         let Some(control) = self.control.as_ref().filter(|one| !one.links.by_forge.is_empty())
         else {

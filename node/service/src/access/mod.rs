@@ -60,7 +60,6 @@ pub use self::github::GitHubFailure;
 pub(crate) use self::github::github_settings;
 use self::grants::Grants;
 use self::limits::Limits;
-#[doc(hidden)]
 pub use self::limits::network;
 pub use self::limits::{Exceeded, InProgress};
 use self::links::LinkOptions;
@@ -154,7 +153,6 @@ impl Access {
     }
 
     /// Returns whether a forge, a token's grant or the rule for visitors hides a repository regardless of the policies.
-    #[doc(hidden)]
     pub fn hides(&self, caller: &Actor, id: RepositoryId) -> bool {
         self.control_of(caller).is_some_and(|control| {
             !forges_allow(control.readers.now().as_deref(), caller, id)
@@ -241,7 +239,6 @@ impl Access {
     }
 
     /// Like [`Self::visible`], for the collection that a query searches.
-    #[doc(hidden)]
     pub fn visible_for(&self, caller: &Actor, query: &Query) -> Visible {
         match query.searches_pull_requests() {
             true => self.visible_in(caller, collection(&caller.tenant, PULL_REQUESTS)),
@@ -258,7 +255,6 @@ impl Access {
 
     /// Returns the repositories on this node that a query would search for the caller, if the permissions from their forge
     /// had not expired or changed. Polls then read this caller's lists first.
-    #[doc(hidden)]
     pub fn withheld_for(&self, caller: &Actor, query: &Query) -> Arc<HashSet<RepositoryId>> {
         let control = self.control_of(caller).filter(|control| control.readers.now().is_some());
         let Some(control) = control.filter(|_| !query.about().is_of_accounts()) else {

@@ -402,13 +402,11 @@ impl Access {
     }
 
     /// Returns the documents in force if they come from files.
-    #[doc(hidden)]
     pub fn policy_files(&self) -> Option<BTreeMap<String, String>> {
         self.control.as_ref()?.policies.files.lock().clone()
     }
 
     /// Returns why people should not edit the policies on this server, if so.
-    #[doc(hidden)]
     pub async fn policies_read_only(&self) -> Result<Option<String>, PolicyChangeError> {
         if let Err(reason) = self.stored_policies() {
             return Ok(Some(reason.to_string()));

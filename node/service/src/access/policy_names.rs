@@ -9,7 +9,6 @@ use super::Access;
 use super::sign_in::SignInMethods;
 
 impl Access {
-    #[doc(hidden)]
     pub fn name_warnings(&self, policies: &PolicyEvaluator) -> Vec<String> {
         let Some(control) = &self.control else { return Vec::new() };
         policies.names().iter().filter_map(|name| warning(&control.methods, name)).collect()

@@ -34,7 +34,6 @@ pub struct TrustedProxy {
 
 /// Reasons why the person whom a proxy names is not signed in.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ProxyFailure {
     #[error("the proxy's sign-in is refused: {0}")]
     Refused(String),
@@ -126,7 +125,6 @@ impl Access {
     }
 
     /// Returns the tenant and name of the person whom the proxy names, whether or not they may sign in.
-    #[doc(hidden)]
     pub async fn proxied_name(
         &self,
         headers: &HeaderMap,
@@ -146,7 +144,6 @@ impl Access {
     }
 
     /// Returns the proxy's page for signing in, which then leads to the page `to` of this server.
-    #[doc(hidden)]
     pub fn proxy_sign_in_url(&self, to: &str) -> Option<String> {
         let trusted = self.proxy()?;
         let base = trusted.public_url.as_ref().map_or("", |url| url.path().trim_end_matches('/'));

@@ -202,14 +202,12 @@ impl Access {
     }
 
     /// Returns whether a forge has listed the caller for a repository, but that list has expired or is in doubt.
-    #[doc(hidden)]
     pub fn is_withheld(&self, caller: &Actor, id: RepositoryId) -> bool {
         let readers = self.control_of(caller).and_then(|control| control.readers.now());
         forges_withhold(readers.as_deref(), caller, id)
     }
 
     /// Returns whether a repository is hidden until the next poll of its forge, and requests that poll.
-    #[doc(hidden)]
     pub async fn awaits_poll(&self, id: RepositoryId) -> Result<bool, ManagerError> {
         let Some(control) = &self.control else { return Ok(false) };
         control.readers.reload_unless(self.manager.catalog(), || false).await?;
@@ -217,7 +215,6 @@ impl Access {
     }
 
     /// Returns the explanation if a repository is hidden because its forge does not list it.
-    #[doc(hidden)]
     pub fn why_hidden(&self, id: RepositoryId) -> Option<String> {
         self.control.as_ref()?.readers.loaded.read().hidden.get(&id).map(Unlisted::to_string)
     }

@@ -10,7 +10,6 @@ use super::Access;
 impl Access {
     /// Returns a clause that names the missing role or scope, if the caller may perform an action on no resource.
     /// It names only built-in roles, because the others are known only to those who may read the policies.
-    #[doc(hidden)]
     pub fn missing_role(&self, caller: &Actor, action: Action) -> Option<String> {
         let policies = self.control_of(caller).filter(|_| !caller.is_visitor())?.policies.now();
         if caller.scopes.as_ref().is_some_and(|scopes| !scopes.contains(&action.scope())) {
@@ -31,20 +30,17 @@ impl Access {
     }
 
     /// Returns the reason if a caller may not search at all.
-    #[doc(hidden)]
     pub fn search_refusal(&self, caller: &Actor) -> Option<String> {
         let missing = self.missing_role(caller, Action::SearchRepository)?;
         Some(format!("you may not search or list repositories: {missing}"))
     }
 
     /// Returns whether policies and the permissions of forges limit a caller.
-    #[doc(hidden)]
     pub fn applies_to(&self, caller: &Actor) -> bool {
         self.control_of(caller).is_some()
     }
 
     /// Returns the reason if new policies take away a permission that their author needs to undo them.
-    #[doc(hidden)]
     pub fn lockout(&self, author: &Actor, new: &PolicyEvaluator) -> Option<String> {
         let in_force = self.control_of(author)?.policies.now();
         [Action::ChangePolicies, Action::ViewPolicies]

@@ -26,7 +26,6 @@ impl Access {
     }
 
     /// Like [`Self::begin_session`], for the person from [`Self::proxied_name`] alone.
-    #[doc(hidden)]
     pub async fn begin_proxied_session(
         &self,
         caller: &Actor,
@@ -112,7 +111,6 @@ impl Access {
 
     /// Like [`Self::authenticate_session`], with the person from [`Self::proxied_name`]. A sign-out at the proxy leaves this
     /// server's cookie in the browser, so a session belongs to the first person whom the proxy names with it.
-    #[doc(hidden)]
     pub async fn authenticate_proxied_session(
         &self,
         cookie: Option<&str>,

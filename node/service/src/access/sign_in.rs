@@ -219,7 +219,6 @@ impl Access {
     }
 
     /// Returns how a program signs in at this server. The text completes "sign in first: …".
-    #[doc(hidden)]
     pub fn sign_in_advice(&self) -> String {
         let Some(proxy) = self.proxy().filter(|_| self.provider().is_none()) else {
             return "`aeterna login`, or set AETERNA_TOKEN to an API token".to_owned();

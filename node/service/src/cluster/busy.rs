@@ -19,7 +19,6 @@ impl Busy {
         self.insert((node.clone(), None), again_after);
     }
 
-    #[doc(hidden)]
     pub fn pause_for(&self, node: &NodeName, caller: u64, again_after: Duration) {
         self.insert((node.clone(), Some(caller)), again_after);
     }
@@ -29,7 +28,6 @@ impl Busy {
         self.get(&(node.clone(), None))
     }
 
-    #[doc(hidden)]
     pub fn left_for(&self, node: &NodeName, caller: u64) -> Option<Duration> {
         self.get(&(node.clone(), Some(caller))).max(self.left(node))
     }

@@ -13,7 +13,6 @@ const MAX_SKEW: Duration = Duration::from_millis(MAX_SKEW_MS);
 
 impl Cluster {
     /// Waits until the other nodes or the database agree with this node's clock.
-    #[doc(hidden)]
     pub async fn wait_for_right_clock(&self, work: &str) {
         let mut has_warned = false;
         // Gossip only passes between nodes whose clocks agree.

@@ -60,7 +60,6 @@ impl Cluster {
     }
 
     /// Returns whether nodes that this one does not hear may have a leader, and thus a newer shard map.
-    #[doc(hidden)]
     pub fn may_be_in_minority(&self) -> bool {
         !self.hears_leader() && !self.dead_members().is_empty()
     }

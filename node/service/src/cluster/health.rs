@@ -74,7 +74,6 @@ impl Cluster {
         self.checks.unreachable()
     }
 
-    #[doc(hidden)]
     pub fn cannot_call(&self, node: &NodeName) -> bool {
         self.checks.cannot_call(node)
     }
@@ -98,7 +97,6 @@ impl Cluster {
     }
 
     /// Returns why this node has stepped aside, if it has.
-    #[doc(hidden)]
     pub fn impairment(&self) -> Option<String> {
         let own = self.impaired().into_iter().find(|one| one.node == self.name.as_str());
         own.map(|own| own.reason)

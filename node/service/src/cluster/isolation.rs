@@ -11,7 +11,6 @@ const MIN_LIMIT: Duration = Duration::from_secs(10);
 
 impl Cluster {
     /// Returns whether this node has had neither the database nor a leader for too long to enforce access control.
-    #[doc(hidden)]
     pub fn is_isolated(&self) -> bool {
         let limit = MIN_LIMIT.max(self.heartbeat_timeout * 2);
         !self.has_contact() && self.last_contact.lock().elapsed() >= limit

@@ -71,7 +71,6 @@ pub use self::error::OperationError;
 use self::hedging::Hedging;
 use self::majority::NO_MAJORITY;
 use self::metrics::ClusterMetrics;
-#[doc(hidden)]
 pub use self::releases::Release;
 pub use self::start::{StartError, cold_config};
 use crate::config::{Config, NodeConfig};
@@ -154,7 +153,6 @@ impl Opening {
     }
 
     /// Applies the settings that [`Config`] lacks.
-    #[doc(hidden)]
     pub fn with_settings(self, config: &NodeConfig) -> Self {
         let seconds = config.restart_grace_seconds;
         let restart_grace = (seconds > 0).then(|| Duration::from_secs(seconds));
@@ -298,7 +296,6 @@ impl Cluster {
         self.peers.node(node, address).map_err(|error| Status::unavailable(error.to_string()))
     }
 
-    #[doc(hidden)]
     pub fn submodules_client(
         &self,
         node: &NodeName,

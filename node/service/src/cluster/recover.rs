@@ -26,7 +26,6 @@ use time::OffsetDateTime;
 
 pub use self::request::{RecoverRefusal, recover_if_requested};
 use super::start::{self, SavedIdentity, StartError};
-#[doc(hidden)]
 pub use super::witnesses::PlanError;
 use super::witnesses::Witnesses;
 use super::{FOLDER, RAFT_FOLDER, registry, restore_guard};
@@ -113,7 +112,6 @@ impl PreparedRecovery {
     }
 
     /// Like [`Self::prepare`], with the refusals that [`RecoverError`] cannot express.
-    #[doc(hidden)]
     pub async fn plan(config: &Config) -> Result<Self, PlanError> {
         if config.cluster_join.0.is_empty() {
             return Err(RecoverError::Alone.into());

@@ -11,7 +11,6 @@ use super::Cluster;
 /// The major and minor version of the previous release.
 const PREVIOUS: (u32, u32) = (0, 6);
 
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Release {
     Unsupported,
@@ -36,7 +35,6 @@ impl Release {
 }
 
 impl Cluster {
-    #[doc(hidden)]
     pub fn release_of(&self, node: &NodeName) -> Release {
         self.peers().get(node).map_or(Release::Current, Release::of)
     }

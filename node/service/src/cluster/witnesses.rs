@@ -19,7 +19,6 @@ const ROLL_CALL_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_NAMED: usize = 5;
 
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum PlanError {
     #[error(
         "running nodes that this one cannot reach ({nodes}) use {stores}. A recovery would stop their cluster. Give a copy \

@@ -53,7 +53,6 @@ macro_rules! settings {
 
         /// Every setting. Those of [`Config`] are reached through `Deref`.
         #[derive(Clone, Debug, derive_more::Deref, derive_more::DerefMut)]
-        #[non_exhaustive]
         pub struct NodeConfig {
             #[deref]
             #[deref_mut]

@@ -11,7 +11,6 @@ use super::values::{Bounds, Setting};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct LinkSettings {
     /// The forge as it is connected, without an owner.
     pub url: Url,

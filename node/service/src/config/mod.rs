@@ -120,7 +120,6 @@ pub fn node_defaults_with(flags: &[FlagValue]) -> Result<Loaded<NodeConfig>, Con
     load_from(None, &[], flags)
 }
 
-#[doc(hidden)]
 pub fn load_from(
     file: Option<&Path>,
     environment: &[(OsString, OsString)],

@@ -236,7 +236,6 @@ impl Setting for OptionalText {
     }
 }
 
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MachineName(pub Option<String>);
 

@@ -239,7 +239,6 @@ impl Metrics {
         self.node.git_duration.get_or_create(&labels).observe(call.elapsed.as_secs_f64());
     }
 
-    #[doc(hidden)]
     pub fn set_last_upkeep(&self, unix_seconds: i64) {
         self.node.last_upkeep.set(unix_seconds);
     }

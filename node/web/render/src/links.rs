@@ -13,7 +13,6 @@ pub fn search(query: &str) -> String {
 }
 
 /// Adds the order of a query to a link to its search or export.
-#[doc(hidden)]
 pub fn in_order(link: String, query: &Query) -> String {
     if query.is_oldest_first() { with(&link, "order=oldest") } else { link }
 }

@@ -18,7 +18,6 @@ const MAX_AGE: Duration = Duration::from_millis(600);
 
 /// Work that any node may have left in the catalog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Work {
     /// Messages of alerts that are due.
     Deliveries,

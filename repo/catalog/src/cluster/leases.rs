@@ -26,7 +26,6 @@ const RENEWAL_PAUSE: Duration = Duration::from_secs(10);
 type Counters = (Instant, Arc<BTreeMap<u32, Changes>>);
 
 /// The epochs of the shards, as this node last read them.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct LeasedEpochs {
     pub by_shard: Arc<BTreeMap<u32, u64>>,
@@ -95,7 +94,6 @@ impl Leases {
 #[boxed]
 impl Catalog {
     /// Returns the epochs of the shards. Reads them again if their lease has expired.
-    #[doc(hidden)]
     pub async fn leased_epochs(&self) -> LeasedEpochs {
         let asked = Instant::now();
         if self.leases.is_renewal_due(asked) {
@@ -112,7 +110,6 @@ impl Catalog {
     }
 
     /// Like [`Self::changes`], without a query if the last one is younger than a lease.
-    #[doc(hidden)]
     pub async fn recent_changes(&self) -> Result<Counters, CatalogError> {
         match self.leases.recent_counters() {
             Some(recent) => Ok(recent),
@@ -121,7 +118,6 @@ impl Catalog {
     }
 
     /// Makes the transactions of a fenced catalog wait until no former owner of its shard has a lease.
-    #[doc(hidden)]
     pub fn after_former_owners(self) -> Self {
         let end = |fence: Fence| self.leases.state.lock().former_until.get(&fence.shard).copied();
         let not_before = self.fence.and_then(end);

@@ -93,14 +93,12 @@ impl Catalog {
     }
 
     /// Records that the cluster goes on without a node.
-    #[doc(hidden)]
     pub async fn exclude_node(&self, name: &str) -> Result<(), CatalogError> {
         let sql = "UPDATE code_search_indexer_shards SET excluded_at = $2 WHERE shard_id = $1";
         self.execute("recording an excluded node", sql, &[&name, &now()]).await.map(drop)
     }
 
     /// Returns the time of the last [`Self::exclude_node`] by its caller's clock, or 0.
-    #[doc(hidden)]
     pub async fn node_excluded_at(&self, name: &str) -> Result<i64, CatalogError> {
         let sql = "SELECT excluded_at FROM code_search_indexer_shards WHERE shard_id = $1";
         let time: Option<i64> = self.optional("reading a node", sql, &[&name]).await?;

@@ -24,7 +24,6 @@ row! {
 #[boxed]
 impl Catalog {
     /// Begins the grace period of folders. One that has already begun goes on, unless `restarts` is set.
-    #[doc(hidden)]
     pub async fn retire(
         &self,
         id: RepositoryId,
@@ -47,7 +46,6 @@ impl Catalog {
     }
 
     /// Lists the folders whose grace period is over: those of a shard, and all that a single server has retired.
-    #[doc(hidden)]
     pub async fn due_retired(
         &self,
         shard: u32,
@@ -62,7 +60,6 @@ impl Catalog {
     }
 
     /// Returns false if the folder was retired again since it was listed, or the database has lost the row. Checks the fence.
-    #[doc(hidden)]
     pub async fn is_still_retired(&self, retired: &Retired) -> Result<bool, CatalogError> {
         let mut tx = self.begin("reading retired git data").await?;
         let sql = "SELECT since FROM codesearch_retired WHERE folder = $1";
@@ -71,7 +68,6 @@ impl Catalog {
         Ok(since == Some(retired.since))
     }
 
-    #[doc(hidden)]
     pub async fn forget_retired(&self, retired: &Retired) -> Result<(), CatalogError> {
         let sql = "DELETE FROM codesearch_retired WHERE folder = $1 AND since = $2";
         self.execute("forgetting retired git data", sql, &[&retired.folder, &retired.since])
@@ -79,7 +75,6 @@ impl Catalog {
         Ok(())
     }
 
-    #[doc(hidden)]
     pub async fn repositories_with_retired(&self) -> Result<HashSet<RepositoryId>, CatalogError> {
         let sql = "SELECT repository_id FROM codesearch_retired";
         let ids: Vec<RepositoryId> = self.all("listing retired git data", sql, &[]).await?;

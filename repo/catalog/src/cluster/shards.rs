@@ -160,7 +160,6 @@ impl Catalog {
         self.all("listing a shard's repositories", sql, &[&i64::from(shard)]).await
     }
 
-    #[doc(hidden)]
     pub async fn changed_since(
         &self,
         shard: u32,
@@ -172,7 +171,6 @@ impl Catalog {
 
     /// Returns the change counters of each shard; shards that never had an owner are left out. The same read renews
     /// [`Self::leased_epochs`].
-    #[doc(hidden)]
     pub async fn changes(&self) -> Result<BTreeMap<u32, Changes>, CatalogError> {
         Ok(BTreeMap::clone(&self.read_shards().await?.counters))
     }
@@ -197,7 +195,6 @@ impl Catalog {
     }
 
     /// Returns the number of a shard's last change.
-    #[doc(hidden)]
     pub async fn changes_of(&self, shard: u32) -> Result<i64, CatalogError> {
         let sql = "SELECT changes FROM codesearch_shard_epochs WHERE shard = $1";
         let row: Option<i64> = self.optional("counting changes", sql, &[&i64::from(shard)]).await?;
@@ -205,7 +202,6 @@ impl Catalog {
     }
 
     /// Like [`Self::changes`], for the shards whose two counters do not add up to their entry in `sums`.
-    #[doc(hidden)]
     pub async fn changes_other_than(
         &self,
         sums: &[i64],
@@ -228,7 +224,6 @@ impl Catalog {
     ///
     /// # Errors
     /// [`CatalogError::Emptied`] if the catalog knows neither a shard nor a cluster.
-    #[doc(hidden)]
     pub async fn total_changes(&self) -> Result<i64, CatalogError> {
         let floor = self.rewinds.floor(Counter::Changes);
         if let Pool::Postgres(connections) = &self.pool

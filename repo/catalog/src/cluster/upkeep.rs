@@ -15,7 +15,6 @@ const REMOVAL_MILLIS: i64 = 7 * 24 * 3600 * 1000;
 
 #[boxed]
 impl Catalog {
-    #[doc(hidden)]
     pub async fn record_removal(&self, shard: u32, id: RepositoryId) -> Result<(), CatalogError> {
         let sql = self.timed(
             "INSERT INTO codesearch_removals (shard, repository_id, removed_at) VALUES ($1, $2, $now) \
@@ -25,21 +24,18 @@ impl Catalog {
     }
 
     /// Lists the recently removed repositories of a shard, unless their ids are in use again.
-    #[doc(hidden)]
     pub async fn removals(&self, shard: u32) -> Result<Vec<RepositoryId>, CatalogError> {
         let sql = "SELECT m.repository_id FROM codesearch_removals m WHERE m.shard = $1 \
              AND NOT EXISTS (SELECT 1 FROM codesearch_repositories r WHERE r.id = m.repository_id)";
         self.all("listing removals", sql, &[&i64::from(shard)]).await
     }
 
-    #[doc(hidden)]
     pub async fn repositories_with_archives(&self) -> Result<HashSet<RepositoryId>, CatalogError> {
         let sql = "SELECT repository_id FROM codesearch_archives";
         let ids: Vec<RepositoryId> = self.all("listing archives", sql, &[]).await?;
         Ok(HashSet::from_iter(ids))
     }
 
-    #[doc(hidden)]
     pub async fn expire_removals(&self, shard: u32) -> Result<(), CatalogError> {
         let sql = self
             .timed("DELETE FROM codesearch_removals WHERE shard = $1 AND removed_at < $now - $2");
@@ -47,7 +43,6 @@ impl Catalog {
         Ok(())
     }
 
-    #[doc(hidden)]
     pub async fn record_upkeep(&self, shard: u32) -> Result<(), CatalogError> {
         let sql = "INSERT INTO codesearch_upkeep (shard, ended_at) VALUES ($1, $2) \
              ON CONFLICT (shard) DO UPDATE SET ended_at = excluded.ended_at";
@@ -56,7 +51,6 @@ impl Catalog {
     }
 
     /// Returns the time from which a shard without an upkeep has waited: that of the migration that introduced it.
-    #[doc(hidden)]
     pub async fn upkeep_introduced_at(&self) -> Result<OffsetDateTime, CatalogError> {
         let sql = "SELECT installed_on FROM codesearch_migrations WHERE version = 20270101000070";
         let at: Timestamp = self.one("reading the start of the upkeep", sql, &[]).await?;
@@ -64,7 +58,6 @@ impl Catalog {
     }
 
     /// Returns the earliest of the shards' last upkeeps, or `None` if one of them has had none.
-    #[doc(hidden)]
     pub async fn last_upkeep(
         &self,
         shards: Range<u32>,

@@ -135,7 +135,6 @@ impl Catalog {
     }
 
     /// Returns whether PostgreSQL is unavailable because it refuses a password that comes from a file.
-    #[doc(hidden)]
     pub fn awaits_password(&self) -> bool {
         match &self.pool {
             Pool::Sqlite(_) => false,

@@ -72,14 +72,12 @@ impl Catalog {
     }
 
     /// Returns how far this machine's clock is ahead of the database's.
-    #[doc(hidden)]
     pub async fn clock_lead(&self) -> Result<Duration, CatalogError> {
         let database = self.database_now().await?;
         Ok(Duration::from_millis(u64::try_from(now().saturating_sub(database)).unwrap_or(0)))
     }
 
     /// Reads the database's clock, and records the reading.
-    #[doc(hidden)]
     pub async fn clock(&self) -> Result<Clock, CatalogError> {
         let sql = self.timed("SELECT read_at, trusted_at, steady, $now FROM codesearch_clock");
         let row: Option<(i64, i64, i64, i64)> =

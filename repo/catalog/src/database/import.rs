@@ -32,7 +32,6 @@ const REQUEST_SYNCS: &str = "INSERT INTO codesearch_jobs \
      ON CONFLICT (repository_id) DO UPDATE SET attempts = 0, next_attempt_at = $1, archives_history = FALSE";
 
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ImportError {
     #[error(transparent)]
     Catalog(#[from] CatalogError),
@@ -228,7 +227,6 @@ async fn has_rows(work: &mut LeasedTransaction, table: &'static str) -> Result<b
 #[boxed]
 impl Catalog {
     /// Returns the folder of an import that runs or was interrupted.
-    #[doc(hidden)]
     pub async fn unfinished_import(&self) -> Result<Option<String>, CatalogError> {
         let record: Option<ImportRecord> =
             self.optional("reading an import", READ_RECORD, &[]).await?;

@@ -3,7 +3,6 @@
 pub(crate) mod availability;
 pub(crate) mod clock;
 mod failover;
-#[doc(hidden)]
 pub mod import;
 pub(crate) mod migrations;
 pub(crate) mod partitions;

@@ -163,13 +163,11 @@ impl Rewinds {
 impl Catalog {
     /// Returns how often the database may have gone back in time since it was opened. Read it before the query whose
     /// answer is cached under it.
-    #[doc(hidden)]
     pub fn rewinds(&self) -> u64 {
         self.rewinds.count()
     }
 
     /// Waits until [`Self::rewinds`] differs from `known`. Makes no query.
-    #[doc(hidden)]
     pub async fn wait_for_rewind(&self, known: u64) {
         loop {
             let counted = self.rewinds.counted.notified();
@@ -182,14 +180,12 @@ impl Catalog {
 
     /// Returns whether the database was read-only or partly restored at the last check. It may then lack rows that it
     /// has not lost.
-    #[doc(hidden)]
     pub fn is_recovering(&self) -> bool {
         self.rewinds.seen.lock().is_recovering
     }
 
     /// Returns whether the tables were created after those that this node has used. Such a database is no earlier state
     /// of the catalog, so what it lacks was not removed.
-    #[doc(hidden)]
     pub async fn is_recreated(&self) -> Result<bool, CatalogError> {
         let sql = "SELECT installed_on FROM codesearch_migrations ORDER BY version LIMIT 1";
         let row: Option<Timestamp> =

@@ -18,7 +18,6 @@ use crate::{Catalog, CatalogError};
 
 /// A repository as a connected forge describes it, whether or not it was added.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Listing {
     pub connection: Uuid,
     /// Whether the forge is on the host of the URL that was looked up. A forge can list any URL.

@@ -319,7 +319,6 @@ impl Catalog {
     }
 
     /// Like [`Self::disconnect`], and requests jobs for the connection's documents. These remove what no other connection supplies.
-    #[doc(hidden)]
     pub async fn disconnect_with(
         &self,
         id: Uuid,

@@ -266,7 +266,6 @@ impl Catalog {
 
     /// Postpones the due first readings of issues and pull requests that have the same connection as `like`, since each
     /// would only meet the same rate limit. A fenced catalog covers only its shard. Returns their number.
-    #[doc(hidden)]
     pub async fn postpone_first_readings(
         &self,
         like: RepositoryId,

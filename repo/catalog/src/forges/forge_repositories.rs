@@ -210,7 +210,6 @@ impl Catalog {
     }
 
     /// Returns pending entries, each with the number of its last request.
-    #[doc(hidden)]
     pub async fn pending_changes(
         &self,
         after: Option<&PendingRepository>,
@@ -229,7 +228,6 @@ impl Catalog {
 
     /// Records that a repository was updated to match `done`, or why the update failed. The repository stays pending if
     /// there was a request after `request`, or if the forge's description has changed.
-    #[doc(hidden)]
     pub async fn finish_change(
         &self,
         done: &PendingRepository,
@@ -270,7 +268,6 @@ impl Catalog {
     /// Records why a change was not applied; the end of the next poll makes it pending again. `refused` is the repository
     /// that was left alone: only people who find it are shown the entry. It stays pending if there was a request after
     /// `request`.
-    #[doc(hidden)]
     pub async fn defer_change(
         &self,
         pending: &PendingRepository,
@@ -343,7 +340,6 @@ impl Catalog {
     }
 
     /// Makes every node reload the access lists of a connection's repositories.
-    #[doc(hidden)]
     pub async fn readers_changed(&self, connection: Uuid) -> Result<(), CatalogError> {
         let sql =
             "UPDATE codesearch_connections SET readers_version = readers_version + 1 WHERE id = $1";

@@ -9,14 +9,11 @@ pub(crate) mod connections;
 pub mod deliveries;
 pub(crate) mod descriptions;
 pub(crate) mod excluded;
-#[doc(hidden)]
 pub mod forge_budgets;
-#[doc(hidden)]
 pub mod forge_feeds;
 pub(crate) mod forge_repositories;
 mod issue_notifications;
 mod permission_choice;
 mod poll_pauses;
 mod pull_requests;
-#[doc(hidden)]
 pub mod resolver;

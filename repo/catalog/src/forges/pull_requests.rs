@@ -13,7 +13,6 @@ use crate::{Catalog, CatalogError, Connection, Record};
 
 #[boxed]
 impl Catalog {
-    #[doc(hidden)]
     pub async fn indexes_pull_requests(&self, connection: Uuid) -> Result<bool, CatalogError> {
         let sql = "SELECT COUNT(*) FROM codesearch_connections WHERE id = $1 AND pull_requests";
         let row: i64 = self.one("reading the options of a connection", sql, &[&connection]).await?;
@@ -21,7 +20,6 @@ impl Catalog {
     }
 
     /// Returns whether the option has changed, in which case a poll is requested.
-    #[doc(hidden)]
     pub async fn set_indexes_pull_requests(
         &self,
         connection: Uuid,
@@ -35,7 +33,6 @@ impl Catalog {
     }
 
     /// Returns the companion of a code repository.
-    #[doc(hidden)]
     pub async fn pull_requests_of(
         &self,
         tenant: &str,
@@ -46,7 +43,6 @@ impl Catalog {
 
     /// Returns the connection that lists the pull requests of a repository, with the repository's id and name on that forge.
     /// Returns `None` if the repository should have no companion.
-    #[doc(hidden)]
     pub async fn pull_request_source(
         &self,
         code: RepositoryId,
@@ -62,7 +58,6 @@ impl Catalog {
     }
 
     /// Returns the companions of a connection's repositories, each with the error of its last job.
-    #[doc(hidden)]
     pub async fn companions(
         &self,
         connection: &Connection,
@@ -79,7 +74,6 @@ impl Catalog {
 
     /// Makes a connection's repositories pending if their companions are missing. This waits while
     /// another poll is requested, because the entries may still reflect the filter of a former owner.
-    #[doc(hidden)]
     pub async fn request_companions(&self, connection: &Connection) -> Result<(), CatalogError> {
         let tenant = collection(&connection.tenant, PULL_REQUESTS);
         let action = "planning the indexing of pull requests";

@@ -35,7 +35,6 @@ const MAX_BASE_FOLDERS: usize = 3;
 
 /// Where a URL leads.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Resolution {
     /// The target of its redirect.
     pub moved_to: Option<String>,
@@ -169,7 +168,6 @@ const ACTION: &str = "looking up a URL on the forges";
 #[boxed]
 impl Catalog {
     /// Returns one resolution for each URL. It calls no remote.
-    #[doc(hidden)]
     pub async fn resolve_urls(
         &self,
         tenant: &str,
@@ -192,7 +190,6 @@ impl Catalog {
         Ok(resolved.collect())
     }
 
-    #[doc(hidden)]
     pub async fn resolve_url(&self, tenant: &str, url: &str) -> Result<Resolution, CatalogError> {
         let mut all = self.resolve_urls(tenant, &[url.to_owned()]).await?;
         Ok(all.pop().unwrap_or_default())

@@ -22,7 +22,6 @@ use crate::{Catalog, CatalogError, Names, millis};
 
 named_enum! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-    #[non_exhaustive]
     pub enum LinkSource {
         /// The person has signed in at the forge to link the account.
         Person = "person",
@@ -58,7 +57,6 @@ impl Column for LinkSource {
 
 row! {
     #[derive(Clone, Debug, PartialEq, Eq)]
-    #[non_exhaustive]
     pub struct AccountLink {
         pub tenant: String,
         /// Stored in lower case, because links ignore the case of names.

@@ -20,7 +20,6 @@ use crate::repositories::rows::unreadable;
 use crate::{Catalog, CatalogError, millis, now, time_of};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct PersonRecord {
     /// The caller and the time of the last sign-in. The time is the start of 1970 once the provider has refused it.
     pub last_sign_in: Option<(Actor, OffsetDateTime)>,
@@ -36,7 +35,6 @@ pub struct PersonRecord {
 
 /// Numbers of the sessions, tokens and alerts that a sign-out has ended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct SignedOut {
     pub sessions: u64,
     pub tokens: u64,
@@ -168,7 +166,6 @@ impl Catalog {
     }
 
     /// Returns the callers and the times of a tenant's last sign-ins, the newest first.
-    #[doc(hidden)]
     pub async fn last_sign_ins(
         &self,
         tenant: &str,

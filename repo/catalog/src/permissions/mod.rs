@@ -3,6 +3,5 @@
 pub mod open_repositories;
 pub(crate) mod policies;
 pub(crate) mod readers;
-#[doc(hidden)]
 pub mod readings;
 pub(crate) mod restrictions;

@@ -13,7 +13,6 @@ use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::git::authority;
 
 use self::rule::Rows;
-#[doc(hidden)]
 pub use self::{
     evidence::Source,
     rule::{Check, PublicFacts},
@@ -26,7 +25,6 @@ const CONCLUSIVE_HOSTS: [&str; 2] = ["github.com", "gitlab.com"];
 
 /// Returns whether a connection's word that the repository at `url` is public outweighs a refusal of git. Below a base
 /// path, the files of a user could imitate the API.
-#[doc(hidden)]
 pub fn is_conclusive(forge_url: &str, server_path: &str, url: &str) -> bool {
     let host = authority(forge_url).filter(|host| CONCLUSIVE_HOSTS.contains(&host.as_str()));
     server_path == "/" && host.is_some() && host == authority(url)
@@ -62,7 +60,6 @@ impl Catalog {
     }
 
     /// Returns whether the repository with this key of a URL was ever seen to be public.
-    #[doc(hidden)]
     pub async fn was_public(&self, tenant: &str, key: &str) -> Result<bool, CatalogError> {
         let sql = concat!(
             "SELECT EXISTS (SELECT 1 FROM codesearch_public_evidence WHERE tenant = $1 AND url_key = $2) \
@@ -75,7 +72,6 @@ impl Catalog {
     }
 
     /// Returns whether a forge whose word is conclusive lists the repository with this key of a URL as public.
-    #[doc(hidden)]
     pub async fn is_vouched_for(&self, tenant: &str, key: &str) -> Result<bool, CatalogError> {
         let sql = "SELECT o.url, o.server_path FROM codesearch_repositories r \
              JOIN codesearch_connected c ON c.repository_id = r.id JOIN codesearch_connections o ON o.id = c.connection_id \
@@ -87,7 +83,6 @@ impl Catalog {
     }
 
     /// Reads all that decides which repositories of a tenant are open. Evidence is valid for `lifetime`.
-    #[doc(hidden)]
     pub async fn public_facts(
         &self,
         tenant: &str,

@@ -97,7 +97,6 @@ impl Transaction<'_> {
 #[boxed]
 impl Catalog {
     /// Returns the time in milliseconds since 1970, but later than any that a node has got for this connection.
-    #[doc(hidden)]
     pub async fn reading_time(&self, connection: Uuid) -> Result<i64, CatalogError> {
         let mut tx = self.begin("beginning to read permissions").await?;
         let at = tx.tick(connection).await?;

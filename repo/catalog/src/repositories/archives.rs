@@ -26,7 +26,6 @@ pub struct Archive {
     /// Time at which the current phase began.
     pub since: OffsetDateTime,
     /// Whether the data that the archive replaces is deleted.
-    #[doc(hidden)]
     pub is_cleared: bool,
 }
 
@@ -238,7 +237,6 @@ impl Catalog {
 
     /// Records that the index and mirror of an archived repository are deleted. Ends the job,
     /// unless another one was requested meanwhile.
-    #[doc(hidden)]
     pub async fn archive_cleared(&self, job: &Job) -> Result<(), CatalogError> {
         let action = "recording an archive";
         let mut tx = self.begin(action).await?;
@@ -251,7 +249,6 @@ impl Catalog {
     }
 
     /// Deletes the archive's row after the repository was restored.
-    #[doc(hidden)]
     pub async fn forget_archive(&self, id: RepositoryId) -> Result<(), CatalogError> {
         let action = "forgetting an archive";
         let mut tx = self.begin(action).await?;

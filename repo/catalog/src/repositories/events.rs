@@ -60,7 +60,6 @@ impl Catalog {
     }
 
     /// Like [`Catalog::add_event`], for several repositories in one transaction.
-    #[doc(hidden)]
     pub async fn add_events(
         &self,
         kind: EventKind,
@@ -77,7 +76,6 @@ impl Catalog {
     }
 
     /// Returns a catalog for one change of this repository, which also records an event.
-    #[doc(hidden)]
     pub fn with_event(self, id: RepositoryId, kind: EventKind, message: &str) -> Self {
         Self { event: Some((id, kind, shortened(message).into())), ..self }
     }

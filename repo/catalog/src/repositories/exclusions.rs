@@ -59,7 +59,6 @@ impl Catalog {
     }
 
     /// Like [`Self::effective_exclusions`]. Repositories without patterns may be missing from the result.
-    #[doc(hidden)]
     pub async fn effective_exclusions_of_all(
         &self,
         ids: &[RepositoryId],

@@ -43,7 +43,6 @@ pub(crate) const KEEP_FAILURE: &str = "UPDATE codesearch_failures \
 row! {
     /// An indexed and followed repository whose updates fail.
     #[derive(Clone, Debug, PartialEq, Eq)]
-    #[non_exhaustive]
     pub struct Failure {
         pub id: RepositoryId,
         /// The repository that the issues, the pull requests or the part belong to; otherwise `id`.
@@ -59,7 +58,6 @@ row! {
 #[boxed]
 impl Catalog {
     /// Returns the failures, oldest first. Those of whole connections are included if they began by `connections_until`.
-    #[doc(hidden)]
     pub async fn update_failures(
         &self,
         connections_until: i64,
@@ -69,7 +67,6 @@ impl Catalog {
     }
 
     /// Records a failed update of an indexed repository, unless an earlier failure still lasts.
-    #[doc(hidden)]
     pub async fn begin_failure(&self, id: RepositoryId) -> Result<(), CatalogError> {
         let sql = "INSERT INTO codesearch_failures (repository_id, since, indexed_at) \
              SELECT r.id, $2, r.indexed_at FROM codesearch_repositories r \
@@ -80,13 +77,11 @@ impl Catalog {
     }
 
     /// Lets a failure last after an indexing that has brought only a part of the update.
-    #[doc(hidden)]
     pub async fn keep_failure(&self, id: RepositoryId) -> Result<(), CatalogError> {
         self.execute("recording a failed update", KEEP_FAILURE, &[&id.0]).await.map(drop)
     }
 
     /// Records the failures that nodes of earlier releases have only noted as a state.
-    #[doc(hidden)]
     pub async fn adopt_failures(&self) -> Result<(), CatalogError> {
         let sql = "INSERT INTO codesearch_failures (repository_id, since, indexed_at) \
              SELECT id, updated_at, indexed_at FROM codesearch_repositories \
@@ -94,13 +89,11 @@ impl Catalog {
         self.execute("recording failed updates", sql, &[]).await.map(drop)
     }
 
-    #[doc(hidden)]
     pub async fn end_failure(&self, id: RepositoryId) -> Result<(), CatalogError> {
         let sql = "DELETE FROM codesearch_failures WHERE repository_id = $1";
         self.execute("recording a successful update", sql, &[&id.0]).await.map(drop)
     }
 
-    #[doc(hidden)]
     pub async fn set_followed(
         &self,
         id: RepositoryId,
@@ -115,7 +108,6 @@ impl Catalog {
         self.execute("storing whether a repository is followed", sql, &[&id.0]).await.map(drop)
     }
 
-    #[doc(hidden)]
     pub async fn unfollowed(&self) -> Result<HashSet<RepositoryId>, CatalogError> {
         let sql = "SELECT repository_id FROM codesearch_unfollowed";
         let ids: Vec<RepositoryId> =
@@ -124,7 +116,6 @@ impl Catalog {
     }
 
     /// Returns the names of all repositories in a tenant or a collection.
-    #[doc(hidden)]
     pub async fn names_in(&self, tenant: &str) -> Result<Vec<String>, CatalogError> {
         let sql = "SELECT name FROM codesearch_repositories WHERE tenant = $1 AND removed_at IS NULL AND part = 0";
         let values: Values = &[&tenant];

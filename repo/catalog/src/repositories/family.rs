@@ -248,13 +248,11 @@ impl Transaction<'_> {
 #[boxed]
 impl Catalog {
     /// Returns a repository and its dependent rows, without those that were removed.
-    #[doc(hidden)]
     pub async fn family(&self, id: RepositoryId) -> Result<Vec<RepositoryId>, CatalogError> {
         Ok(read_family(self.target(), id, Rows::Present).await?.ids())
     }
 
     /// Marks a repository and its dependent rows as removed, requests their removal jobs, and returns them.
-    #[doc(hidden)]
     pub async fn remove_family(&self, id: RepositoryId) -> Result<Vec<RepositoryId>, CatalogError> {
         let _change = self.memory.narrow(id);
         let (mut tx, family) = self.begin_in_family("removing a repository", id).await?;

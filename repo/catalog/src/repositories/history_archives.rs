@@ -11,7 +11,6 @@ use crate::{Catalog, CatalogError, Job, now};
 impl Catalog {
     /// Requests the job that archives a history. Returns false if the repository has another job, or a push that alerts
     /// have not seen yet.
-    #[doc(hidden)]
     pub async fn request_history_archive(&self, id: RepositoryId) -> Result<bool, CatalogError> {
         let action = "archiving a history";
         let mut tx = self.begin(action).await?;
@@ -28,7 +27,6 @@ impl Catalog {
     }
 
     /// Returns whether a job is to archive a history, and nothing else was requested since.
-    #[doc(hidden)]
     pub async fn archives_history(&self, job: &Job) -> Result<bool, CatalogError> {
         if job.request != FIRST_REQUEST {
             return Ok(false);
@@ -40,7 +38,6 @@ impl Catalog {
     }
 
     /// Records the bundle of a history. Returns false if the whole repository is to be archived instead.
-    #[doc(hidden)]
     pub async fn set_history_archived(
         &self,
         id: RepositoryId,
@@ -55,7 +52,6 @@ impl Catalog {
 
     /// Records that the mirror is back, so that the archive may be deleted. A database from an older backup gets the
     /// archive's row, which that deletion needs.
-    #[doc(hidden)]
     pub async fn set_history_restored(
         &self,
         id: RepositoryId,

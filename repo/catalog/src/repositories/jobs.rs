@@ -135,7 +135,6 @@ impl Catalog {
 
     /// Returns the planned jobs of the given shards, or of all shards, ordered by due time. Leaves out those that become
     /// due in a range of time.
-    #[doc(hidden)]
     pub async fn jobs_except(
         &self,
         shards: Option<&[u32]>,

@@ -20,7 +20,6 @@ const URL_PATH: &str = "lower(rtrim(ltrim(replace(replace(replace(replace(replac
 #[boxed]
 impl Catalog {
     /// Returns the place that a local repository was cloned from.
-    #[doc(hidden)]
     pub async fn origin(&self, id: RepositoryId) -> Result<Option<Location>, CatalogError> {
         let sql = "SELECT origin_url FROM codesearch_repositories WHERE id = $1 AND origin_url IS NOT NULL";
         let row: Option<String> =
@@ -28,7 +27,6 @@ impl Catalog {
         Ok(row.and_then(|url| Location::parse(&url)))
     }
 
-    #[doc(hidden)]
     pub async fn set_origin(
         &self,
         id: RepositoryId,
@@ -46,7 +44,6 @@ impl Catalog {
 
     /// Returns the repositories whose URL or origin has the path of one of these locations, on any host, each with its
     /// origin. They have their parts, but lack their revisions.
-    #[doc(hidden)]
     pub async fn find_locations(
         &self,
         tenant: &str,

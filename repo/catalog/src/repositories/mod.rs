@@ -4,7 +4,6 @@ pub(crate) mod archives;
 mod events;
 mod exact_names;
 mod exclusions;
-#[doc(hidden)]
 pub mod failures;
 pub(crate) mod fair_order;
 pub(crate) mod family;

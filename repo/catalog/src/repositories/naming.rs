@@ -29,7 +29,6 @@ pub enum UpdateOutcome {
 row! {
     /// A repository whose name has the same last part as that of another.
     #[derive(Clone, Debug, PartialEq, Eq)]
-    #[non_exhaustive]
     pub struct Namesake {
         pub id: RepositoryId,
         pub url: String,

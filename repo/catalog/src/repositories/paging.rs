@@ -51,7 +51,6 @@ impl Pages<'_> {
 }
 
 impl Catalog {
-    #[doc(hidden)]
     pub fn pages(&self, shard: Option<u32>, listed: PageFilter) -> Pages<'_> {
         Pages { catalog: self, shard, listed, after: Uuid::nil() }
     }

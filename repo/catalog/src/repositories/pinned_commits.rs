@@ -20,14 +20,12 @@ const TRIM: &str = "DELETE FROM codesearch_pinned_commits WHERE repository_id = 
 
 #[boxed]
 impl Catalog {
-    #[doc(hidden)]
     pub async fn pinned_commits(&self, id: RepositoryId) -> Result<Vec<String>, CatalogError> {
         let sql = "SELECT commit_id FROM codesearch_pinned_commits WHERE repository_id = $1";
         self.all("reading pinned commits", sql, &[&id.0]).await
     }
 
     /// Adds or removes commits. Each further part has its own mirror, and so gets a job.
-    #[doc(hidden)]
     pub async fn set_commits_pinned(
         &self,
         id: RepositoryId,

@@ -14,7 +14,6 @@ use crate::{Catalog, CatalogError, now};
 
 /// A repository that is ready or has failed.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct PollTarget {
     pub id: RepositoryId,
     pub tenant: String,
@@ -73,7 +72,6 @@ impl Decoded for PollTarget {
 #[boxed]
 impl Catalog {
     /// Returns the targets in the given shards, or in all shards.
-    #[doc(hidden)]
     pub async fn poll_targets_in(
         &self,
         shards: Option<&[u32]>,
@@ -84,7 +82,6 @@ impl Catalog {
     }
 
     /// Returns the targets among these repositories.
-    #[doc(hidden)]
     pub async fn poll_targets(
         &self,
         ids: &[RepositoryId],

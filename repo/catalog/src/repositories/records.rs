@@ -51,7 +51,6 @@ pub struct ListFilter {
 }
 
 impl ListFilter {
-    #[doc(hidden)]
     pub fn state_in(&self, stage: Option<Stage>) -> Option<State> {
         stage.map_or(self.state, Stage::matching_state)
     }
@@ -267,7 +266,6 @@ impl Catalog {
     }
 
     /// Returns the states of the repositories that are in the catalog, including removed ones.
-    #[doc(hidden)]
     pub async fn known(
         &self,
         ids: &[RepositoryId],
@@ -294,7 +292,6 @@ impl Catalog {
         self.move_to(id, to, "").await
     }
 
-    #[doc(hidden)]
     pub async fn move_to(
         &self,
         id: RepositoryId,
@@ -389,7 +386,6 @@ impl Catalog {
     }
 
     /// Like [`Self::set_indexed`], and tells alerts which pull requests the revisions lack.
-    #[doc(hidden)]
     pub async fn set_indexed_except(
         &self,
         id: RepositoryId,

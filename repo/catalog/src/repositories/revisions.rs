@@ -35,7 +35,6 @@ impl Catalog {
 #[boxed]
 impl Catalog {
     /// Returns some ancestors of a repository's indexed commits, by commit.
-    #[doc(hidden)]
     pub async fn ancestors(
         &self,
         id: RepositoryId,
@@ -45,7 +44,6 @@ impl Catalog {
         row.map_or(Ok(BTreeMap::new()), |text| parse_json("the ancestors", &text))
     }
 
-    #[doc(hidden)]
     pub async fn set_ancestors(
         &self,
         id: RepositoryId,

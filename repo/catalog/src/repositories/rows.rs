@@ -64,7 +64,6 @@ impl Record {
         }
     }
 
-    #[doc(hidden)]
     pub fn texts(&self) -> ForgeTexts {
         let Repository { topics, description, former_names, .. } = &self.repository;
         ForgeTexts {

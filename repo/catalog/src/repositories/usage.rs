@@ -77,7 +77,6 @@ impl Catalog {
     }
 
     /// Records that a node runs today, and deletes the counts of days before `first`.
-    #[doc(hidden)]
     pub async fn expire_usage(&self, first: i64) -> Result<(), CatalogError> {
         let today = day_of(self.database_now().await?);
         self.add_usage(today, &[((USAGE_OF_NODES.to_owned(), None), UsageCounts::default())])
@@ -90,7 +89,6 @@ impl Catalog {
         self.execute("expiring usage", statement, &[&first]).await.map(drop)
     }
 
-    #[doc(hidden)]
     pub async fn days_with_running_nodes(&self) -> Result<Vec<i64>, CatalogError> {
         let sql = "SELECT day FROM codesearch_usage WHERE tenant = $1 ORDER BY day DESC";
         self.all("reading usage", sql, &[&USAGE_OF_NODES]).await
@@ -98,7 +96,6 @@ impl Catalog {
 
     /// Returns a page of searchable, unpinned repositories that were neither added nor used since the given day,
     /// ordered by id. A fenced catalog returns only repositories of its shard.
-    #[doc(hidden)]
     pub async fn idle(
         &self,
         since: i64,
@@ -133,7 +130,6 @@ impl Catalog {
         Ok(idle.collect())
     }
 
-    #[doc(hidden)]
     pub async fn active_alert_queries(&self, tenant: &str) -> Result<Vec<String>, CatalogError> {
         let alerts = self.active_alerts(tenant).await?;
         let mut queries = Vec::from_iter(alerts.into_iter().map(|alert| alert.query));
@@ -187,7 +183,6 @@ impl Catalog {
         Ok(rows.into_iter().map(day).collect())
     }
 
-    #[doc(hidden)]
     pub async fn daily_reads(
         &self,
         tenant: &str,

@@ -13,7 +13,6 @@ const MAX_PAGES: i64 = 100_000;
 
 /// One page of a position.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct PositionPage {
     pub id: i64,
     /// The page before, unless `results` covers all earlier pages.

@@ -21,14 +21,12 @@ use crate::{Catalog, CatalogError, Fence, millis, time_of};
 pub(crate) const MAX_QUEUED: i64 = 100;
 
 /// Takes the place of the commit of a pull request that is left out.
-#[doc(hidden)]
 pub const NO_COMMIT: &str = "";
 /// Takes the place of the commit of a pull request that was open at the first indexing, until it is fetched.
 const AWAITED: &str = "awaited";
 
 /// The branches of the open pull requests whose newest commit is not indexed.
 #[derive(Default)]
-#[doc(hidden)]
 pub struct UnindexedPullRequests {
     /// Alerts report that these were not searched.
     pub left_out: Vec<String>,
@@ -51,7 +49,6 @@ impl UnindexedPullRequests {
 
 /// A change of one branch or tag between two indexing runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Push {
     pub repository: RepositoryId,
     number: i64,
@@ -63,7 +60,6 @@ pub struct Push {
     pub commit: String,
     pub indexed_at: OffsetDateTime,
     /// The pull request that the events name. The evaluation reads it from the mirror.
-    #[doc(hidden)]
     pub pull_request: Option<PullRequest>,
 }
 
@@ -169,7 +165,6 @@ impl Transaction<'_> {
 
 #[boxed]
 impl Catalog {
-    #[doc(hidden)]
     pub fn fence(&self) -> Option<Fence> {
         self.fence
     }
@@ -196,7 +191,6 @@ impl Catalog {
         Ok(())
     }
 
-    #[doc(hidden)]
     pub async fn repositories_with_pushes(&self) -> Result<Vec<RepositoryId>, CatalogError> {
         let sql = "SELECT repository_id FROM codesearch_pushes GROUP BY repository_id ORDER BY MIN(indexed_at)";
         self.all("listing pushes", sql, &[]).await
@@ -225,7 +219,6 @@ impl Catalog {
 
     /// Dequeues a push and records its events in one transaction. Does nothing if the push was already dequeued, or if
     /// a later push was merged into it.
-    #[doc(hidden)]
     pub async fn finish_push(
         &self,
         push: &Push,

@@ -34,7 +34,6 @@ impl Catalog {
     /// Stores an upload in one transaction. Replaces an upload with the same commit, root and indexer, and evicts the
     /// oldest uploads of that root and indexer. Returns false and changes nothing if other roots and indexers already
     /// have [`MAX_UPLOADS`] uploads in the repository.
-    #[doc(hidden)]
     pub async fn add_scip_upload(
         &self,
         repository: RepositoryId,
@@ -88,7 +87,6 @@ impl Catalog {
     }
 
     /// Returns whether the repository had the upload.
-    #[doc(hidden)]
     pub async fn remove_scip_upload(
         &self,
         repository: RepositoryId,

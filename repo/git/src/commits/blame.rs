@@ -30,7 +30,6 @@ pub struct Blame {
 
 /// A [`Blame`] that also has the location of each line before its last change.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct LineOrigins {
     pub origins: Vec<Origin>,
     pub lines: Vec<BlamedRange>,
@@ -39,7 +38,6 @@ pub struct LineOrigins {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Origin {
     pub commit: CommitSummary,
     /// The first parent that has the file, and the file's path there.
@@ -47,7 +45,6 @@ pub struct Origin {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct BlamedRange {
     /// Counted from 0.
     pub lines: Range<u32>,

@@ -22,7 +22,6 @@ pub struct CommitSummary {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct CommitDetails {
     pub about: CommitSummary,
     /// Author time, in seconds since 1970.

@@ -46,7 +46,6 @@ impl Original {
 }
 
 #[derive(Default)]
-#[non_exhaustive]
 pub struct CommitBatch {
     pub commits: Vec<NewCommit>,
     pub bytes: usize,

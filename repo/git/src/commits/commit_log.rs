@@ -23,7 +23,6 @@ const IN_BOTH: u8 = IN_HEAD | IN_BASE;
 const BELOW_COMMON: u8 = 4;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct CommitLog {
     /// The commit that the revision resolved to.
     pub commit: String,
@@ -37,7 +36,6 @@ pub struct CommitLog {
 
 /// How far a revision is ahead of and behind a base.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Divergence {
     /// The commit that the base resolved to.
     pub base: String,

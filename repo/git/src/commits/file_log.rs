@@ -25,7 +25,6 @@ pub struct FileLog {
 
 /// A [`FileLog`] with the file's path in each commit.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct PathLog {
     /// Newest first.
     pub commits: Vec<PathCommit>,
@@ -36,7 +35,6 @@ pub struct PathLog {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct PathCommit {
     pub commit: CommitSummary,
     pub path: Vec<u8>,

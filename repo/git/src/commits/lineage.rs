@@ -16,7 +16,6 @@ use crate::{GitError, RemoteUrl};
 const CACHE_BYTES: usize = 4 << 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Lineage {
     /// HEAD has no commit.
     Empty,

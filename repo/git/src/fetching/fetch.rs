@@ -69,7 +69,6 @@ pub struct Fetched {
 }
 
 impl Fetched {
-    #[doc(hidden)]
     pub fn of_mirror(mirror: Mirror) -> Result<Self, GitError> {
         let refs = mirror.refs()?;
         Ok(Self { mirror, refs, notices: Vec::new(), source: None })

@@ -21,7 +21,6 @@ const MAX_POINTER_BYTES: u64 = 1 << 20;
 
 /// Folders that a server has marked always count, so that the other servers on a machine are protected too.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct OwnFiles {
     /// The data folder. Git repositories that people keep in it may be read.
     pub data: Option<PathBuf>,

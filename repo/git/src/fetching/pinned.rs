@@ -32,7 +32,6 @@ type Refs = BTreeMap<BString, ObjectId>;
 
 impl RefSnapshot {
     /// Returns the commits that may be read because another repository pins them.
-    #[doc(hidden)]
     pub fn pinned_commits(&self) -> Vec<ObjectId> {
         let pinned = self.refs.iter().filter(|(name, _)| name.starts_with(PINNED.as_bytes()));
         pinned.map(|(_, id)| *id).collect()

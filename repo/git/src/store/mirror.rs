@@ -51,7 +51,6 @@ impl Mirror {
         Ok(Self { path: path.to_owned(), hash })
     }
 
-    #[doc(hidden)]
     pub fn write_first_refs(&self, refs: &RefSnapshot) -> Result<(), GitError> {
         sync_file(&self.path.join("config"))?;
         sync_file(&self.path.join("HEAD"))?;
@@ -59,7 +58,6 @@ impl Mirror {
     }
 
     /// Opens a folder that has only the metadata files of a mirror.
-    #[doc(hidden)]
     pub fn open_metadata(path: &Path) -> Result<Self, GitError> {
         let config = path.join("config");
         let text = fs::read(&config).map_err(GitError::io("cannot read", config))?;
@@ -71,7 +69,6 @@ impl Mirror {
 
     /// Creates an empty mirror with the object format and the shallow commits of `other`. It is durable only after
     /// [`Self::write_first_refs`].
-    #[doc(hidden)]
     pub fn create_like(path: &Path, other: &Self) -> Result<Self, GitError> {
         let (mirror, shallow) =
             (Self::create_unsynced(path, other.hash)?, other.path.join("shallow"));
@@ -82,7 +79,6 @@ impl Mirror {
         Ok(mirror)
     }
 
-    #[doc(hidden)]
     pub fn sync(&self) -> Result<(), GitError> {
         self.sync_except(&BTreeSet::new())
     }

@@ -159,7 +159,6 @@ impl ObjectDb {
     }
 
     /// Gives all readers one cache, which also keeps the versions of files that were only decoded on the way to others.
-    #[doc(hidden)]
     #[must_use]
     pub fn for_history(self) -> Self {
         Self { history_cache: Some(Cache::new(self.cache_bytes)), ..self }
@@ -169,7 +168,6 @@ impl ObjectDb {
         self.reader_with_cache(self.cache_bytes)
     }
 
-    #[doc(hidden)]
     pub fn reader_with_cache(&self, cache_bytes: usize) -> ObjectReader<'_> {
         ObjectReader {
             db: self,
@@ -188,7 +186,6 @@ impl ObjectDb {
     }
 
     /// Whether an object exists. Packed objects are not read.
-    #[doc(hidden)]
     pub fn has(&self, id: &oid) -> bool {
         self.find(id, 0).is_some()
             || self.find_loose(id).is_ok()
@@ -208,7 +205,6 @@ impl ObjectDb {
         Err(failure)
     }
 
-    #[doc(hidden)]
     pub fn with_prefix(&self, prefix: Prefix) -> Result<Vec<ObjectId>, GitError> {
         if prefix.hex_len() >= self.hash.len_in_hex() {
             let id = prefix.as_oid();

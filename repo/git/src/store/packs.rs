@@ -98,7 +98,6 @@ impl Mirror {
     /// Replaces small packs with the pack that [`Git::join_packs`] created from them. After a crash, the next call
     /// completes the replacement; until then, nothing else may remove packs. After an error, all objects are still
     /// available.
-    #[doc(hidden)]
     pub fn replace_joined_packs(&self) -> Result<(), GitError> {
         let joined = self.path().join(JOINED);
         let names = match fs::read_to_string(joined.join(NAMES)) {

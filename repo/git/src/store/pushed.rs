@@ -79,7 +79,6 @@ pub(crate) fn with_packs(
 impl Git<'_> {
     /// Packs the objects of past pushes if there are enough. Call this after [`Fetched::prune`], while nothing else
     /// writes to the mirror. Readers find all objects at every moment.
-    #[doc(hidden)]
     pub fn pack_pushes(&self, fetched: &Fetched) -> Result<(), GitError> {
         match fetched.source {
             Some(_) => self.pack_loose(&fetched.mirror),
@@ -88,7 +87,6 @@ impl Git<'_> {
     }
 
     /// Like [`Git::pack_pushes`], for a mirror that gets packs.
-    #[doc(hidden)]
     pub fn join_small_packs(&self, mirror: &Mirror) -> Result<(), GitError> {
         let packs = to_join(small_packs(mirror)?, MAX_PACKS);
         if packs.is_empty() {

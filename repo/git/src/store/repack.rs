@@ -93,7 +93,6 @@ pub(crate) fn revisions(tips: &[ObjectId], without: &[ObjectId]) -> String {
 impl Mirror {
     /// Moves the packs of `from` here, runs `between`, and then removes all other objects. Readers find the objects
     /// that both mirrors have at every moment. Nothing else may write to the mirror meanwhile.
-    #[doc(hidden)]
     pub fn replace_objects(
         &self,
         from: &Mirror,

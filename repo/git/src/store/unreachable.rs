@@ -11,13 +11,11 @@ use super::repack::revisions;
 use crate::GitError;
 
 impl Mirror {
-    #[doc(hidden)]
     pub fn object_bytes(&self) -> u64 {
         folder_size(&self.objects_path())
     }
 
     /// Returns the number of distinct objects, and the wrapping sum of their ids. Nothing may write to the mirror meanwhile.
-    #[doc(hidden)]
     pub fn count_objects(&self) -> Result<(usize, u64), GitError> {
         // Eight bytes tell the objects of one repository apart, in a quarter of the memory.
         let prefix = |id: &oid| id.as_bytes().first_chunk().copied().map_or(0, u64::from_be_bytes);
@@ -37,7 +35,6 @@ impl Mirror {
 
 impl Git<'_> {
     /// Walks the whole history.
-    #[doc(hidden)]
     pub fn count_reachable(&self, mirror: &Mirror, tips: &[ObjectId]) -> Result<usize, GitError> {
         let mut command = self.command(mirror);
         command.args(["rev-list", "--objects", "--count", "--stdin"]);

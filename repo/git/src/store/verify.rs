@@ -19,7 +19,6 @@ const MAX_LOOSE_BYTES: u64 = 256 << 20;
 impl Mirror {
     /// Reads all packs and loose objects, and describes the first damage. Absent objects are no damage: the remote may
     /// lack them too.
-    #[doc(hidden)]
     pub fn find_damage(&self, stop: &dyn Fn() -> bool) -> Result<Option<String>, GitError> {
         for index in indexes(&self.objects_path())? {
             for path in [index.with_extension("pack"), index.clone()] {

@@ -33,7 +33,6 @@ pub enum Patch {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct PatchHunk {
     /// Lines of the former text, counted from 0.
     pub old: Range<u32>,

@@ -16,12 +16,10 @@ impl<'a> MirrorSource<'a> {
     }
 
     /// Like [`Self::new`], for reading many old versions of the same files.
-    #[doc(hidden)]
     pub fn of_versions(objects: &'a ObjectDb) -> Self {
         Self { objects, is_of_versions: true }
     }
 
-    #[doc(hidden)]
     pub fn has(&self, content: &ContentId) -> bool {
         object_id(content).is_some_and(|id| self.objects.has(&id))
     }

@@ -120,7 +120,6 @@ impl<'r, 'a> Trees<'r, 'a> {
     }
 
     /// Returns the id and the content of a commit's regular file; `None` if there is none, or it is larger than `limit`.
-    #[doc(hidden)]
     pub fn file(
         &mut self,
         commit: &oid,
@@ -137,7 +136,6 @@ impl<'r, 'a> Trees<'r, 'a> {
     }
 
     /// Returns the size of an object; `None` if it is missing or damaged.
-    #[doc(hidden)]
     pub fn size(&mut self, id: &oid) -> Option<u64> {
         self.reader.header(id).ok().map(|(_, size)| size)
     }

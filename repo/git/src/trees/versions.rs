@@ -15,7 +15,6 @@ type Run<T> = (T, Range<usize>);
 type Named = (Vec<u8>, Entry);
 
 /// Returns the files that [`Trees::list`] gives for each commit, with the positions of the commits that have them.
-#[doc(hidden)]
 pub fn file_versions(
     reader: &mut ObjectReader<'_>,
     commits: &[ObjectId],

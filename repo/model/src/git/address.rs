@@ -22,7 +22,6 @@ impl Address {
 
 impl RemoteUrl {
     /// Returns the network address; `None` for local folders.
-    #[doc(hidden)]
     pub fn address(&self) -> Option<Address> {
         Some(match self {
             Self::Http(url) => Address {

@@ -96,13 +96,11 @@ pub enum GitError {
 struct Throttled(Duration);
 
 impl GitError {
-    #[doc(hidden)]
     pub fn throttled(location: String, wait: Duration) -> Self {
         Self::io("cannot fetch", location)(io::Error::other(Throttled(wait)))
     }
 
     /// Returns how long to wait, if a rate limit has caused the error. It then says nothing about the repository.
-    #[doc(hidden)]
     pub fn retry_after(&self) -> Option<Duration> {
         let Self::Io { source, .. } = self else { return None };
         source.get_ref()?.downcast_ref::<Throttled>().map(|throttled| throttled.0)
@@ -162,13 +160,11 @@ impl GitError {
         }
     }
 
-    #[doc(hidden)]
     pub fn permission_denied(location: &str, reason: &dyn fmt::Display) -> Self {
         let detail = format!("{reason}; give read access to the user that runs the server");
         Self::Unreadable { location: location.to_owned(), detail }
     }
 
-    #[doc(hidden)]
     pub fn io(action: &'static str, path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Self {
         let path = path.into();
         move |source| Self::Io { action, path, source }

@@ -12,7 +12,6 @@ mod url;
 pub use self::address::Address;
 pub use self::config::GitConfig;
 pub use self::error::GitError;
-#[doc(hidden)]
 pub use self::location::Location;
 pub use self::place::{authority, identity, place, without_port};
 pub use self::ssh_url::SshUrl;

@@ -44,7 +44,6 @@ type Updates = (Vec<CommitUpdate>, BTreeMap<RepositoryId, Bases>);
 
 /// Size and progress of the index of commits, in the shards that a node owns.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct HistoryTotals {
     pub commits: u64,
     pub bytes: u64,

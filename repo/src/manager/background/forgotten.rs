@@ -31,7 +31,6 @@ const MAX_NAMED: usize = 20;
 impl RepoManager {
     /// Returns a note about the folders in a cluster's cold storage with git data that the catalog does not know. It has
     /// no names of repositories, because nothing says any more who may see them.
-    #[doc(hidden)]
     pub async fn forgotten_git_data(&self) -> Option<String> {
         let inner = &self.inner;
         let cold = Arc::clone(&inner.cluster.as_ref()?.config.cold);

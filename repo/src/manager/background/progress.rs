@@ -19,7 +19,6 @@ const PAUSE_FACTOR: u32 = 200;
 const MAX_PAUSE: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct IndexingTotals {
     /// In repositories.
     pub text: StageTotals,
@@ -31,13 +30,11 @@ pub struct IndexingTotals {
 }
 
 impl RepoManager {
-    #[doc(hidden)]
     pub fn owned_shards(&self) -> Vec<Arc<Shard>> {
         self.inner.ownership.owned_shards()
     }
 
     /// Adds up the visible repositories of some shards. Blocks.
-    #[doc(hidden)]
     pub fn indexing_totals(&self, shards: &[Arc<Shard>], visible: &Visible) -> IndexingTotals {
         let inner = &self.inner;
         let (stages, now) = (stages(inner, shards, visible), Instant::now());
@@ -51,7 +48,6 @@ impl RepoManager {
     }
 
     /// Returns the size of an owned repository's mirror after its last fetch or compaction.
-    #[doc(hidden)]
     pub fn mirror_bytes(&self, id: RepositoryId) -> u64 {
         match self.inner.history_archive(id) {
             Some(_) => 0,

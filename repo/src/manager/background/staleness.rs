@@ -17,24 +17,20 @@ const START_TIMEOUT: Duration = Duration::from_secs(5);
 #[boxed]
 impl RepoManager {
     /// Returns the repositories whose updates have failed for too long, each with a remark that says how long.
-    #[doc(hidden)]
     pub fn stale(&self) -> Arc<BTreeMap<RepositoryId, String>> {
         self.inner.failures.stale()
     }
 
     /// Returns the remark for a repository, or else for its issues, pull requests or parts.
-    #[doc(hidden)]
     pub fn staleness_of(&self, id: RepositoryId) -> Option<String> {
         self.inner.failures.staleness_of(id)
     }
 
-    #[doc(hidden)]
     pub fn is_unfollowed(&self, id: RepositoryId) -> bool {
         self.inner.failures.is_unfollowed(id)
     }
 
     /// Sets the time after which a failing repository is stale, where zero means never, and reads the list for the first searches.
-    #[doc(hidden)]
     pub async fn find_stale(&self, after: Duration) {
         self.inner
             .failures
@@ -54,7 +50,6 @@ impl RepoManager {
 
 impl RepoManager {
     /// Reads the list again and again. While the catalog is away, the last one stays.
-    #[doc(hidden)]
     pub async fn watch_stale(self: Arc<Self>) {
         loop {
             let after = self.inner.failures.stale_after.get();

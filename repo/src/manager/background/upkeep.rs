@@ -34,7 +34,6 @@ const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 impl RepoManager {
     /// Returns the time since which the shard that has waited longest, on any node, has had no upkeep. The flag says
     /// whether an upkeep ended then; otherwise the shard has never had one.
-    #[doc(hidden)]
     pub async fn without_upkeep_since(&self) -> Result<(OffsetDateTime, bool), ManagerError> {
         let (catalog, shards) = (&self.inner.catalog, self.inner.index.count());
         let read = without_waiting(async {
@@ -48,7 +47,6 @@ impl RepoManager {
     }
 
     /// Starts to upload what cold storage has lost of an owned shard, because another node is about to download it.
-    #[doc(hidden)]
     pub fn request_repair(&self, number: u32) {
         let inner = &self.inner;
         let Some(cluster) = inner.cluster.as_ref().filter(|_| inner.ownership.owns_shard(number))

@@ -63,7 +63,6 @@ pub(crate) struct Version {
 
 /// The process that searches or lists the files itself.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct GrepCaller<'a> {
     /// ripgrep applies the global ignore rules relative to this working directory.
     pub start: &'a Path,
@@ -82,7 +81,6 @@ impl<'a> GrepCaller<'a> {
 }
 
 /// The entries of a folder in which ripgrep may find a match. Paths are relative to the folder.
-#[non_exhaustive]
 pub struct Candidates {
     /// Files that may match by the index, and files that have changed since it was made.
     pub files: Vec<Vec<u8>>,

@@ -65,7 +65,6 @@ impl Inner {
 #[boxed]
 impl RepoManager {
     /// Requests the restore of those of these repositories whose history is archived.
-    #[doc(hidden)]
     pub async fn restore_histories(
         &self,
         tenant: &str,

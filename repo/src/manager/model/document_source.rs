@@ -13,14 +13,11 @@ pub const ISSUE_BRANCHES: [&str; 3] =
 pub const ACCOUNT_BRANCHES: [&str; 2] =
     [TicketKind::User.branch(), TicketKind::Organisation.branch()];
 
-#[doc(hidden)]
 pub const PULL_REQUEST_BRANCHES: [&str; 1] = ["pull/*"];
 
 /// A source lists at most this many open pull requests of a repository, newest first.
-#[doc(hidden)]
 pub const MAX_LISTED_PULL_REQUESTS: usize = 2000;
 
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct OpenPullRequests {
     pub open: Vec<OpenPullRequest>,
@@ -28,7 +25,6 @@ pub struct OpenPullRequests {
     pub is_complete: bool,
 }
 
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct OpenPullRequest {
     pub number: u64,
@@ -50,7 +46,6 @@ pub trait DocumentSource: Debug + Send + Sync {
     fn open(&self, address: &str) -> Result<Box<dyn Documents>, ManagerError>;
 
     /// Lists the open pull requests for the companion repository with this address. Blocks, and fails like [`Self::open`].
-    #[doc(hidden)]
     fn pull_requests(&self, address: &str) -> Result<OpenPullRequests, ManagerError> {
         Err(ManagerError::NotFound { what: address.to_owned() })
     }

@@ -53,7 +53,6 @@ impl fmt::Debug for RemoteObserver {
 }
 
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct RemoteAccess {
     pub identities: Option<Arc<IdentityStore>>,
     pub public_only: bool,
@@ -72,7 +71,6 @@ pub struct RemoteAccess {
     /// Whether folders that are not git repositories are read, from the first job on.
     pub allow_folders: bool,
     /// How long the evidence that a repository is public stays valid. `None` gathers none, for a server without visitors.
-    #[doc(hidden)]
     pub evidence_lifetime: Option<Duration>,
 }
 

@@ -33,7 +33,6 @@ pub struct Comparison {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Diff {
     pub commit: String,
     /// `None` for a commit without parents.
@@ -49,7 +48,6 @@ pub struct Diff {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ChangedFile {
     /// `None` for an added file.
     pub old: Option<TreeEntry>,

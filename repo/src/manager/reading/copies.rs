@@ -40,7 +40,6 @@ impl RepoManager {
 
     /// Waits briefly until the history in these shards has the recent pushes to visible repositories. The search, which
     /// `began` at that time, reports those that it still lacks.
-    #[doc(hidden)]
     pub async fn wait_for_history(
         &self,
         shards: &[u32],

@@ -193,7 +193,6 @@ impl PushReader {
     }
 
     /// Returns the pushed version of a pull request, unless it was replaced and can no longer be read.
-    #[doc(hidden)]
     pub fn pull_request(&self) -> Option<&PullRequest> {
         self.pull_request.as_ref()
     }
@@ -265,7 +264,6 @@ impl PushReader {
     }
 
     /// Returns the kept files before and after the push, changed or not. A pull request has only its changed files.
-    #[doc(hidden)]
     pub fn all_files(&self, keep: fn(&[u8]) -> bool) -> Result<PushedFiles, ManagerError> {
         let (Ok((base, commit)), None) = (&self.range, &self.pull_request) else {
             let mut files = self.files()?;

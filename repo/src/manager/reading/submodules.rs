@@ -21,7 +21,6 @@ const FOREIGN_PATH: &str = "its URL is a local path, but its parent comes from a
 const NOT_ON_DISK: &str = "its URL is a local path at which the server can read no repository";
 
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct ResolvedSubmodule {
     /// The most likely one is first. They lack their revisions.
     pub repositories: Vec<Repository>,
@@ -34,7 +33,6 @@ pub struct ResolvedSubmodule {
 #[boxed]
 impl Operations<'_> {
     /// Lists the first `limit` submodules of a revision, each with its pinned commit.
-    #[doc(hidden)]
     pub async fn submodules(
         &self,
         id: RepositoryId,
@@ -48,7 +46,6 @@ impl Operations<'_> {
     }
 
     /// Resolves each entry among all repositories of the tenant. It needs no shard, and calls no remote.
-    #[doc(hidden)]
     pub async fn resolve_submodules(
         &self,
         parent: RepositoryId,

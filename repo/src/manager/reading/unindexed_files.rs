@@ -21,7 +21,6 @@ const MAX_ENTRIES: usize = 20_000;
 
 impl RepoManager {
     /// Returns the error of each working folder whose git repository cannot be read.
-    #[doc(hidden)]
     pub fn git_failures(&self, visible: &Visible) -> Vec<String> {
         let folders = self.inner.folders.searched(visible);
         folders.iter().filter_map(|folder| folder.versions.lock().git_failure.clone()).collect()

@@ -98,7 +98,6 @@ impl Inner {
 #[boxed]
 impl RepoManager {
     /// Returns whether the owned shards have all but the latest changes of other nodes. Applies them first if necessary.
-    #[doc(hidden)]
     pub async fn follow_for_search(&self) -> bool {
         let Some(cluster) = &self.inner.cluster else { return true };
         let followed_at = self.inner.comparisons.owned.lock().followed_at;
@@ -110,7 +109,6 @@ impl RepoManager {
     }
 
     /// Waits until the searches of other nodes agree with a change that was just made to these rows.
-    #[doc(hidden)]
     pub async fn wait_for_owners(&self, ids: &[RepositoryId]) {
         if !ids.iter().all(|id| self.inner.ownership.owns_repository(*id)) {
             sleep(OWNER_LEASE).await;

@@ -35,7 +35,6 @@ const IDLE_FACTOR: u32 = 16;
 impl RepoManager {
     /// Like [`Self::compare_copies`], and returns whether that succeeded in time. With `fails_fast`, returns false at
     /// once after a failure, until a comparison in the background succeeds.
-    #[doc(hidden)]
     pub async fn compare_for_search(&self, fails_fast: bool) -> bool {
         let Some(cluster) = &self.inner.cluster else { return true };
         let comparisons = &self.inner.comparisons;

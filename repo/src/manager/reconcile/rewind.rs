@@ -21,7 +21,6 @@ const RETRIES: Backoff = Backoff::new(Duration::from_millis(100), Duration::from
 
 impl RepoManager {
     /// Counts the owned shards that were not reconciled since the database last went back in time.
-    #[doc(hidden)]
     pub fn shards_to_reconcile(&self) -> usize {
         let pending =
             pending(&self.inner.index, &self.inner.reconciled, self.inner.catalog.rewinds());

@@ -54,7 +54,6 @@ impl Operations<'_> {
     }
 
     /// A repository that is not followed is not polled, and never counts as stale.
-    #[doc(hidden)]
     pub async fn set_followed(
         &self,
         id: RepositoryId,

@@ -15,7 +15,6 @@ use crate::repository::Repository;
 impl RepoManager {
     /// Gives a repository of this node a companion for its open pull requests. Both are in one shard, because the
     /// companion's jobs read the code's mirror. Returns false if it already has one.
-    #[doc(hidden)]
     pub async fn add_companion(&self, code: &Repository) -> Result<bool, ManagerError> {
         let is_new = self.catalog().pull_requests_of(&code.tenant, code.id).await?.is_none();
         if is_new {
@@ -26,7 +25,6 @@ impl RepoManager {
     }
 
     /// Adds a row with the name and attributes of `code` to a collection. Returns the row that has the URL.
-    #[doc(hidden)]
     pub async fn add_dependent(
         &self,
         code: &Repository,
@@ -51,7 +49,6 @@ impl RepoManager {
     }
 
     /// Removes a dependent row of any node, if it exists.
-    #[doc(hidden)]
     pub async fn remove_dependent(&self, id: RepositoryId) -> Result<(), ManagerError> {
         self.inner.remove_family(id).await
     }

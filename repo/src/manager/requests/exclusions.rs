@@ -20,7 +20,6 @@ const MAX_LISTED_REVISIONS: usize = 20;
 
 /// A file that a rule leaves out of the index.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ExcludedFile {
     pub path: Vec<u8>,
     pub revisions: Vec<String>,

@@ -100,7 +100,6 @@ fn is_foreign(folder: &Path, tree: &Path) -> bool {
 
 /// Work that follows the indexing of a folder's text.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct PendingWork {
     pub symbols: bool,
     /// The commits, and the last change of each file.
@@ -108,7 +107,6 @@ pub struct PendingWork {
 }
 
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum UpdateError {
     #[error(transparent)]
     Manager(#[from] ManagerError),

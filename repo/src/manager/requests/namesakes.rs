@@ -27,7 +27,6 @@ const MAX_BYTES: u64 = 64 << 20;
 
 /// The namesakes that a new repository may be related to.
 #[derive(Clone, Copy, derive_more::Debug)]
-#[non_exhaustive]
 pub enum Relatives<'a> {
     Any,
     /// Those that the caller may find. The others do not affect the shard, which would reveal them.

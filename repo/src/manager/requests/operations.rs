@@ -68,7 +68,6 @@ impl<'a> Operations<'a> {
     }
 
     /// Returns single repositories without their positions in the queue, which take a list of all jobs.
-    #[doc(hidden)]
     #[must_use]
     pub fn without_positions(self) -> Self {
         Self { has_positions: false, ..self }

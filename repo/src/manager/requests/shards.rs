@@ -79,7 +79,6 @@ impl RepoManager {
     }
 
     /// Like [`Self::replicate_shard`], for a shard that no node serves; see [`shards::stand_in`].
-    #[doc(hidden)]
     pub async fn stand_in(&self, shard: u32, epoch: u64) -> Result<(), ManagerError> {
         self.check_running()?;
         let cluster = self.cluster()?;
@@ -96,13 +95,11 @@ impl RepoManager {
     }
 
     /// Returns the state of each shard, indexed by its number. Empty outside of a cluster.
-    #[doc(hidden)]
     pub fn shard_table(&self) -> Arc<Vec<ShardEntry>> {
         self.inner.cluster.as_ref().map(|cluster| cluster.table.entries()).unwrap_or_default()
     }
 
     /// Has a copy updated in the background.
-    #[doc(hidden)]
     pub fn request_poll(&self, shard: u32) {
         if let Some(cluster) = &self.inner.cluster {
             cluster.request_poll(shard);
@@ -122,7 +119,6 @@ impl RepoManager {
     }
 
     /// Lets takeovers and copies ask the catalog at once, because its outage has ended.
-    #[doc(hidden)]
     pub fn resume_catalog(&self) {
         if let Some(cluster) = &self.inner.cluster {
             cluster.end_retry_delay();
@@ -191,7 +187,6 @@ impl RepoManager {
         tokio::spawn(work).await.map_err(|error| ManagerError::Internal(error.to_string()))?
     }
 
-    #[doc(hidden)]
     pub fn interrupt_hand_over(&self, shard: u32) {
         if let Some(cluster) = &self.inner.cluster {
             cluster.interrupt_hand_over(shard);
@@ -264,13 +259,11 @@ impl RepoManager {
     }
 
     /// See [`Shards::changes`]. Zero outside of a cluster.
-    #[doc(hidden)]
     pub fn shard_changes(&self) -> u64 {
         self.inner.cluster.as_ref().map_or(0, |cluster| cluster.changes())
     }
 
     /// Returns [`DiskReport::is_unwritable`] without the rest of the report.
-    #[doc(hidden)]
     pub fn is_disk_unwritable(&self) -> bool {
         self.inner.pauses.is_unwritable()
     }

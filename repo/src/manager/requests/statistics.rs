@@ -18,7 +18,6 @@ const PAGE_SIZE: u32 = 500;
 const MAX_USAGE_ROWS: u32 = 100_000;
 impl RepoManager {
     /// Counts the value of a search's `repo:` as use of the repositories that it names.
-    #[doc(hidden)]
     pub fn count_named(&self, tenant: &str, name: &NameMatch) {
         if self.inner.remotes.access.idle.of(tenant) > 0 {
             self.inner.usage.named(tenant, name);

@@ -76,7 +76,6 @@ impl Operations<'_> {
     }
 
     /// Requests a sync that makes these commits readable, as long as a branch or tag of the remote contains them.
-    #[doc(hidden)]
     pub async fn pin_commits(
         &self,
         id: RepositoryId,

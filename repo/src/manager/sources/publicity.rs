@@ -155,7 +155,6 @@ impl Inner {
 #[boxed]
 impl RepoManager {
     /// Records the URLs that a forge has just listed as public, and those that it no longer does.
-    #[doc(hidden)]
     pub async fn note_listed(
         &self,
         by: &Connection,

@@ -218,7 +218,6 @@ impl<'a> ForgeUrl<'a> {
 #[boxed]
 impl RepoManager {
     /// Resolves a URL that is about to be added. Its forge is asked for a redirect, unless it lists the URL.
-    #[doc(hidden)]
     pub async fn resolve_url(&self, tenant: &str, url: &str) -> Result<Resolution, ManagerError> {
         match ForgeUrl::find(&self.inner, tenant, url).await? {
             Some(url) => url.resolve().await,
@@ -227,7 +226,6 @@ impl RepoManager {
     }
 
     /// Returns whether [`Self::resolve_url`] has just got no answer from the forge, so that the URL may lead anywhere.
-    #[doc(hidden)]
     pub async fn is_unresolved(&self, tenant: &str, url: &str) -> Result<bool, ManagerError> {
         let Some(found) = ForgeUrl::find(&self.inner, tenant, url).await? else { return Ok(false) };
         let last = self.inner.catalog.url_check(tenant, &found.url).await?;
@@ -235,7 +233,6 @@ impl RepoManager {
     }
 
     /// Like [`Catalog::insert`], but a URL that redirects to an existing repository counts as the URL of that one.
-    #[doc(hidden)]
     pub async fn insert_resolved(
         &self,
         catalog: &Catalog,

@@ -45,7 +45,6 @@ impl RepoManager {
     /// Returns the catalog's attributes of the indexed repositories that this node's index lacks, or has other attributes
     /// of. Permissions must follow these. Read them after [`Self::visible_with_changes`], which logs their changes, and
     /// before the open shards.
-    #[doc(hidden)]
     pub fn recorded_attributes(&self) -> Recorded {
         self.inner.visibility.recorded()
     }

@@ -34,7 +34,6 @@ pub(crate) struct Work {
 
 /// The progress of one stage of indexing, in repositories and in the stage's units.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct StageTotals {
     pub ready: u64,
     pub pending: u64,

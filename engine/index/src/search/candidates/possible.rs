@@ -17,7 +17,6 @@ const MAX_SOURCE_BYTES: usize = 16 << 10;
 
 /// The files of a revision that may have a match in their bytes.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct PossibleFiles {
     /// The indexed commit.
     pub commit: String,

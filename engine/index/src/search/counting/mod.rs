@@ -28,7 +28,6 @@ const ROUND_GROWTH: usize = 4;
 named_enum! {
     /// How a search [counts](crate::search::SearchRun::counting) its documents.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-    #[non_exhaustive]
     pub enum CountMethod {
         /// Counts every document and every match.
         Exact = "exact",
@@ -41,10 +40,8 @@ named_enum! {
         /// Counts exactly, but not by month or folder. This is much faster for a query that consists of filters.
         Attributes = "attributes",
         /// Applies only to `type:repo` without facets. It finds the same repositories, but not all of their documents.
-        #[doc(hidden)]
         Repositories = "repositories",
         /// Like [`Self::Repositories`], but may leave out those whose name and description do not match.
-        #[doc(hidden)]
         RepositoryNames = "repository-names",
     }
 

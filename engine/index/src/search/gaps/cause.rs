@@ -5,17 +5,14 @@ use serde::{Deserialize, Serialize};
 use super::gap::{Gap, GapReason};
 
 /// Message of the gap for archived histories. A source of past revisions fails with it too.
-#[doc(hidden)]
 pub const HISTORY_ARCHIVED: &str = "the history is archived for lack of use; a search with `repo:` \
     starts its restore, and finds it a moment later";
 
 macro_rules! causes {
     ($($cause:ident: $reason:ident, $message:expr;)*) => {
         /// The state of the repositories that a [`Gap`] names. Answers list their gaps in this order.
-        #[doc(hidden)]
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
         #[serde(rename_all = "camelCase")]
-        #[non_exhaustive]
         pub enum GapCause {
             $($cause,)*
         }

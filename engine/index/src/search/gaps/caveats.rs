@@ -6,7 +6,6 @@ use crate::search::results::response::{Alert, SearchOutcome};
 
 impl SearchOutcome {
     /// Adds caveats, and renews the alerts and the list of archived repositories that follow from them.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_caveats(mut self, caveats: impl IntoIterator<Item = Gap>) -> Self {
         caveats.into_iter().for_each(|one| one.merge_into(&mut self.caveats));

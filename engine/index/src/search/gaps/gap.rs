@@ -11,7 +11,6 @@ pub(crate) const NAMED_FILES: usize = 3;
 named_enum! {
     /// Reason why an answer may lack results.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-    #[non_exhaustive]
     pub enum GapReason {
         /// A part of the index is being restored, or was damaged and is being rebuilt.
         ShardRestoring = "shardRestoring",
@@ -71,7 +70,6 @@ impl GapReason {
 
 /// One of the things that a [`Gap`] lists. It is displayed as the API lists it.
 #[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
-#[non_exhaustive]
 pub enum GapItem {
     /// A shard, by its number.
     #[display("shard {_0}")]
@@ -98,7 +96,6 @@ pub enum GapItem {
 
 /// Something that is missing from an answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Gap {
     /// Reason why it is missing.
     pub reason: GapReason,
@@ -110,10 +107,8 @@ pub struct Gap {
     pub unlisted: u64,
     /// Whether `unlisted` is a lower bound.
     pub may_have_more: bool,
-    #[doc(hidden)]
     pub cause: Option<GapCause>,
     /// A few of the files that `items` counts, as `repository:path`.
-    #[doc(hidden)]
     pub files: Vec<String>,
 }
 
@@ -211,7 +206,6 @@ impl Gap {
     }
 
     /// Adds the gap to a list, or its items to the entry with the same reason and message.
-    #[doc(hidden)]
     pub fn merge_into(self, all: &mut Vec<Self>) {
         match all
             .iter_mut()
@@ -223,7 +217,6 @@ impl Gap {
     }
 
     /// Adds the items of another search. Lists without a common item are taken to be of different repositories.
-    #[doc(hidden)]
     pub fn merge(&mut self, other: Self) {
         let (larger, is_cut) = (self.total().max(other.total()), self.is_cut() || other.is_cut());
         let (is_same, unlisted) = (*self == other, self.unlisted);
@@ -249,7 +242,6 @@ impl Gap {
     }
 
     /// Returns the words that end a list which is cut, such as `and 4 more`.
-    #[doc(hidden)]
     pub fn rest(&self) -> Option<String> {
         match (self.unlisted, self.may_have_more) {
             (0, false) => None,
@@ -260,7 +252,6 @@ impl Gap {
     }
 
     /// Lists the items for people.
-    #[doc(hidden)]
     pub fn list(&self) -> String {
         let listed = Vec::from_iter(self.items.iter().map(GapItem::to_string)).join(", ");
         match self.rest() {
@@ -270,7 +261,6 @@ impl Gap {
     }
 
     /// Returns whether the gap only names repositories that have no results at all.
-    #[doc(hidden)]
     pub fn is_absence(&self) -> bool {
         self.cause.is_some_and(GapCause::is_absence)
     }

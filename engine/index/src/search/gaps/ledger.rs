@@ -26,9 +26,7 @@ use crate::shard::{Gap as HistoryGap, HistoryCut, Snapshot};
 const MAX_COUNTED: usize = 1_000;
 
 /// Facts about repositories that the index does not hold.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct CatalogFacts {
     /// The repositories whose updates have failed for too long, each with a remark that says how long.
     pub stale: Arc<BTreeMap<RepositoryId, String>>,

@@ -16,7 +16,6 @@ use crate::shard::manifest::RepositoryState;
 
 /// A part of a repository, with the revisions that were searched.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct CoveredPart {
     /// Id of the part, not of the whole repository.
     pub id: RepositoryId,
@@ -30,7 +29,6 @@ pub struct CoveredPart {
 
 /// Whether a query selects the repository of a [`CoveredPart`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum PartSelection {
     /// The query selects it.
     Selected {

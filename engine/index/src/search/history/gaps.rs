@@ -18,7 +18,6 @@ const EXAMPLES: usize = 2;
 
 /// The kind of file of a change whose lines are not indexed. Each kind has its own gap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum OmittedKind {
     /// Any other file. Earlier releases report all changes as this kind.
     Other,

@@ -16,7 +16,6 @@ const MESSAGE_BYTES: u32 = 16 << 10;
 
 /// The commit details and changed lines that belong to a [`Finding`] of `type:diff` or `type:commit`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct FoundChange {
     /// Name and address, such as `Ada Lovelace <ada@example.org>`.
     pub author: String,
@@ -41,7 +40,6 @@ pub struct FoundChange {
 
 /// Adjacent changed lines.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct FoundHunk {
     /// All removed lines, counted from 0 in the parent.
     pub old: std::ops::Range<u32>,
@@ -53,7 +51,6 @@ pub struct FoundHunk {
 
 /// A line that a commit added or removed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct FoundLine {
     /// `true` for an added line, `false` for a removed one.
     pub is_added: bool,

@@ -38,7 +38,6 @@ pub struct Place {
 
 /// The last message of a source.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct SourceEnd {
     /// Counts, facets and everything else besides the results.
     pub summary: SourceSummary,
@@ -133,7 +132,6 @@ enum End {
 
 /// The merged answer.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct GatheredPage {
     /// The answer without its results and without a cursor, which the caller makes from the other fields.
     pub response: SearchOutcome,

@@ -20,7 +20,6 @@ pub(super) fn cut(text: &[u8], names: impl Iterator<Item = usize>) -> Vec<Range<
 
 /// Returns passages that cover the text, without dividing long definitions. `names` are ascending offsets in the lines of
 /// its definitions, with their kinds.
-#[doc(hidden)]
 pub fn whole_passages(text: &[u8], names: &[(usize, SymbolKind)]) -> Vec<Range<usize>> {
     let starting = names.iter().filter(|(_, kind)| Role::for_kind(*kind) != Role::Other);
     cut_to(usize::MAX, text, starting.map(|(offset, _)| *offset))

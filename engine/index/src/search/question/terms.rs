@@ -165,13 +165,11 @@ impl fmt::Display for Question {
 }
 
 /// Returns whether a word is too common or too short to be searched for.
-#[doc(hidden)]
 pub fn is_stop_word(word: &str) -> bool {
     word.len() < 2 || STOP_WORDS.split(' ').any(|stop| stop.eq_ignore_ascii_case(word))
 }
 
 /// Returns the parts of an identifier, each with its stem in lower case.
-#[doc(hidden)]
 pub fn stemmed_parts(identifier: &str) -> Vec<(&str, String)> {
     let stemmed = parts(identifier).into_iter().map(|part| {
         let mut stem = fold(part);

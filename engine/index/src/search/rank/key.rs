@@ -149,7 +149,6 @@ impl RankKey {
     }
 
     /// Returns the repository's name, the path and the content id of a ranked document. An unknown id is empty.
-    #[doc(hidden)]
     pub fn file(&self) -> Option<(&str, &[u8], &[u8])> {
         let Kind::Document(key) = &self.0 else { return None };
         Some((&key.name, &key.path, key.content.as_ref().map_or(&[], ContentId::as_bytes)))

@@ -29,7 +29,6 @@ const CHUNK_LINES: usize = 64;
 
 /// A [`Chunk`] that borrows its fields.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct ChunkView<'a> {
     /// See [`Chunk::content`].
     pub content: &'a [u8],

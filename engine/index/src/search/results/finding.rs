@@ -15,7 +15,6 @@ use crate::ticket::Ticket;
 
 /// One result.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Finding {
     /// Kind of the result.
     pub kind: MatchKind,
@@ -54,15 +53,12 @@ pub struct Finding {
     /// The issue, pull request, wiki page or account.
     pub ticket: Option<Box<Ticket>>,
     /// The open pull request that changes the file, for `pr:`. `commit` is then its head, and `branches` is empty.
-    #[doc(hidden)]
     pub pull_request: Option<Box<PullRequest>>,
     /// The path under which the index stores the ticket.
     pub(crate) stored_path: Option<Box<StoredPath>>,
     /// Set if the repository was searched as a submodule.
-    #[doc(hidden)]
     pub submodule: Option<Box<FoundSubmodule>>,
     /// The matching entries, ascending, for `type:dependency`.
-    #[doc(hidden)]
     pub dependencies: Vec<Entry>,
     /// Score by which results are sorted, highest first.
     pub score: f32,

@@ -14,7 +14,6 @@ const LINE_BYTES: usize = 64;
 
 /// All matching lines of a file.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct FileLines<'a> {
     /// Name of the repository.
     pub repository: &'a str,

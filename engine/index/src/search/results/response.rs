@@ -374,7 +374,6 @@ pub struct Explain {
 
 /// The answer to a search.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct SearchOutcome {
     /// Results in rank order; none if the search serialized them.
     pub results: Vec<Finding>,
@@ -389,14 +388,11 @@ pub struct SearchOutcome {
     /// Archived repositories that may have matches, the first few. An alert names them.
     pub archived: Vec<String>,
     /// The gaps that leave the answer complete. Each has an alert.
-    #[doc(hidden)]
     pub caveats: Vec<Gap>,
     /// Whether the counts by repository in `facets` are exact, even if other repositories are missing.
-    #[doc(hidden)]
     pub has_exact_repositories: bool,
     /// Number of submodules and files in Git LFS that were not searched. An alert reports it.
     pub content_elsewhere: u64,
-    #[doc(hidden)]
     pub submodules: SubmoduleReport,
     /// Facets, if requested.
     pub facets: Option<Facets>,
@@ -467,7 +463,6 @@ pub struct Progress {
 
 /// Reason why a search has no answer.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum SearchFailure {
     /// The query is invalid.
     #[error("{message}")]

@@ -21,7 +21,6 @@ use crate::search::submodules::SubmoduleReport;
 
 /// A response without its results, serialisable for other nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct SourceSummary {
     /// Numbers of matches, lines and documents found.
     pub counts: Counts,

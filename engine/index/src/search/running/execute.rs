@@ -170,7 +170,6 @@ impl<'a> SearchRun<'a> {
     }
 
     /// Takes a step of a search with submodules. Mounts cannot be searched in file order.
-    #[doc(hidden)]
     pub fn with_submodules(mut self, scope: Option<Arc<SubmoduleScope>>) -> Self {
         self.task.submodules = scope;
         self
@@ -178,14 +177,12 @@ impl<'a> SearchRun<'a> {
 
     /// Makes `sym:NAME` match the whole names that `NAME` may be a typo of. The results are only advice: definitions in
     /// cold storage are left out without notice.
-    #[doc(hidden)]
     pub fn with_similar_names(mut self) -> Self {
         self.task.wants_similar_names = true;
         self
     }
 
     /// Makes the answer account for the repositories that are stale, or that lack the searched kind of documents.
-    #[doc(hidden)]
     pub fn with_facts(mut self, facts: CatalogFacts) -> Self {
         self.task.facts = facts;
         self

@@ -93,7 +93,6 @@ pub struct SubmoduleReport {
 
 /// The place of a result's repository in a parent.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct FoundSubmodule {
     /// Name of the outermost parent.
     pub repository: String,

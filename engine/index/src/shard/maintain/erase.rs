@@ -18,7 +18,6 @@ const QUARANTINE_SECONDS: i64 = 24 * 3600;
 type InHistory<'a> = dyn FnMut(RepositoryId, &ContentId) -> bool + 'a;
 
 /// A segment that [`Shard::erase`] should rewrite.
-#[doc(hidden)]
 pub struct Erasure {
     /// The repositories that stay in the segment.
     pub repositories: Vec<RepositoryId>,
@@ -31,7 +30,6 @@ pub struct Erasure {
 impl Shard {
     /// Lists the segments of code and commits with deleted documents. A large segment of code is left out if all of
     /// these are still in their repository's history, so that ordinary pushes do not have it rewritten.
-    #[doc(hidden)]
     pub fn due_erasures(&self, in_history: &mut InHistory<'_>) -> Result<Vec<Erasure>, IndexError> {
         self.erasures_above(SMALLEST_REWRITE, in_history).inspect_err(|error| self.report(error))
     }
@@ -63,7 +61,6 @@ impl Shard {
     }
 
     /// Returns false if other work has changed the segment first. Its successor may still have the text.
-    #[doc(hidden)]
     pub fn erase(
         &self,
         erasure: &Erasure,
@@ -82,7 +79,6 @@ impl Shard {
     }
 
     /// Frees the files that no manifest names: those that expired snapshots keep open, and old ones in the quarantine.
-    #[doc(hidden)]
     pub fn free_former_files(&self) -> Result<(), IndexError> {
         let _writing = self.writing()?;
         let expired = (now_ms() / 1000) as i64 - QUARANTINE_SECONDS;

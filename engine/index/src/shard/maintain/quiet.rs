@@ -16,7 +16,6 @@ impl Shard {
     ///
     /// Segments of similar size wait for some seconds after the last update. A tiny segment joins a large one only after
     /// a day, as that rewrites both.
-    #[doc(hidden)]
     pub fn next_quiet_merge(&self) -> Option<SystemTime> {
         let snapshot = self.snapshot();
         let merges = self.mergeable(&snapshot).map(|segments| due_times(&snapshot, &segments));
@@ -24,7 +23,6 @@ impl Shard {
     }
 
     /// Makes [`Shard::maintain`] try the largest merge for which the shard has been without updates long enough at `now`.
-    #[doc(hidden)]
     pub fn request_quiet_merge(&self, now: SystemTime) {
         let snapshot = self.snapshot();
         let ids = self.mergeable(&snapshot).into_iter().find_map(|segments| {

@@ -22,7 +22,6 @@ type Type = (FileNo, ScopeId);
 
 /// The types whose direct subtypes [`Resolver::implementations`] needs the files of.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Supertypes {
     /// The file that defines the topmost type.
     pub file: FileId,

@@ -122,7 +122,6 @@ impl Cluster {
     }
 
     /// Returns the message of a refusal, with the remedy for a node that knows no voter.
-    #[doc(hidden)]
     pub fn explain_refusal(&self, refusal: &RecoverRefusal) -> String {
         match (refusal, self.peer_with_voters()) {
             (RecoverRefusal::NoVoters, Some(node)) => {

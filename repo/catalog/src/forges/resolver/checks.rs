@@ -125,7 +125,6 @@ impl Transaction<'_> {
 
 #[boxed]
 impl Catalog {
-    #[doc(hidden)]
     pub async fn forge_hosts(&self) -> Result<ForgeHosts, CatalogError> {
         let sql = "SELECT o.id, o.tenant, o.url, o.server_path, c.url AS clone_url, c.other_urls \
              FROM codesearch_connections o LEFT JOIN codesearch_connected c ON c.connection_id = o.id \
@@ -135,7 +134,6 @@ impl Catalog {
     }
 
     /// Returns whether a connection of this forge follows a repository, or has reserved its id.
-    #[doc(hidden)]
     pub async fn is_followed_on(
         &self,
         forge: &ServingForge,
@@ -147,7 +145,6 @@ impl Catalog {
         Ok(rows.iter().any(|id| forge.connections.contains(id)))
     }
 
-    #[doc(hidden)]
     pub async fn url_check(
         &self,
         tenant: &str,
@@ -160,7 +157,6 @@ impl Catalog {
     }
 
     /// Stores a check, unless one that began later is stored.
-    #[doc(hidden)]
     pub async fn record_url_check(
         &self,
         tenant: &str,
@@ -199,7 +195,6 @@ impl Catalog {
         tx.commit().await
     }
 
-    #[doc(hidden)]
     pub async fn forget_url_check(
         &self,
         tenant: &str,
@@ -215,7 +210,6 @@ impl Catalog {
 
     /// Returns the repositories on these hosts that no forge follows and whose check is due or has found a redirect,
     /// the most overdue first.
-    #[doc(hidden)]
     pub async fn due_url_checks(&self, hosts: &ForgeHosts) -> Result<Vec<DueCheck>, CatalogError> {
         let sql = "SELECT r.id, r.tenant, r.url, COALESCE(u.due_at, 0) <= $1 AS is_due FROM codesearch_repositories r \
              LEFT JOIN codesearch_url_checks u ON u.tenant = r.tenant AND u.url_key = r.url_key \
@@ -230,7 +224,6 @@ impl Catalog {
     }
 
     /// Deletes the due records whose URL no repository has, except for the newest redirects.
-    #[doc(hidden)]
     pub async fn remove_unused_url_checks(&self) -> Result<(), CatalogError> {
         let sql = self.timed(
             "DELETE FROM codesearch_url_checks AS u WHERE u.due_at < $now \

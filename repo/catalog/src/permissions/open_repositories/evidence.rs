@@ -67,7 +67,6 @@ impl Transaction<'_> {
 #[boxed]
 impl Catalog {
     /// Records a finding about remotes, from a request that began at `at`.
-    #[doc(hidden)]
     pub async fn record_evidence(
         &self,
         tenant: &str,
@@ -126,7 +125,6 @@ impl Catalog {
     }
 
     /// Records the places of a local repository's remotes, and whether anything is known of them.
-    #[doc(hidden)]
     pub async fn record_origins(
         &self,
         tenant: &str,
@@ -146,7 +144,6 @@ impl Catalog {
     }
 
     /// Returns those keys of URLs whose repositories follow a connection and are marked as public.
-    #[doc(hidden)]
     pub async fn followed_as_public(
         &self,
         by: &Connection,
@@ -170,7 +167,6 @@ impl Catalog {
     }
 
     /// Deletes the records with these keys.
-    #[doc(hidden)]
     pub async fn end_evidence(&self, tenant: &str, keys: &[String]) -> Result<(), CatalogError> {
         for part in keys.chunks(MAX_IDS_PER_STATEMENT) {
             let sql = "DELETE FROM codesearch_public_evidence WHERE tenant = $1 AND url_key = $2";

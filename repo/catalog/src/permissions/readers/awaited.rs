@@ -16,7 +16,6 @@ const MAX_LISTS: usize = 200;
 impl ReaderTables {
     /// Returns, by connection, a doubt about the expired lists that have one of these people and are not preferred yet. A
     /// person is a tenant and a name in lower case.
-    #[doc(hidden)]
     pub fn awaited_lists(&self, people: &BTreeSet<(String, String)>) -> Vec<(Uuid, Doubt)> {
         let of_connection = |id: &Uuid| Some((*id, self.awaited_lists_of(*id, people)?));
         self.forges.keys().filter_map(of_connection).collect()

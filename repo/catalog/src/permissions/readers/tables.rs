@@ -163,13 +163,11 @@ impl ReaderTables {
     }
 
     /// Returns the repositories that are hidden until the next poll of their forge.
-    #[doc(hidden)]
     pub fn unlisted(&self) -> HashSet<RepositoryId> {
         self.awaited_polls().map(|(id, _)| id).collect()
     }
 
     /// Returns the repositories that are hidden because their forge does not list them, each with a reason.
-    #[doc(hidden)]
     pub fn hidden(&self) -> HashMap<RepositoryId, Unlisted> {
         self.unlisted.iter().copied().collect()
     }

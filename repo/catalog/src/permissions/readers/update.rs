@@ -18,7 +18,6 @@ pub struct ReadersUpdate {
 
 impl ReadersUpdate {
     /// Like [`Self::apply`].
-    #[doc(hidden)]
     pub fn apply_to(self, readers: &mut Arc<Permissions>, changes: &mut ChangeLog) {
         let Self { ids, readers: mut new } = self;
         let Some(ids) = ids else {

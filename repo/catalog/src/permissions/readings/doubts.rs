@@ -111,19 +111,16 @@ fn merged(all: impl Iterator<Item = Doubt>) -> [Doubt; 2] {
 #[boxed]
 impl Catalog {
     /// Returns the login names that this node's lists have for an account, which may have been renamed since.
-    #[doc(hidden)]
     pub fn known_logins(&self, connection: Uuid, account_id: u64) -> Vec<String> {
         self.reader_lists.logins_of(connection, &account_id.to_string())
     }
 
     /// Stores a doubt about the lists that have been read so far, and returns its time.
-    #[doc(hidden)]
     pub async fn add_doubt(&self, connection: Uuid, doubt: &Doubt) -> Result<i64, CatalogError> {
         self.add_doubt_until(connection, doubt, 0).await
     }
 
     /// Like [`Self::add_doubt`], but also about the lists that will be read until a time.
-    #[doc(hidden)]
     pub async fn add_doubt_until(
         &self,
         connection: Uuid,
@@ -160,7 +157,6 @@ impl Catalog {
     }
 
     /// Replaces a doubt with a more exact one, which keeps its time. An expiry may have taken its place, and stays.
-    #[doc(hidden)]
     pub async fn replace_doubt(
         &self,
         connection: Uuid,

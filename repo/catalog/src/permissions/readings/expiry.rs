@@ -47,7 +47,6 @@ pub(crate) use is_outdated;
 #[boxed]
 impl Catalog {
     /// Puts the lists in doubt that have expired, unless they already are.
-    #[doc(hidden)]
     pub async fn record_expiry(&self, connection: Uuid) -> Result<(), CatalogError> {
         let sql = concat!(
             "SELECT e.valid_from FROM (SELECT o.id, o.readers_at, o.expired_at, ",

@@ -16,7 +16,6 @@ pub type StoredResponse = (String, Option<String>, Vec<u8>);
 
 #[boxed]
 impl Catalog {
-    #[doc(hidden)]
     pub async fn forge_response(
         &self,
         connection: Uuid,
@@ -34,7 +33,6 @@ impl Catalog {
         Ok(Some(response))
     }
 
-    #[doc(hidden)]
     pub async fn store_forge_response(
         &self,
         connection: Uuid,

@@ -77,7 +77,6 @@ fn doubted_at(
 
 #[boxed]
 impl Catalog {
-    #[doc(hidden)]
     pub async fn stored_readings(&self, connection: Uuid) -> Result<StoredReadings, CatalogError> {
         let has_earlier_nodes = self.has_earlier_nodes().await?;
         let mut rows = self.reader_rows_of(connection).await?;
@@ -116,7 +115,6 @@ impl Catalog {
         Ok(all)
     }
 
-    #[doc(hidden)]
     pub async fn stored_set(
         &self,
         connection: Uuid,
@@ -135,7 +133,6 @@ impl Catalog {
         }))
     }
 
-    #[doc(hidden)]
     pub async fn reading_times(&self, connection: Uuid) -> Result<ReadingTimes, CatalogError> {
         type Row = (Option<i64>, Option<i64>, i64, i64, Option<i64>, Option<i64>);
         let sql = "SELECT MIN(read_at), CAST(SUM(requests) AS BIGINT), COUNT(sets), \

@@ -200,7 +200,6 @@ impl Transaction<'_> {
 impl Catalog {
     /// Stores the results of a poll that began at `began`. Returns the forge's ids of the repositories that keep a newer
     /// reading.
-    #[doc(hidden)]
     pub async fn record_observations(
         &self,
         connection: Uuid,
@@ -224,7 +223,6 @@ impl Catalog {
     }
 
     /// Replaces an older reading of the same source. Returns false if there is none.
-    #[doc(hidden)]
     pub async fn repeat_reading(
         &self,
         connection: Uuid,
@@ -275,7 +273,6 @@ impl Catalog {
         Ok(superseded)
     }
 
-    #[doc(hidden)]
     pub async fn record_set(
         &self,
         connection: Uuid,
@@ -306,7 +303,6 @@ impl Catalog {
     }
 
     /// Deletes these sets, the doubts with these times, the lists that nothing refers to, and unused responses.
-    #[doc(hidden)]
     pub async fn forget_readings(
         &self,
         connection: Uuid,

@@ -15,7 +15,6 @@ use crate::{Catalog, CatalogError, JobKind, Pool};
 impl Catalog {
     /// Removes the dependent rows whose repository is gone, and gives the others its name and attributes. Looks at one
     /// row, or at all. Returns the rows that may have changed.
-    #[doc(hidden)]
     pub async fn repair_families(
         &self,
         only: Option<RepositoryId>,

@@ -12,21 +12,18 @@ type AttemptRow = (RepositoryId, String, u32, u32);
 #[boxed]
 impl Catalog {
     /// Lists the unfinished attempts of all repositories. Only running work and kills leave any.
-    #[doc(hidden)]
     pub async fn unfinished_attempts(&self) -> Result<Vec<AttemptRow>, CatalogError> {
         let sql = "SELECT repository_id, work, unfinished, blamed FROM codesearch_attempts";
         self.all("reading attempts", sql, &[]).await
     }
 
     /// Lists the work during whose last unfinished attempt the process grew.
-    #[doc(hidden)]
     pub async fn grown_attempts(&self) -> Result<Vec<(RepositoryId, String)>, CatalogError> {
         let sql = "SELECT repository_id, work FROM codesearch_attempts WHERE has_grown";
         self.all("reading attempts", sql, &[]).await
     }
 
     /// Records the unfinished attempts at some work. Does nothing if the repository was deleted.
-    #[doc(hidden)]
     pub async fn set_attempts(
         &self,
         id: RepositoryId,
@@ -38,7 +35,6 @@ impl Catalog {
     }
 
     /// Like [`Self::set_attempts`], and records whether the process has grown during the last attempt.
-    #[doc(hidden)]
     pub async fn record_attempts(
         &self,
         id: RepositoryId,

@@ -41,7 +41,6 @@ impl CheckedCommits {
 #[boxed]
 impl Catalog {
     /// Lists the repositories that have unchecked events, or that were indexed since their last check.
-    #[doc(hidden)]
     pub async fn repositories_to_check(&self) -> Result<Vec<RepositoryId>, CatalogError> {
         let sql = "SELECT c.repository_id FROM codesearch_alert_commits c \
              WHERE c.indexed_at <> (SELECT r.indexed_at FROM codesearch_repositories r WHERE r.id = c.repository_id) \
@@ -52,7 +51,6 @@ impl Catalog {
     }
 
     /// Returns the last check of a repository, and whether it covers all events.
-    #[doc(hidden)]
     pub async fn checked_commits(
         &self,
         repository: RepositoryId,
@@ -71,7 +69,6 @@ impl Catalog {
     }
 
     /// Lists a batch of a repository's unchecked events, newest first.
-    #[doc(hidden)]
     pub async fn unchecked_alert_events(
         &self,
         repository: RepositoryId,
@@ -83,7 +80,6 @@ impl Catalog {
     }
 
     /// Returns the revisions as they were indexed after the last fetch.
-    #[doc(hidden)]
     pub async fn fetched_revisions(
         &self,
         repository: RepositoryId,
@@ -95,7 +91,6 @@ impl Catalog {
     }
 
     /// Removes the matches in these commits from all events of a repository.
-    #[doc(hidden)]
     pub async fn erase_alert_matches(
         &self,
         repository: RepositoryId,
@@ -120,7 +115,6 @@ impl Catalog {
     }
 
     /// Stores events that have lost matches. The flag also erases the title and the author of an event's pull request.
-    #[doc(hidden)]
     pub async fn replace_alert_events(
         &self,
         events: &[(AlertEvent, bool)],
@@ -140,7 +134,6 @@ impl Catalog {
     }
 
     /// Records a check and marks the `events` that it added as checked. Commits whose events have expired are dropped.
-    #[doc(hidden)]
     pub async fn record_checked_commits(
         &self,
         repository: RepositoryId,

@@ -22,7 +22,6 @@ impl Decoded for (AlertEvent, PullRequest) {
 #[boxed]
 impl Catalog {
     /// Reads an event about a pull request again. Of the pull request, only the number, title, author and URL are stored.
-    #[doc(hidden)]
     pub async fn event_with_pull_request(
         &self,
         event: &AlertEvent,
@@ -38,7 +37,6 @@ impl Catalog {
     }
 
     /// Lists a batch of the events whose pull requests were open at the last check, by id.
-    #[doc(hidden)]
     pub async fn events_of_open_pull_requests(
         &self,
         repository: RepositoryId,
