@@ -31,7 +31,7 @@ use aeterna_node_service::cache::Cache;
 use aeterna_node_service::certificates;
 use aeterna_node_service::cluster::metrics::ClusterMetrics;
 use aeterna_node_service::cluster::{Cluster, Opening, StartError, cold_config};
-use aeterna_node_service::config::{self, Config, ConfigError, FlagValue, Loaded, NodeConfig};
+use aeterna_node_service::config::{self, Config, ConfigError, FlagValue, Loaded};
 use aeterna_node_service::starting::Starting;
 use aeterna_node_service::stop::Stop;
 use aeterna_node_service::telemetry::{self, Metrics};
@@ -121,7 +121,7 @@ type Local = (Arc<Claim>, Vec<PathBuf>);
 
 /// Runs the server until it is asked to stop.
 pub fn run(options: ServeOptions) -> Result<(), ServeError> {
-    let loaded = config::load_node(options.config.as_deref(), &options.flags)?;
+    let loaded = config::load(options.config.as_deref(), &options.flags)?;
     output::choose(loaded.config.log_format);
     let address = loaded.config.listen.0;
     if !address.ip().is_loopback() && !loaded.config.has_access_control() {
@@ -141,7 +141,7 @@ pub fn run(options: ServeOptions) -> Result<(), ServeError> {
 }
 
 fn run_with(
-    loaded: Loaded<NodeConfig>,
+    loaded: Loaded,
     tls: Option<Arc<Tls>>,
     options: ServeOptions,
 ) -> Result<(), ServeError> {
@@ -172,7 +172,7 @@ fn io_threads() -> usize {
 }
 
 async fn serve(
-    loaded: Loaded<NodeConfig>,
+    loaded: Loaded,
     tls: Option<Arc<Tls>>,
     options: ServeOptions,
     stop: &Stop,
@@ -216,7 +216,7 @@ struct OpenedNode {
 
 /// Locks the folders and the database, then runs the node until it is asked to stop.
 async fn run_node(
-    loaded: Loaded<NodeConfig>,
+    loaded: Loaded,
     options: ServeOptions,
     starting: &Starting,
     ports: Ports,
@@ -235,7 +235,7 @@ async fn run_node(
 }
 
 async fn run_opened(
-    config: NodeConfig,
+    config: Config,
     own_files: OwnFiles,
     options: ServeOptions,
     starting: &Starting,
@@ -255,7 +255,6 @@ async fn run_opened(
     let timeout = limits_of(&config).shutdown_timeout;
     let (cluster, calls) = match opening {
         Some(opening) => {
-            let opening = opening.with_settings(&config);
             let joined =
                 opening.join(&config, ports.address, Arc::clone(&manager), cluster_metrics);
             tokio::select! {
@@ -291,13 +290,13 @@ async fn run_opened(
         access,
         FirstPages::new(Arc::clone(&manager), cache),
         cluster.clone(),
-        config.base,
+        config,
         metrics,
         ports.address,
         stop.clone(),
     );
     let state = Arc::new(state);
-    let components = Components::new(Arc::clone(&state), config.forge_requests_per_hour);
+    let components = Components::new(Arc::clone(&state));
     issues.set(&components.forges);
     let mut router = components.router();
     let mut local = None;
@@ -358,7 +357,7 @@ async fn run_opened(
 
 /// Opens the repositories, and prepares to join the cluster if one is configured.
 async fn open(
-    config: &NodeConfig,
+    config: &Config,
     own_files: OwnFiles,
     starting: &Starting,
     issues: Arc<Issues>,

@@ -156,7 +156,8 @@ impl Forges {
                     config.sync_interval_seconds.max(config.quiet_sync_interval_seconds),
                 )
             }),
-            requests_per_hour: None,
+            requests_per_hour: (config.forge_requests_per_hour > 0)
+                .then_some(config.forge_requests_per_hour),
             readers_last: Duration::from_secs(config.forge_permissions_seconds),
             public_url: config.public_url.0.clone(),
             configured: config.connections.0.clone(),
@@ -174,12 +175,6 @@ impl Forges {
     #[must_use]
     pub fn with_access(self, access: Arc<Access>) -> Self {
         Self { access: access.is_on().then_some(access), ..self }
-    }
-
-    /// Applies the setting `forges.requests_per_hour`.
-    #[must_use]
-    pub fn with_requests_per_hour(self, requests_per_hour: u64) -> Self {
-        Self { requests_per_hour: (requests_per_hour > 0).then_some(requests_per_hour), ..self }
     }
 
     pub async fn run(self: Arc<Self>) {

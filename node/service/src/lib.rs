@@ -1,6 +1,6 @@
 //! The components of a server that have no routes: settings, telemetry, cache, permissions and cluster membership.
 //!
-//! - [`config::NodeConfig`] has every setting. The other components are created from it.
+//! - [`config::Config`] has every setting. The other components are created from it.
 //! - [`access::Access`] identifies callers, applies the policies, and records its decisions in the audit log.
 //! - [`cache::Cache`] keeps expensive values in memory or in Redis.
 //! - [`cluster::Cluster`] is this node's membership in a cluster. A single server has none.
@@ -22,7 +22,7 @@
 //! // A flag overrides the environment, which overrides the file.
 //! let key = "search.concurrent_searches";
 //! let flag = FlagValue { flag: "--set".to_owned(), key: key.to_owned(), value: "16".to_owned() };
-//! let loaded = config::load_node(Some(&file), &[flag])?;
+//! let loaded = config::load(Some(&file), &[flag])?;
 //! assert_eq!(loaded.config.concurrent_searches, 16);
 //! assert!(matches!(loaded.sources[key], Source::Flag(_)));
 //! # Ok::<(), Box<dyn std::error::Error>>(())

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use aeterna_node_cli::connect_args::ConnectOptions;
 use aeterna_node_cli::search_args::SearchOptions;
-use aeterna_node_service::config::{ConfigError, FlagValue, Loaded, NodeConfig, load_node};
+use aeterna_node_service::config::{self, ConfigError, FlagValue, Loaded};
 use clap::{Args, FromArgMatches, Subcommand};
 
 use super::cluster_args::{BackupCommand, ClusterCommand, StorageCommand};
@@ -192,8 +192,8 @@ pub struct ConfigArgs {
 
 impl ConfigArgs {
     /// Loads the settings, and prints their warnings.
-    pub fn load(&self) -> Result<Loaded<NodeConfig>, ConfigError> {
-        let loaded = load_node(self.config.as_deref(), &self.values())?;
+    pub fn load(&self) -> Result<Loaded, ConfigError> {
+        let loaded = config::load(self.config.as_deref(), &self.values())?;
         loaded.warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
         Ok(loaded)
     }

@@ -57,9 +57,8 @@ pub async fn stop(args: &ConfigArgs) -> Result<Exit, CommandError> {
 fn running_server(
     args: &ConfigArgs,
 ) -> Result<Result<(ServerFacts, Duration), String>, CommandError> {
-    let config = config::load_node(args.config.as_deref(), &args.values())
-        .map_err(CommandError::other)?
-        .config;
+    let config =
+        config::load(args.config.as_deref(), &args.values()).map_err(CommandError::other)?.config;
     let file = config.data.join(SERVER_FILE);
     let found = match std::fs::read(&file) {
         Err(error) if error.kind() == ErrorKind::PermissionDenied => {

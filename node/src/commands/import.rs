@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use aeterna_node_cli::terminal::printable;
 use aeterna_node_cli::{CommandError, Exit};
 use aeterna_node_service::cluster::cold_config;
-use aeterna_node_service::config::{Loaded, NodeConfig};
+use aeterna_node_service::config::Loaded;
 use aeterna_repo::catalog::import::{ImportRecord, Target};
 use aeterna_repo::cold_storage::{ColdStorage, ColdStorageConfig};
 use clap::Args;
@@ -132,10 +132,7 @@ async fn import(args: &ClusterImportArgs) -> Result<(), Failure> {
 }
 
 /// Returns the cluster's cold storage. Fails if the settings are not those of a cluster.
-fn check_settings(
-    node: &Loaded<NodeConfig>,
-    source: &Source,
-) -> Result<ColdStorageConfig, Failure> {
+fn check_settings(node: &Loaded, source: &Source) -> Result<ColdStorageConfig, Failure> {
     const ADVICE: &str = "give the configuration of a node with --config";
     if node.config.database().kind() != "postgres" {
         return Err(format!("`database_url` names no PostgreSQL database; {ADVICE}").into());

@@ -223,7 +223,7 @@ impl Server {
         let mut config = Config { data: data.path().to_owned(), ..Config::default() };
         config.administrator_token_file.0 = Some(file.display().to_string());
         let state = open(config).await;
-        let router = Components::new(Arc::clone(&state), 1).router();
+        let router = Components::new(Arc::clone(&state)).router();
         add_repositories(&state, folder, case, numbers).await;
 
         let policies = format!(

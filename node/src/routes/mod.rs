@@ -24,11 +24,10 @@ pub struct Components {
 }
 
 impl Components {
-    pub fn new(state: Arc<ServerState>, requests_per_hour: u64) -> Self {
+    pub fn new(state: Arc<ServerState>) -> Self {
         let (manager, stop) = (Arc::clone(&state.manager), state.stop.asked.clone());
         let forges = Forges::new(manager, state.cluster.clone(), &state.config, stop);
         let forges = forges.with_access(Arc::clone(&state.access));
-        let forges = forges.with_requests_per_hour(requests_per_hour);
         Self { forges: Arc::new(forges), alerts: Arc::new(Alerts::new(&state)), state }
     }
 

@@ -29,9 +29,7 @@ pub(super) async fn open(config: Config) -> Arc<ServerState> {
     let metrics = Arc::new(Metrics::default());
     let cache = Cache::open(&config, Arc::clone(&metrics));
     let access =
-        Access::open_node(&config.clone().into(), Arc::clone(&manager), Arc::clone(&cache))
-            .await
-            .unwrap();
+        Access::open_node(&config, Arc::clone(&manager), Arc::clone(&cache)).await.unwrap();
     let pages = FirstPages::new(manager, cache);
     let address = "127.0.0.1:8080".parse().unwrap();
     Arc::new(ServerState::new(access, pages, None, config, metrics, address, Stop::default()))
@@ -66,7 +64,7 @@ async fn a_panic_is_a_problem_and_the_server_goes_on() {
 async fn a_loop_that_panics_makes_the_node_unready() {
     let data = tempfile::tempdir().unwrap();
     let state = state(data.path()).await;
-    let router = Components::new(Arc::clone(&state), 300).router();
+    let router = Components::new(Arc::clone(&state)).router();
     let ask = async || {
         let request = Request::get("/readyz").header(header::HOST, "localhost");
         router.clone().oneshot(request.body(Body::empty()).unwrap()).await.unwrap()
@@ -90,7 +88,7 @@ async fn a_loop_that_panics_makes_the_node_unready() {
 async fn every_route_needs_a_permission_or_is_open_on_purpose() {
     let data = tempfile::tempdir().unwrap();
     let state = state(data.path()).await;
-    let (_, document) = Components::new(Arc::clone(&state), 1).described().split_for_parts();
+    let (_, document) = Components::new(Arc::clone(&state)).described().split_for_parts();
     let document = serde_json::to_value(&document).unwrap();
     let mut described = Vec::new();
     for (path, methods) in document["paths"].as_object().unwrap() {
@@ -108,7 +106,7 @@ async fn every_route_needs_a_permission_or_is_open_on_purpose() {
 async fn policies_are_not_reloaded_after_a_stop() {
     let data = tempfile::tempdir().unwrap();
     let state = state(data.path()).await;
-    let mut config = aeterna_node_service::config::NodeConfig::default();
+    let mut config = Config::default();
     config.proxy_user_header.0 = Some("User".to_owned());
     let cache = Cache::open(&config, Arc::clone(&state.metrics));
     let access = Access::open_node(&config, Arc::clone(&state.manager), cache).await.unwrap();
@@ -121,7 +119,7 @@ async fn policies_are_not_reloaded_after_a_stop() {
 async fn similar_types_have_their_own_schemas() {
     let data = tempfile::tempdir().unwrap();
     let state = state(data.path()).await;
-    let (_, document) = Components::new(Arc::clone(&state), 1).described().split_for_parts();
+    let (_, document) = Components::new(Arc::clone(&state)).described().split_for_parts();
     let schemas = &serde_json::to_value(&document).unwrap()["components"]["schemas"];
     for (schema, field) in [
         ("Alert", "rewrite"),
@@ -140,7 +138,7 @@ async fn similar_types_have_their_own_schemas() {
 async fn operation_ids_are_unique() {
     let data = tempfile::tempdir().unwrap();
     let state = state(data.path()).await;
-    let (_, document) = Components::new(Arc::clone(&state), 1).described().split_for_parts();
+    let (_, document) = Components::new(Arc::clone(&state)).described().split_for_parts();
     let document = serde_json::to_value(&document).unwrap();
     let mut ids = std::collections::HashMap::new();
     for (path, methods) in document["paths"].as_object().unwrap() {
@@ -170,7 +168,7 @@ async fn a_request_counts_until_its_answer_is_sent_and_once_in_a_cluster() {
     config.administrator_token_file.0 = Some(file.display().to_string());
     config.principal_concurrent_requests = 1;
     let state = open(config).await;
-    let router = Components::new(Arc::clone(&state), 1).router();
+    let router = Components::new(Arc::clone(&state)).router();
     let ask = async |request: Request<Body>| router.clone().oneshot(request).await.unwrap();
 
     let new = json!({"description": "for a test", "principal": "ann", "roles": ["developer"]});

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use aeterna_node_control::Home;
 use aeterna_node_local::Claim;
-use aeterna_node_service::config::{self, Config, FlagValue, Loaded, NodeConfig};
+use aeterna_node_service::config::{self, Config, FlagValue, Loaded};
 use aeterna_node_service::telemetry;
 
 use super::{ServeError, ServeOptions, run_with};
@@ -23,7 +23,7 @@ const SETTINGS: [(&str, &str); 6] = [
 ];
 
 pub fn run(options: &ServeOptions) -> Result<(), ServeError> {
-    let users = config::load_node(options.config.as_deref(), &options.flags)?.config;
+    let users = config::load(options.config.as_deref(), &options.flags)?.config;
     let directories: Vec<PathBuf> =
         options.index.iter().filter_map(|one| std::fs::canonicalize(one).ok()).collect();
     let failed = |error| ServeError::Failed(format!("{error}"));
@@ -57,7 +57,7 @@ pub fn run(options: &ServeOptions) -> Result<(), ServeError> {
 
 /// The user's configuration may be that of a real server, with its database and cluster. So only the settings of the
 /// local server are taken from it.
-fn settings(users: &Config, claim: &Claim) -> Result<Loaded<NodeConfig>, ServeError> {
+fn settings(users: &Config, claim: &Claim) -> Result<Loaded, ServeError> {
     let data = claim.data().to_string_lossy();
     let all = SETTINGS.into_iter().chain([("data", &*data)]);
     let flag = |(key, value): (&str, &str)| FlagValue {
@@ -65,14 +65,14 @@ fn settings(users: &Config, claim: &Claim) -> Result<Loaded<NodeConfig>, ServeEr
         key: key.to_owned(),
         value: value.to_owned(),
     };
-    let mut loaded = config::node_defaults_with(&Vec::from_iter(all.map(flag)))?;
-    loaded.config.base = Config {
+    let mut loaded = config::defaults_with(&Vec::from_iter(all.map(flag)))?;
+    loaded.config = Config {
         local_cache_bytes: users.local_cache_bytes,
         local_idle_seconds: users.local_idle_seconds,
         local_max_watches: users.local_max_watches,
         history_max_commits: users.history_max_commits,
         log_filter: users.log_filter.clone(),
-        ..loaded.config.base
+        ..loaded.config
     };
     Ok(loaded)
 }

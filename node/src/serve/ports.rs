@@ -14,7 +14,7 @@ use aeterna_node_http::{self as http, operations};
 use aeterna_node_local::Claim;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::cluster::Cluster;
-use aeterna_node_service::config::{Config, ListenAddress, NodeConfig};
+use aeterna_node_service::config::{Config, ListenAddress};
 use aeterna_node_service::starting::Starting;
 use aeterna_node_service::stop::Stop;
 use axum::Router;
@@ -47,7 +47,7 @@ impl Ports {
     /// Starts to listen. Until [`Self::serve`] is called, requests are answered with the startup
     /// status.
     pub async fn open(
-        config: &NodeConfig,
+        config: &Config,
         tls: Option<Arc<Tls>>,
         starting: &Arc<Starting>,
     ) -> Result<(Self, Listening), ServeError> {
@@ -93,7 +93,7 @@ impl Ports {
     /// Like [`Self::open`] for the local server, whose commands use a socket. No port is open before
     /// [`Self::serve_later`] gets one.
     pub fn open_socket(
-        config: &NodeConfig,
+        config: &Config,
         claim: &Claim,
         starting: &Arc<Starting>,
     ) -> Result<(Self, Listening), ServeError> {
@@ -199,7 +199,7 @@ pub fn gate_for_nodes(config: &Config) -> Option<Gate> {
     }))
 }
 
-pub fn limits_of(config: &NodeConfig) -> ListenerLimits {
+pub fn limits_of(config: &Config) -> ListenerLimits {
     ListenerLimits {
         connections: usize::try_from(config.max_connections).unwrap_or(usize::MAX),
         head_timeout: Duration::from_secs(config.read_timeout_seconds),

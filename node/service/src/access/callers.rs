@@ -19,7 +19,7 @@ use uuid::Uuid;
 use super::credential_cache::{CredentialCache, Freshness};
 use super::rechecks::{Trigger, Verdict};
 use super::{Access, Control};
-use crate::config::NodeConfig;
+use crate::config::Config;
 
 /// An unchanged sign-in is recorded again after this time.
 pub const RECORD_EVERY: Duration = Duration::minutes(10);
@@ -118,7 +118,7 @@ impl Callers {
         self.people.clear();
     }
 
-    pub fn new(config: &NodeConfig) -> Self {
+    pub fn new(config: &Config) -> Self {
         let days = u32::try_from(config.sign_in_days).ok().filter(|days| *days > 0);
         let hours = u32::try_from(config.unchecked_hours).unwrap_or(u32::MAX);
         Self {

@@ -22,7 +22,7 @@ use super::grants::{GrantedTokens, Grants};
 use super::sessions::{SESSION_PREFIX, unavailable};
 use super::settings::{group_roles, read, words};
 use super::{Access, AccessError, SignInFailure};
-use crate::config::{Fault, NodeConfig};
+use crate::config::{Config, Fault};
 
 /// Reason why a sign-in with GitHub has failed. The message is safe to show to the person.
 #[derive(Debug, thiserror::Error)]
@@ -47,7 +47,7 @@ impl From<CatalogError> for GitHubFailure {
 }
 
 /// Returns the checked settings; `None` if signing in with GitHub is off.
-pub(crate) fn github_settings(config: &NodeConfig) -> Result<Option<GitHubSettings>, Fault> {
+pub(crate) fn github_settings(config: &Config) -> Result<Option<GitHubSettings>, Fault> {
     let bad = |key: &'static str, reason: &str| (key, reason.to_owned());
     let (secret, organizations) =
         (&config.github_client_secret_file.0, &config.github_organizations.0);
@@ -73,7 +73,7 @@ pub(crate) fn github_settings(config: &NodeConfig) -> Result<Option<GitHubSettin
     Ok(Some(settings))
 }
 
-pub(super) fn open(config: &NodeConfig) -> Result<Option<Arc<GitHub>>, AccessError> {
+pub(super) fn open(config: &Config) -> Result<Option<Arc<GitHub>>, AccessError> {
     // The settings were checked when the configuration was loaded, so only creating the HTTP client can fail.
     let failed = |key: &str, reason: String| SettingsError::Client(format!("`{key}`: {reason}"));
     let settings = github_settings(config).map_err(|(key, reason)| failed(key, reason))?;

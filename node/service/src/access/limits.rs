@@ -12,7 +12,7 @@ use aeterna_access::{Actor, SignInMethod};
 use aeterna_node_admission::{Admission, Permit};
 use parking_lot::Mutex;
 
-use crate::config::NodeConfig;
+use crate::config::Config;
 
 /// Period over which a rate is averaged. An idle client may send the requests of a whole period in
 /// one burst.
@@ -104,7 +104,7 @@ enum LimitKind {
 }
 
 impl Limits {
-    pub fn new(config: &NodeConfig) -> Self {
+    pub fn new(config: &Config) -> Self {
         Self {
             principal: Allowance {
                 per_second: config.principal_requests_per_second,
@@ -252,16 +252,15 @@ impl fmt::Display for Exceeded {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Config;
 
     fn limits(principal: (u64, u64), tenant: (u64, u64)) -> Limits {
-        Limits::new(&NodeConfig::from(Config {
+        Limits::new(&Config {
             principal_requests_per_second: principal.0,
             principal_concurrent_requests: principal.1,
             tenant_requests_per_second: tenant.0,
             tenant_concurrent_requests: tenant.1,
             ..Config::default()
-        }))
+        })
     }
 
     fn caller(tenant: &str, principal: &str) -> Actor {
@@ -344,10 +343,10 @@ mod tests {
 
     #[test]
     fn visitors_are_limited_by_address_and_leave_the_tenants_limit_alone() {
-        let limits = Limits::new(&NodeConfig {
+        let limits = Limits::new(&Config {
             visitor_requests_per_second: 1,
-            base: Config { tenant_requests_per_second: 4, ..Config::default() },
-            ..NodeConfig::default()
+            tenant_requests_per_second: 4,
+            ..Config::default()
         });
         let now = Instant::now();
         let from = |address: &str| Actor::visitor(Some(address.parse().unwrap()));

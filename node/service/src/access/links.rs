@@ -14,7 +14,7 @@ use aeterna_repo::catalog::{AccountLink, CatalogError, Connection, LinkSource, f
 
 use super::settings::{read, words};
 use super::{Access, AccessError, SignInFailure};
-use crate::config::{LinkSettings, NodeConfig};
+use crate::config::{Config, LinkSettings};
 
 /// The page on which people link their accounts.
 const PAGE: &str = "/accounts";
@@ -35,7 +35,7 @@ pub struct LinkOptions {
 }
 
 impl LinkOptions {
-    pub fn new(config: &NodeConfig) -> Result<Self, AccessError> {
+    pub fn new(config: &Config) -> Result<Self, AccessError> {
         let all = &config.forge_links.0;
         // The files are read again at each use. Reading them here reports a wrong path at the start.
         for file in all.iter().filter_map(|one| one.client_secret_file.as_deref()) {
@@ -98,7 +98,7 @@ impl LinkOptions {
 }
 
 /// Returns the identity provider's name as a forge, if it alone names people, and does so by their logins.
-fn provider_of_logins(config: &NodeConfig) -> Option<String> {
+fn provider_of_logins(config: &Config) -> Option<String> {
     let issuer = config.openid_issuer.0.as_ref()?;
     let claims = words(&config.openid_principal_claims);
     let has_logins = claims.first().is_some_and(|claim| LOGIN_CLAIMS.contains(&claim.as_str()));
@@ -312,7 +312,7 @@ mod tests {
     #[test]
     fn a_provider_gives_logins_only_for_its_own_forge_and_by_a_claim_for_logins() {
         let forges = |claims: &str, proxy_header: Option<&str>| {
-            let mut config = NodeConfig::default();
+            let mut config = Config::default();
             config.openid_issuer.0 = Some("https://Git.test/".to_owned());
             config.openid_principal_claims = claims.to_owned();
             config.proxy_user_header.0 = proxy_header.map(str::to_owned);
@@ -325,7 +325,7 @@ mod tests {
 
     #[test]
     fn names_that_may_match_get_a_notice_only_with_an_empty_answer() {
-        let options = LinkOptions::new(&NodeConfig::default()).unwrap();
+        let options = LinkOptions::new(&Config::default()).unwrap();
         let person = |name: &str| Actor::new("default", name, SignInMethod::OpenId);
         let of_person = options.notice(&person("ann"), "git.test", "gitea", false);
         assert!(of_person.unwrap().contains("is not linked"));

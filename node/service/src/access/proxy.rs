@@ -20,7 +20,7 @@ use super::callers::{Credential, Ended, RECORD_EVERY, is_signed_out};
 use super::credential_cache::Freshness;
 use super::settings::claim_settings;
 use super::{Access, AccessError, Control};
-use crate::config::NodeConfig;
+use crate::config::Config;
 
 pub struct TrustedProxy {
     pub proxy: Proxy,
@@ -43,7 +43,7 @@ pub enum ProxyFailure {
 }
 
 impl TrustedProxy {
-    pub fn open(config: &NodeConfig) -> Result<Option<Self>, AccessError> {
+    pub fn open(config: &Config) -> Result<Option<Self>, AccessError> {
         let addresses = config.proxy_addresses.clone();
         if let Some(user) = &config.proxy_user_header.0 {
             let settings = claim_settings(config, Settings::new("", ""))?;
@@ -63,7 +63,7 @@ impl TrustedProxy {
         Ok(Some(Self::new(proxy, addresses, config)))
     }
 
-    fn new(proxy: Proxy, addresses: Option<Networks>, config: &NodeConfig) -> Self {
+    fn new(proxy: Proxy, addresses: Option<Networks>, config: &Config) -> Self {
         Self {
             proxy,
             addresses,

@@ -24,7 +24,7 @@ use super::sign_in::SignInMethods;
 use super::visitors::Visitors;
 use super::{Access, Control};
 use crate::cache::Cache;
-use crate::config::NodeConfig;
+use crate::config::Config;
 
 #[derive(Debug, thiserror::Error)]
 pub enum AccessError {
@@ -48,7 +48,7 @@ pub enum AccessError {
 
 impl Access {
     pub async fn open_node(
-        config: &NodeConfig,
+        config: &Config,
         manager: Arc<RepoManager>,
         cache: Arc<Cache>,
     ) -> Result<Arc<Self>, AccessError> {
@@ -130,7 +130,7 @@ pub(super) fn read(path: &str) -> Result<String, AccessError> {
     aeterna_files::text::read(path).map_err(failed)
 }
 
-fn provider(config: &NodeConfig) -> Result<Option<Provider>, AccessError> {
+fn provider(config: &Config) -> Result<Option<Provider>, AccessError> {
     let Some(issuer) = &config.openid_issuer.0 else { return Ok(None) };
     let client = config.openid_client_id.0.as_ref().ok_or(AccessError::NoClient)?;
     // The file is read again at each use. Reading it here reports a wrong path at the start.
@@ -146,10 +146,7 @@ fn provider(config: &NodeConfig) -> Result<Option<Provider>, AccessError> {
 }
 
 /// Adds the settings for claims and roles, which the identity provider and a proxy share.
-pub(super) fn claim_settings(
-    config: &NodeConfig,
-    settings: Settings,
-) -> Result<Settings, AccessError> {
+pub(super) fn claim_settings(config: &Config, settings: Settings) -> Result<Settings, AccessError> {
     let claims = ClaimNames {
         principal: words(&config.openid_principal_claims),
         tenant: config.openid_tenant_claim.0.clone(),
@@ -166,7 +163,7 @@ pub(super) fn claim_settings(
     })
 }
 
-fn of_groups(config: &NodeConfig) -> Result<impl Iterator<Item = String>, AccessError> {
+fn of_groups(config: &Config) -> Result<impl Iterator<Item = String>, AccessError> {
     let roles = group_roles(config.openid_group_roles.0.as_deref().unwrap_or_default())?;
     Ok(roles.into_values().flatten())
 }

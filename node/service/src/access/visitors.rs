@@ -20,7 +20,7 @@ use parking_lot::RwLock;
 use tokio::sync::Mutex;
 
 use super::{Access, Control};
-use crate::config::NodeConfig;
+use crate::config::Config;
 
 /// After reading the open repositories, a node waits this many times as long before it reads them again. This bounds
 /// the load on the catalog while many repositories are added.
@@ -53,7 +53,7 @@ impl LastRead {
 }
 
 impl Visitors {
-    pub(super) async fn load(catalog: &Catalog, config: &NodeConfig) -> Result<Self, CatalogError> {
+    pub(super) async fn load(catalog: &Catalog, config: &Config) -> Result<Self, CatalogError> {
         let lifetime = Duration::from_secs(config.forge_permissions_seconds);
         let visitors = Self { lifetime, open: RwLock::default(), last_read: Mutex::default() };
         visitors.refresh(catalog).await?;

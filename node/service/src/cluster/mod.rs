@@ -73,7 +73,7 @@ use self::majority::NO_MAJORITY;
 use self::metrics::ClusterMetrics;
 pub use self::releases::Release;
 pub use self::start::{StartError, cold_config};
-use crate::config::{Config, NodeConfig};
+use crate::config::Config;
 use crate::starting::Starting;
 
 /// Folder of the cluster's files, inside the data folder.
@@ -139,6 +139,7 @@ impl Opening {
         let listener = TcpListener::bind(listen)
             .await
             .map_err(|source| StartError::Listen { address: listen, source })?;
+        let grace_seconds = config.restart_grace_seconds;
         Ok(Self {
             folder,
             claimed,
@@ -146,17 +147,10 @@ impl Opening {
             keys,
             tls,
             listener,
-            restart_grace: None,
-            machine: None,
+            restart_grace: (grace_seconds > 0).then(|| Duration::from_secs(grace_seconds)),
+            machine: config.cluster_machine.0.clone(),
             cold,
         })
-    }
-
-    /// Applies the settings that [`Config`] lacks.
-    pub fn with_settings(self, config: &NodeConfig) -> Self {
-        let seconds = config.restart_grace_seconds;
-        let restart_grace = (seconds > 0).then(|| Duration::from_secs(seconds));
-        Self { restart_grace, machine: config.cluster_machine.0.clone(), ..self }
     }
 
     pub fn id(&self) -> Uuid {

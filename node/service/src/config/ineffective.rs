@@ -1,13 +1,13 @@
 //! Warnings about settings that have no effect without another one.
 
-use super::{Loaded, NODE_KEYS, NodeConfig, Source};
+use super::{Config, KEYS, Loaded, Source};
 
 /// The `openid` settings that a proxy does not share.
 const OF_PROVIDER: [&str; 4] =
     ["openid.client_id", "openid.client_secret_file", "openid.audience", "openid.scopes"];
 
 /// The pods of a StatefulSet that sets only their names and addresses would each have their own repositories.
-pub fn pod_without_cluster(loaded: &Loaded<NodeConfig>) -> Option<String> {
+pub fn pod_without_cluster(loaded: &Loaded) -> Option<String> {
     let is_pod = matches!(loaded.source("node_name"), Source::Environment(_))
         && loaded.config.pod_ip.0.is_some();
     (is_pod && loaded.config.cluster_join.0.is_empty()).then(|| {
@@ -19,10 +19,10 @@ pub fn pod_without_cluster(loaded: &Loaded<NodeConfig>) -> Option<String> {
     })
 }
 
-pub fn warnings(config: &NodeConfig) -> Vec<String> {
-    let (defaults, has_provider) = (NodeConfig::default(), config.openid_issuer.0.is_some());
+pub fn warnings(config: &Config) -> Vec<String> {
+    let (defaults, has_provider) = (Config::default(), config.openid_issuer.0.is_some());
     let mut all = Vec::new();
-    for key in NODE_KEYS {
+    for key in KEYS {
         let needed = match key.name.split_once('.') {
             Some(("github", _)) if config.github_client_id.0.is_none() => "`github.client_id`",
             Some(("openid", _)) if has_provider => continue,

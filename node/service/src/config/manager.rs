@@ -10,9 +10,9 @@ use aeterna_repo::cold_storage::{ColdLimits, ColdStorage};
 use aeterna_repo::{ClusterShards, DatabaseUrl, IdleDays, ManagerConfig};
 use uuid::Uuid;
 
-use super::{Config, NodeConfig};
+use super::Config;
 
-impl NodeConfig {
+impl Config {
     pub fn sharing(&self) -> Sharing {
         if self.share_private_files || !self.has_access_control() {
             Sharing::All
@@ -20,9 +20,7 @@ impl NodeConfig {
             Sharing::Public
         }
     }
-}
 
-impl Config {
     pub fn manager(&self) -> ManagerConfig {
         let mut config = ManagerConfig::new(&self.data);
         config.base_path = self.base_path.clone();

@@ -1,7 +1,6 @@
 //! The node's configuration: defaults, then a TOML file, then the environment, then flags.
 
 mod alerts;
-mod compat;
 mod connections;
 mod file;
 mod ineffective;
@@ -26,13 +25,11 @@ use std::path::{Path, PathBuf};
 use aeterna_repo::DatabaseUrl;
 
 pub use alerts::SmtpSecurity;
-#[allow(deprecated)]
-pub use compat::{defaults_with, load, show_json, show_text};
 pub use connections::ConfiguredConnection;
 pub use key::Key;
 pub use links::LinkSettings;
 pub use reference::reference;
-pub use settings::{Config, KEYS, NODE_KEYS, NodeConfig};
+pub use settings::{Config, KEYS};
 pub use suggest::suggestion;
 pub use values::{ColdProvider, ListenAddress, LogFormat};
 
@@ -94,8 +91,8 @@ pub enum ConfigError {
 
 /// The effective configuration, with the source of each value.
 #[derive(Debug)]
-pub struct Loaded<T = Config> {
-    pub config: T,
+pub struct Loaded {
+    pub config: Config,
     /// Sources of the values that are not defaults, by key.
     pub sources: BTreeMap<&'static str, Source>,
     /// Warnings about environment variables that look like settings but are unknown, and settings without effect.
@@ -103,10 +100,7 @@ pub struct Loaded<T = Config> {
 }
 
 /// Loads the configuration of this process. `file` is the value of `--config`.
-pub fn load_node(
-    file: Option<&Path>,
-    flags: &[FlagValue],
-) -> Result<Loaded<NodeConfig>, ConfigError> {
+pub fn load(file: Option<&Path>, flags: &[FlagValue]) -> Result<Loaded, ConfigError> {
     let environment: Vec<(OsString, OsString)> = std::env::vars_os().collect();
     let variable = std::env::var_os(CONFIG_VARIABLE).map(PathBuf::from);
     let named = file.map(Path::to_owned).or(variable.filter(|path| !path.as_os_str().is_empty()));
@@ -116,7 +110,7 @@ pub fn load_node(
 }
 
 /// Returns the defaults with these values. The file and the environment are ignored.
-pub fn node_defaults_with(flags: &[FlagValue]) -> Result<Loaded<NodeConfig>, ConfigError> {
+pub fn defaults_with(flags: &[FlagValue]) -> Result<Loaded, ConfigError> {
     load_from(None, &[], flags)
 }
 
@@ -124,9 +118,9 @@ pub fn load_from(
     file: Option<&Path>,
     environment: &[(OsString, OsString)],
     flags: &[FlagValue],
-) -> Result<Loaded<NodeConfig>, ConfigError> {
+) -> Result<Loaded, ConfigError> {
     let mut loaded =
-        Loaded { config: NodeConfig::default(), sources: BTreeMap::new(), warnings: Vec::new() };
+        Loaded { config: Config::default(), sources: BTreeMap::new(), warnings: Vec::new() };
     if let Some(path) = file {
         loaded.apply_file(path)?;
     }
@@ -182,16 +176,14 @@ const LOCAL_PATHS: &str = "git.allow_local_paths";
 const FOLDERS: &str = "git.allow_folders";
 const PRIVATE_ADDRESSES: &str = "git.allow_private_addresses";
 
-impl<T> Loaded<T> {
-    pub fn source(&self, key: &str) -> &Source {
-        self.sources.get(key).unwrap_or(&Source::Default)
-    }
-}
-
 /// The key of a setting, and the description of its fault.
 pub(crate) type Fault = (&'static str, String);
 
-impl Loaded<NodeConfig> {
+impl Loaded {
+    pub fn source(&self, key: &str) -> &Source {
+        self.sources.get(key).unwrap_or(&Source::Default)
+    }
+
     fn check(&self) -> Result<(), Fault> {
         self.check_pairs()?;
         self.check_visitors()?;
@@ -232,7 +224,7 @@ impl Loaded<NodeConfig> {
     }
 
     fn apply_environment(&mut self, all: &[(OsString, OsString)]) -> Result<(), ConfigError> {
-        for key in NODE_KEYS {
+        for key in KEYS {
             let Some((_, value)) = all.iter().find(|(name, _)| name == key.env) else { continue };
             let place = format!("environment variable {}", key.env);
             let text = value
@@ -258,7 +250,7 @@ impl Loaded<NodeConfig> {
 
     fn set(
         &mut self,
-        key: &'static Key<NodeConfig>,
+        key: &'static Key,
         text: &str,
         place: &str,
         source: Source,
@@ -285,7 +277,7 @@ impl Loaded<NodeConfig> {
     fn listen_at_advertised_address(&mut self) {
         let Some(address) = self.config.pod_ip.0 else { return };
         let Config { listen, operations_listen, cluster_listen, cluster_gossip, .. } =
-            &mut self.config.base;
+            &mut self.config;
         let all = [Some(listen), operations_listen.as_mut()];
         let all = all.into_iter().flatten().chain([&mut *cluster_listen, &mut *cluster_gossip]);
         for ListenAddress(listen) in all.filter(|_| address.is_ipv6()) {
@@ -335,22 +327,22 @@ impl Loaded<NodeConfig> {
     }
 }
 
-fn find(name: &str, place: &str) -> Result<&'static Key<NodeConfig>, ConfigError> {
-    NODE_KEYS.iter().find(|key| key.name == name).ok_or_else(|| ConfigError::UnknownKey {
+fn find(name: &str, place: &str) -> Result<&'static Key, ConfigError> {
+    KEYS.iter().find(|key| key.name == name).ok_or_else(|| ConfigError::UnknownKey {
         place: place.to_owned(),
         key: name.to_owned(),
-        suggestion: suggestion(name, NODE_KEYS.iter().map(|key| key.name)),
+        suggestion: suggestion(name, KEYS.iter().map(|key| key.name)),
     })
 }
 
-fn bad_value(place: &str, key: &Key<NodeConfig>, expected: String) -> ConfigError {
+fn bad_value(place: &str, key: &Key, expected: String) -> ConfigError {
     ConfigError::BadValue { place: place.to_owned(), key: key.name.to_owned(), expected }
 }
 
 /// Unknown `AETERNA_…` variables only cause a warning: Kubernetes sets such names for a service called `aeterna`
 /// (`AETERNA_SERVICE_HOST`, `AETERNA_PORT_8080_TCP`).
 fn unknown_variables(all: &[(OsString, OsString)]) -> Vec<String> {
-    let known = || NODE_KEYS.iter().map(|key| key.env);
+    let known = || KEYS.iter().map(|key| key.env);
     let mut names: Vec<&str> = all
         .iter()
         .filter_map(|(name, _)| name.to_str())

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use aeterna_repo::git::OwnFiles;
 
-use super::{Loaded, NODE_KEYS, NodeConfig, Source};
+use super::{KEYS, Loaded, Source};
 
 /// Endings of the names of the settings whose values are paths of secrets or of configuration.
 const SETTINGS: [&str; 3] = ["_file", ".tls_key", ".policies"];
@@ -26,11 +26,10 @@ const VARIABLES: [&str; 11] = [
 const IN_HOME: [&str; 4] = [".ssh", ".pgpass", ".aws", ".config/gcloud"];
 const KUBERNETES_SECRETS: &str = "/var/run/secrets";
 
-impl Loaded<NodeConfig> {
+impl Loaded {
     pub fn own_files(&self) -> OwnFiles {
         let config = &self.config;
-        let settings =
-            NODE_KEYS.iter().filter(|key| SETTINGS.iter().any(|end| key.name.ends_with(end)));
+        let settings = KEYS.iter().filter(|key| SETTINGS.iter().any(|end| key.name.ends_with(end)));
         let settings = settings.map(|key| PathBuf::from((key.show)(config)));
         let of_links =
             config.forge_links.0.iter().filter_map(|one| one.client_secret_file.as_ref());

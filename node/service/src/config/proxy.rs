@@ -4,7 +4,7 @@ use aeterna_access::network::AddressPolicy;
 use axum::http::HeaderName;
 use url::Url;
 
-use super::{Fault, Loaded, NODE_KEYS, NodeConfig};
+use super::{Config, Fault, KEYS, Loaded};
 
 const TOKEN: &str = "proxy.token_header";
 const ISSUER: &str = "proxy.issuer";
@@ -52,14 +52,14 @@ const CONFLICTS: [(&str, &str, &str); 4] = [
 /// Proxies pass these headers on as the client wrote them.
 const CLIENT_HEADERS: [&str; 4] = ["authorization", "cookie", "host", "user-agent"];
 
-impl NodeConfig {
+impl Config {
     /// Returns whether a proxy in front of the server signs people in.
     pub fn has_proxy(&self) -> bool {
         self.proxy_token_header.0.is_some() || self.proxy_user_header.0.is_some()
     }
 }
 
-impl Loaded<NodeConfig> {
+impl Loaded {
     pub(super) fn default_groups_separator(&mut self) {
         let header = self.config.proxy_groups_header.0.as_deref().unwrap_or_default();
         if header.eq_ignore_ascii_case("x-authentik-groups")
@@ -70,16 +70,16 @@ impl Loaded<NodeConfig> {
     }
 }
 
-pub(super) fn check(config: &NodeConfig) -> Result<(), Fault> {
+pub(super) fn check(config: &Config) -> Result<(), Fault> {
     check_combination(config)?;
     check_headers(config)?;
     check_urls(config)
 }
 
-fn check_combination(config: &NodeConfig) -> Result<(), Fault> {
-    let defaults = NodeConfig::default();
+fn check_combination(config: &Config) -> Result<(), Fault> {
+    let defaults = Config::default();
     let is_set = |name: &str| {
-        NODE_KEYS.iter().any(|key| key.name == name && (key.show)(config) != (key.show)(&defaults))
+        KEYS.iter().any(|key| key.name == name && (key.show)(config) != (key.show)(&defaults))
     };
     for (key, other, reason) in CONFLICTS {
         if is_set(key) && is_set(other) {
@@ -95,7 +95,7 @@ fn check_combination(config: &NodeConfig) -> Result<(), Fault> {
     Ok(())
 }
 
-fn check_headers(config: &NodeConfig) -> Result<(), Fault> {
+fn check_headers(config: &Config) -> Result<(), Fault> {
     let (user, groups) = (&config.proxy_user_header.0, &config.proxy_groups_header.0);
     for (key, name) in [(TOKEN, &config.proxy_token_header.0), (USER, user), (GROUPS, groups)] {
         let Some(name) = name else { continue };
@@ -116,7 +116,7 @@ fn check_headers(config: &NodeConfig) -> Result<(), Fault> {
     Ok(())
 }
 
-fn check_urls(config: &NodeConfig) -> Result<(), Fault> {
+fn check_urls(config: &Config) -> Result<(), Fault> {
     let reachable = |key: &'static str, url: &Url| -> Result<(), Fault> {
         let policy = AddressPolicy::of_provider(url, config.openid_allow_private_addresses);
         policy.check_url(url).map_err(|error| (key, error.to_string()))
@@ -154,11 +154,10 @@ mod tests {
     const PLAIN: &str = "proxy.user_header=X-User proxy.addresses=10.0.0.7";
 
     fn checked(base: &str, changes: &str) -> Result<(), Fault> {
-        let mut config = NodeConfig::default();
+        let mut config = Config::default();
         for setting in base.split_whitespace().chain(changes.split_whitespace()) {
             let (name, value) = setting.split_once('=').unwrap();
-            (NODE_KEYS.iter().find(|key| key.name == name).unwrap().set)(&mut config, value)
-                .unwrap();
+            (KEYS.iter().find(|key| key.name == name).unwrap().set)(&mut config, value).unwrap();
         }
         check(&config)
     }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use super::{Key, NODE_KEYS, NodeConfig};
+use super::{Config, KEYS, Key};
 
 const INTRODUCTION: &str = "\
 # Configuration
@@ -103,12 +103,12 @@ const DERIVED: &[&str] =
 
 pub fn reference() -> String {
     let named = |names: &'static [&'static str]| {
-        names.iter().flat_map(|name| NODE_KEYS.iter().filter(move |key| key.name == *name))
+        names.iter().flat_map(|name| KEYS.iter().filter(move |key| key.name == *name))
     };
     let mut page = INTRODUCTION.to_owned();
     write_section(&mut page, "Common settings", named(COMMON));
     let others =
-        NODE_KEYS.iter().filter(|key| !COMMON.contains(&key.name) && !TUNING.contains(&key.name));
+        KEYS.iter().filter(|key| !COMMON.contains(&key.name) && !TUNING.contains(&key.name));
     for (heading, tables) in SECTIONS {
         write_section(
             &mut page,
@@ -120,12 +120,8 @@ pub fn reference() -> String {
     page
 }
 
-fn write_section<'a>(
-    page: &mut String,
-    heading: &str,
-    keys: impl Iterator<Item = &'a Key<NodeConfig>>,
-) {
-    let defaults = NodeConfig::default();
+fn write_section<'a>(page: &mut String, heading: &str, keys: impl Iterator<Item = &'a Key>) {
+    let defaults = Config::default();
     page.push_str("\n## ");
     page.push_str(heading);
     page.push_str("\n\n| key | environment variable | default | range | description |\n|---|---|---|---|---|\n");
@@ -144,7 +140,7 @@ fn write_section<'a>(
 }
 
 /// Returns the TOML table of a setting; empty for a top-level one.
-fn table(key: &Key<NodeConfig>) -> &'static str {
+fn table(key: &Key) -> &'static str {
     match key.name {
         "connections" => "forges",
         name => name.split_once('.').map_or("", |(table, _)| table),

@@ -14,7 +14,7 @@ use percent_encoding::percent_decode_str;
 
 use super::alerts::{HostList, SmtpSecurity};
 use super::connections::Connections;
-use super::key::{Key, key, settings};
+use super::key::{Key, settings};
 use super::links::Links;
 use super::values::{
     Bounds, ColdProvider, DatabaseUrls, JoinList, ListenAddress, LogFilter, LogFormat, MachineName,
@@ -409,9 +409,6 @@ settings! {
     /// Maximum number of files per revision.
     max_files: u64 = MANAGER.git.max_files as u64, "git.max_files", "AETERNA_GIT_MAX_FILES", Some((1, 1_000_000_000));
 
-    // `Config` is released and cannot grow, so new settings go below.
-    @later
-
     /// Keep the text of an unused repository searchable, and archive only its git data. With `false`, searches leave it out.
     archive_keep_searchable: bool = true, "archive.keep_searchable", "AETERNA_ARCHIVE_KEEP_SEARCHABLE", None;
 
@@ -507,7 +504,7 @@ impl Setting for Option<ListenAddress> {
     }
 }
 
-impl NodeConfig {
+impl Config {
     /// Returns whether a sign-in method is configured, which turns access control on.
     pub fn has_access_control(&self) -> bool {
         self.administrator_token_file.0.is_some()
@@ -515,9 +512,7 @@ impl NodeConfig {
             || self.openid_issuer.0.is_some()
             || self.github_client_id.0.is_some()
     }
-}
 
-impl Config {
     /// Fills in the defaults that depend on other settings.
     pub(super) fn complete(&mut self) {
         if self.base_path.as_os_str().is_empty() {

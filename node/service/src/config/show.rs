@@ -2,12 +2,12 @@
 
 use serde_json::{Value, json};
 
-use super::{Loaded, NODE_KEYS, NodeConfig};
+use super::{KEYS, Loaded};
 
-impl Loaded<NodeConfig> {
+impl Loaded {
     /// Formats the effective values as TOML, with the source of each in a comment.
     pub fn to_toml(&self) -> String {
-        let rows: Vec<(String, String)> = NODE_KEYS
+        let rows: Vec<(String, String)> = KEYS
             .iter()
             .map(|key| {
                 let shown = (key.show)(&self.config);
@@ -23,7 +23,7 @@ impl Loaded<NodeConfig> {
 
     /// Returns an object with the value, source and description of each setting.
     pub fn to_json(&self) -> Value {
-        let settings: serde_json::Map<String, Value> = NODE_KEYS
+        let settings: serde_json::Map<String, Value> = KEYS
         .iter()
         .map(|key| {
             let shown = (key.show)(&self.config);

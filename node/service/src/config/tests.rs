@@ -25,7 +25,7 @@ fn later_layers_win_and_sources_are_known() {
     let flags = [flag("--listen", "listen", "127.0.0.1:3")];
     let loaded = load_from(Some(&path), &environment, &flags).unwrap();
     let shown = |name: &str| {
-        let key = NODE_KEYS.iter().find(|key| key.name == name).unwrap();
+        let key = KEYS.iter().find(|key| key.name == name).unwrap();
         ((key.show)(&loaded.config), loaded.source(name).to_string())
     };
     assert_eq!(shown("listen"), ("127.0.0.1:3".into(), "flag --listen".into()));
@@ -112,8 +112,8 @@ fn a_number_in_quotes_and_a_text_without_are_refused() {
 
 #[test]
 fn every_list_takes_an_array() {
-    let described = |key: &Key<NodeConfig>| key.doc.contains("by commas");
-    for key in NODE_KEYS.iter().filter(|key| described(key) || lists::is_list(key.name)) {
+    let described = |key: &Key| key.doc.contains("by commas");
+    for key in KEYS.iter().filter(|key| described(key) || lists::is_list(key.name)) {
         let (_folder, path) = written(&format!("{} = []", key.name));
         load_from(Some(&path), &[], &[]).unwrap();
     }
@@ -197,12 +197,10 @@ fn secrets_are_masked_wherever_the_configuration_is_shown() {
 
 #[test]
 fn names_and_variables_are_unique_and_documented() {
-    for (index, key) in NODE_KEYS.iter().enumerate() {
+    for (index, key) in KEYS.iter().enumerate() {
         assert!(!key.doc.trim().is_empty(), "{}", key.name);
         assert!(
-            NODE_KEYS[index + 1..]
-                .iter()
-                .all(|other| other.name != key.name && other.env != key.env)
+            KEYS[index + 1..].iter().all(|other| other.name != key.name && other.env != key.env)
         );
     }
 }
@@ -210,7 +208,7 @@ fn names_and_variables_are_unique_and_documented() {
 #[test]
 fn the_reference_has_every_setting_and_is_current() {
     let page = reference();
-    for key in NODE_KEYS {
+    for key in KEYS {
         assert_eq!(
             page.matches(&format!("| `{}` | `{}` |", key.name, key.env)).count(),
             1,
@@ -286,7 +284,7 @@ fn a_wrong_variable_of_opentelemetry_is_ignored_with_a_warning() {
 
 #[test]
 fn numbers_outside_of_their_range_are_refused_with_the_range() {
-    for key in NODE_KEYS {
+    for key in KEYS {
         let Some((smallest, largest)) = key.bounds else { continue };
         let with =
             |value: u64| load_from(None, &[], &[flag("--set", key.name, &value.to_string())]);

@@ -4,7 +4,7 @@ use std::fmt;
 
 use aeterna_access::credential::SecretLocation;
 use aeterna_node_cli::terminal::printable;
-use aeterna_node_service::config::{Config, Loaded, NODE_KEYS, NodeConfig};
+use aeterna_node_service::config::{Config, KEYS, Loaded};
 use aeterna_repo::catalog::{CatalogError, host_in};
 use aeterna_repo::manager::SET_ASIDE;
 use aeterna_repo::mask_password;
@@ -56,14 +56,14 @@ impl fmt::Display for Note {
 
 pub async fn all(
     source: &Source,
-    node: &Loaded<NodeConfig>,
+    node: &Loaded,
     (git_data, secrets): (&GitData, &Secrets),
     shares_bucket: bool,
 ) -> Result<Vec<Note>, Failure> {
     let mut notes = of_access(source, &node.config).await?;
     notes.extend(of_repositories(git_data));
     notes.extend(of_secrets(source, secrets).await?);
-    let differing = NODE_KEYS.iter().filter(|key| {
+    let differing = KEYS.iter().filter(|key| {
         let is_path = key.name.ends_with("_file") && node.sources.contains_key(key.name);
         source.settings.sources.contains_key(key.name)
             && !is_path
@@ -90,7 +90,7 @@ pub async fn all(
     Ok(notes.into_iter().flatten().collect())
 }
 
-async fn of_access(source: &Source, node: &NodeConfig) -> Result<Vec<Option<Note>>, Failure> {
+async fn of_access(source: &Source, node: &Config) -> Result<Vec<Option<Note>>, Failure> {
     let (server, catalog) = (&source.settings.config, &source.snapshot.catalog);
     let (chains, mut broken) = (catalog.audit_chains().await?, Vec::new());
     for tenant in chains.keys() {

@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
-use aeterna_node_service::config::{self, FlagValue, Loaded, NodeConfig};
+use aeterna_node_service::config::{self, FlagValue, Loaded};
 use aeterna_repo::SERVER_MARK;
 use aeterna_repo::catalog::import::Snapshot;
 
@@ -15,7 +15,7 @@ use crate::serve::folders::{leads_to, lock};
 pub const ELSEWHERE: &str = "if the server keeps it elsewhere, add --from-config";
 
 pub struct Source {
-    pub settings: Loaded<NodeConfig>,
+    pub settings: Loaded,
     pub snapshot: Snapshot,
     /// Changes when the server writes to its catalog.
     pub stamp: String,
