@@ -15,8 +15,6 @@ pub use self::broken::{BrokenChain, BrokenLog};
 pub use self::event::{AuditEvent, Detail, Entitlements, Object};
 use crate::token::sha256;
 
-pub use crate::compat::audit::*;
-
 /// Format version, which is the first hashed byte. Increase it when the layout of the hashed bytes changes.
 const FORMAT: u8 = 1;
 

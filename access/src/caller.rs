@@ -1,16 +1,15 @@
 //! The identity and roles under which an operation runs.
 
-use std::borrow::Cow;
+mod encoding;
+
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-use std::ops::Deref;
-use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use self::encoding::EncodedActor;
 use crate::action::Scope;
-pub use crate::compat::caller::*;
 use crate::memberships::Memberships;
 use crate::reader::RepositoryGrant;
 
@@ -28,8 +27,6 @@ pub const OPERATOR: &str = "operator";
 pub const VISITOR: &str = "(visitor)";
 
 /// The caller of an operation. Created when a request arrives, and passed to every operation that the request causes.
-///
-/// It is serialised in the format of earlier releases, which `compat.rs` defines.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(from = "EncodedActor", into = "EncodedActor")]
 pub struct Actor {
@@ -53,7 +50,7 @@ pub struct Actor {
     pub(crate) grant: Option<Box<RepositoryGrant>>,
 }
 
-/// Earlier releases cannot read the methods after `OpenId`, and therefore refuse such callers.
+/// A node refuses a caller whose method it does not know.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum SignInMethod {
@@ -163,51 +160,5 @@ impl Actor {
 
     pub fn with_scopes(self, scopes: Option<BTreeSet<Scope>>) -> Self {
         Self { scopes, ..self }
-    }
-}
-
-/// A caller as the parameter of a public function: an [`Actor`], the type of earlier releases, or a pointer to either.
-pub trait AsActor: Sync {
-    fn as_actor(&self) -> Cow<'_, Actor>;
-
-    fn tenant(&self) -> &str;
-
-    fn principal(&self) -> &str;
-
-    /// Returns a copy that can outlive the call.
-    fn shared_actor(&self) -> Arc<Actor> {
-        Arc::new(self.as_actor().into_owned())
-    }
-}
-
-impl AsActor for Actor {
-    fn as_actor(&self) -> Cow<'_, Actor> {
-        Cow::Borrowed(self)
-    }
-
-    fn tenant(&self) -> &str {
-        &self.tenant
-    }
-
-    fn principal(&self) -> &str {
-        &self.principal
-    }
-}
-
-impl<P> AsActor for P
-where
-    P: Deref + Sync,
-    P::Target: AsActor,
-{
-    fn as_actor(&self) -> Cow<'_, Actor> {
-        <P::Target as AsActor>::as_actor(self)
-    }
-
-    fn tenant(&self) -> &str {
-        <P::Target as AsActor>::tenant(self)
-    }
-
-    fn principal(&self) -> &str {
-        <P::Target as AsActor>::principal(self)
     }
 }

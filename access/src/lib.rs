@@ -44,10 +44,8 @@
 //! ```
 
 pub mod action;
-pub mod any_actor;
 pub mod audit;
 pub mod caller;
-mod compat;
 pub mod credential;
 pub mod http_client;
 mod memberships;
@@ -66,7 +64,6 @@ pub mod token;
 pub mod trusted;
 
 pub use action::{Action, Scope};
-pub use caller::{Actor, AsActor, SignInMethod};
-pub use compat::caller::*;
+pub use caller::{Actor, SignInMethod};
 pub use memberships::Memberships;
 pub use redact::without_secrets;

@@ -7,7 +7,6 @@ use uuid::Uuid;
 
 use crate::audit::Digest;
 use crate::caller::{Actor, SignInMethod};
-pub use crate::compat::session::*;
 use crate::token::{RandomnessError, Secret, sha256};
 
 /// Lifetime of a session: a working day.

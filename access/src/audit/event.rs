@@ -5,14 +5,14 @@ use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
 use crate::action::{Action, Scope};
-use crate::any_actor;
-use crate::caller::Actor;
+use crate::caller::{Actor, SignInMethod};
 use crate::memberships::Memberships;
 
 /// Maximum number of characters in each field, except the tenant and the details.
 const MAX_TEXT: usize = 2_000;
 /// Maximum number of characters in the details; enough for a caller with hundreds of groups.
 const MAX_DETAIL: usize = 50_000;
+const TOKEN_PREFIX: &str = "token:";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -22,7 +22,7 @@ pub struct AuditEvent {
     #[serde(with = "time::serde::rfc3339")]
     pub at: OffsetDateTime,
     pub principal: String,
-    /// `token:` and the id of an API token, or the name of another [`SignInMethod`](crate::SignInMethod).
+    /// `token:` and the id of an API token, or the name of another [`SignInMethod`].
     pub sign_in: String,
     /// Name of the [`Action`]. It is text so that records of other versions stay readable.
     pub action: String,
@@ -33,18 +33,12 @@ pub struct AuditEvent {
 }
 
 impl AuditEvent {
-    pub fn new(
-        caller: &any_actor!(),
-        action: Action,
-        resource: impl Into<String>,
-        allowed: bool,
-    ) -> Self {
-        let caller = &*caller.to_actor();
+    pub fn new(caller: &Actor, action: Action, resource: impl Into<String>, allowed: bool) -> Self {
         Self {
             tenant: caller.tenant.clone(),
             at: OffsetDateTime::now_utc(),
             principal: caller.principal.clone(),
-            sign_in: Self::encode_sign_in(&caller.sign_in),
+            sign_in: encode_sign_in(caller.sign_in),
             action: action.name().to_owned(),
             resource: resource.into(),
             allowed,
@@ -54,13 +48,12 @@ impl AuditEvent {
     }
 
     pub fn decision(
-        caller: &any_actor!(),
+        caller: &Actor,
         action: Action,
         object: &Object,
         operation: &str,
         allowed: bool,
     ) -> Self {
-        let caller = &*caller.to_actor();
         let detail = Detail {
             operation: Some(operation.to_owned()),
             url: object.url.clone(),
@@ -82,7 +75,7 @@ impl AuditEvent {
     pub fn actor(&self) -> Option<Actor> {
         let StoredDetail { detail, required } = serde_json::from_str(&self.detail).ok()?;
         let Entitlements { roles, groups, scopes } = detail.standing;
-        let sign_in = self.decode_sign_in()?;
+        let sign_in = decode_sign_in(&self.sign_in)?;
         let caller =
             Actor::new(&self.tenant, &self.principal, sign_in).in_request(&self.request_id);
         let caller = Actor { roles, groups, scopes, ..caller };
@@ -110,6 +103,22 @@ impl AuditEvent {
             request_id: text(self.request_id),
             detail: shortened(self.detail, MAX_DETAIL),
         }
+    }
+}
+
+/// Returns the text of [`AuditEvent::sign_in`], which the chain's hashes cover.
+fn encode_sign_in(sign_in: SignInMethod) -> String {
+    match sign_in {
+        SignInMethod::Token(id) => format!("{TOKEN_PREFIX}{id}"),
+        other => other.name().to_owned(),
+    }
+}
+
+/// Returns `None` for a method that this version does not know.
+fn decode_sign_in(text: &str) -> Option<SignInMethod> {
+    match text.strip_prefix(TOKEN_PREFIX) {
+        Some(id) => id.parse().ok().map(SignInMethod::Token),
+        None => serde_json::from_value(text.into()).ok(),
     }
 }
 
@@ -183,7 +192,6 @@ impl fmt::Display for Entitlements {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::caller::SignInMethod;
 
     #[test]
     fn an_event_records_the_callers_roles_groups_and_scopes() {

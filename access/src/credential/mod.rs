@@ -33,5 +33,3 @@ pub use prefix::{Prefix, PrefixError, Protocol, Remote};
 pub(crate) use sealed::SealingKeys;
 pub use store::IdentityStore;
 pub use trial::Trial;
-
-pub use crate::compat::credential::*;

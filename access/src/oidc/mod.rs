@@ -28,7 +28,6 @@ use std::sync::Arc;
 pub use jsonwebtoken::Algorithm;
 use reqwest::dns::Resolve;
 
-pub use crate::compat::oidc::*;
 pub use crate::network::{AddressPolicy, AddressRange, RefusedUrl};
 pub use browser::{BROWSER_DEADLINE, BrowserSignIn, Callback};
 pub use device::{DeviceLogin, DeviceSignIn};

@@ -41,7 +41,6 @@ pub use self::mentions::{Mention, Mentioned};
 pub use self::per_caller::PerActor;
 pub use self::resource::{RepositoryAttributes, RequestAttributes, Resource, host_of};
 pub use self::sets::{MAX_SETS, Membership};
-pub use crate::compat::policy::*;
 
 use self::documents::{Documents, STACK_BYTES};
 use self::entities::{EntityTypes, Principal};
@@ -51,7 +50,6 @@ use self::matrix::Vocabulary;
 use self::restricting::Restricting;
 use self::verdict_cache::{ResourceKey, VerdictCache};
 use crate::action::{Action, ResourceKind};
-use crate::any_actor;
 use crate::caller::Actor;
 use crate::names::Name;
 
@@ -229,16 +227,7 @@ impl PolicyEvaluator {
     }
 
     /// Decides whether a caller may perform an action. A narrowed token may only if its owner may, too.
-    pub fn decide(
-        &self,
-        caller: &any_actor!(),
-        action: Action,
-        resource: &Resource<'_>,
-    ) -> Decision {
-        self.decide_as(&caller.to_actor(), action, resource)
-    }
-
-    fn decide_as(&self, caller: &Actor, action: Action, resource: &Resource<'_>) -> Decision {
+    pub fn decide(&self, caller: &Actor, action: Action, resource: &Resource<'_>) -> Decision {
         let mut decision = Decision::denied(action, Reason::Failed);
         for caller in caller.cases() {
             decision = self.decide_for(&caller, action, resource);
@@ -299,11 +288,10 @@ impl PolicyEvaluator {
     /// for all repositories that it cannot distinguish.
     pub fn visible<'a>(
         &self,
-        caller: &any_actor!(),
+        caller: &Actor,
         action: Action,
         repositories: impl IntoIterator<Item = RepositoryAttributes<'a>>,
     ) -> VisibleRepositories {
-        let caller = &*caller.to_actor();
         let Some(required) = caller.required_memberships() else {
             return self.visible_for(caller, action, repositories);
         };

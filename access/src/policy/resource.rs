@@ -36,6 +36,11 @@ pub struct RepositoryAttributes<'a> {
     pub default_branch: &'a str,
 }
 
+impl RepositoryAttributes<'_> {
+    /// The id of a repository that only a forge has so far.
+    pub const NOT_ADDED: Uuid = Uuid::nil();
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RequestAttributes<'a> {
     /// `None` while the request is being created.

@@ -3,9 +3,8 @@
 #![allow(clippy::unwrap_used, clippy::expect_used)]
 
 mod browser;
-mod compat;
+mod caller_json;
 mod matrix;
-mod released_callers;
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use aeterna_access::{AsActor, without_secrets};
+use aeterna_access::{Actor, without_secrets};
 use aeterna_forge::{Address, Forge, Kind, Page, Priority};
 use aeterna_node_api::connections::{ConnectionChange, ConnectionFilter, Permissions};
 use aeterna_repo::ManagerError;
@@ -80,10 +80,9 @@ impl Forges {
     /// Returns what [`Self::connect_with`] would do. Nothing is changed.
     pub async fn preview_with(
         &self,
-        caller: &dyn AsActor,
+        caller: &Actor,
         request: &ConnectionChange,
     ) -> Result<Preview, ConnectError> {
-        let caller = &*caller.as_actor();
         check_patterns(request)?;
         let DetectedForge { address, mut page, .. } = self.detect(caller, request).await?;
         let before = self.connection_at(&caller.tenant, &address).await?;
@@ -132,7 +131,7 @@ impl Forges {
         request: &ConnectionChange,
     ) -> Result<ConnectOutcome, ConnectError> {
         let by: ChangedBy<'_> = by.into();
-        let caller = &*by.caller.as_actor();
+        let caller = by.caller;
         check_patterns(request)?;
         let DetectedForge { address, forge, .. } = self.detect(caller, request).await?;
         let catalog = self.manager.catalog();
@@ -233,7 +232,7 @@ impl Forges {
         by: ChangedBy<'_>,
         connection: &Connection,
     ) -> Result<(), ConnectError> {
-        let names = self.hidden_from(&by.caller.as_actor(), connection).await?;
+        let names = self.hidden_from(by.caller, connection).await?;
         match names.is_empty() {
             true => Ok(()),
             false => self.authorize(by, Widening::Abandon, &connection.url, &names).await,
@@ -258,7 +257,7 @@ impl Forges {
         }
         Ok(match self.rights_of(before.id).await? {
             Rights::All => true,
-            Rights::Of(_, owner) => owner.principal != by.caller.principal(),
+            Rights::Of(_, owner) => owner.principal != by.caller.principal,
             Rights::Ended(_) => false,
         })
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use aeterna_access::audit::{AuditEvent, Object};
-use aeterna_access::{Action, AsActor, SignInMethod, without_secrets};
+use aeterna_access::{Action, Actor, SignInMethod, without_secrets};
 
 use super::{ConnectError, Forges};
 
@@ -15,13 +15,13 @@ const MAX_NAME_BYTES: usize = 1_800;
 /// The caller who changes a connection.
 #[derive(Clone, Copy)]
 pub struct ChangedBy<'a> {
-    pub(super) caller: &'a dyn AsActor,
+    pub(super) caller: &'a Actor,
     pub(super) may_widen: bool,
 }
 
 impl<'a> ChangedBy<'a> {
     /// `may_widen` says whether the policies allow the caller [`WIDEN`].
-    pub fn new(caller: &'a dyn AsActor, may_widen: bool) -> Self {
+    pub fn new(caller: &'a Actor, may_widen: bool) -> Self {
         Self { caller, may_widen }
     }
 }
@@ -72,7 +72,7 @@ impl Forges {
         repositories: &BTreeSet<String>,
     ) -> Result<(), ConnectError> {
         // A server without access control keeps no audit log.
-        if caller.as_actor().sign_in != SignInMethod::Local {
+        if caller.sign_in != SignInMethod::Local {
             let url = without_secrets(url);
             let mut lists = lists_of(repositories);
             if lists.is_empty() {

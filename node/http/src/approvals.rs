@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_access::{Actor, SignInMethod, any_actor};
+use aeterna_access::{Actor, SignInMethod};
 use aeterna_index::RepositoryId;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::cluster::{Cluster, Location};
@@ -22,12 +22,11 @@ const MAX_SKEW: Duration = Duration::from_secs(10);
 /// Permanent errors are stored in the request.
 pub async fn add(
     manager: &RepoManager,
-    caller: &any_actor!(),
+    caller: &Actor,
     request: &RepositoryRequest,
     id: RepositoryId,
     may_find: impl Fn(&Repository) -> bool,
 ) -> Result<RepositoryId, ManagerError> {
-    let caller = &*caller.to_actor();
     let new = NewUrl {
         url: request.url.clone(),
         name: request.name.clone(),

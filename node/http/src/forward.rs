@@ -402,7 +402,7 @@ pub async fn answer(
         request.headers_mut().insert(REQUEST_ID, id);
     }
     let caller = state.access.decode_actor(&message.caller, &message.request_id)?;
-    let Some(_permit) = state.forward_slots.try_admit(number_of(&*caller)) else {
+    let Some(_permit) = state.forward_slots.try_admit(number_of(&caller)) else {
         return Ok(too_many(state, cluster).into_response());
     };
     request.extensions_mut().insert(ForwardedActor::new(caller));

@@ -119,7 +119,7 @@ async fn answer<T: Figures>(call: &Call, request: &Parts) -> Result<Response, Pr
     let (server, actor) = (Arc::clone(state), Arc::clone(caller));
     let own = blocking::run(move || {
         let shards = server.manager.owned_shards();
-        let visible = server.access.visible(&*actor, About::Code);
+        let visible = server.access.visible(&actor, About::Code);
         let figures = T::measure(&server.manager, &shards, &visible);
         OfNode { shards: shards.iter().map(|shard| shard.number()).collect(), figures }
     });

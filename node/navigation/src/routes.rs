@@ -111,7 +111,7 @@ async fn answer(call: Call, lookup: Lookup) -> Result<Json<Navigation>, Problem>
     let page = page(&position, lookup)?;
     let context = within("context", position.context.unwrap_or(0).into(), 0, MAX_CONTEXT)? as u32;
     let repository = by.repository(&navigator.state, &position.repo).await?;
-    let permit = navigator.lookups.admit(number_of(&*by.caller)).await.ok_or_else(|| {
+    let permit = navigator.lookups.admit(number_of(&by.caller)).await.ok_or_else(|| {
         Problem::too_many(format!("{CONCURRENT} names are being looked up; try again in a moment"))
     })?;
     let api = InProcess::new(routes, Arc::clone(&by.caller)).uncounted();

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use aeterna_access::{Action, Actor, any_actor};
+use aeterna_access::{Action, Actor};
 use aeterna_index::OmittedChange;
 use aeterna_repo::catalog::Transition;
 use aeterna_repo::catalog::naming::RepositoryChanges;
@@ -125,10 +125,9 @@ impl CheckedRepository {
     /// did not ask for it, that is not recorded in the audit log.
     pub async fn if_readable(
         state: &Arc<impl Server + 'static>,
-        caller: &any_actor!(),
+        caller: &Actor,
         id: &str,
     ) -> Result<Option<Self>, ManagerError> {
-        let caller = &*caller.to_actor();
         let repository = state.manager().for_caller(caller).resolve(id).await?;
         let is_readable = state.access().may_find(caller, &repository)
             && state.access().allows(caller, Action::ReadRepository, &resource_of(&repository));

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use aeterna_access::{Actor, AsActor};
+use aeterna_access::Actor;
 use aeterna_node_api::commits::CommitDetails;
 use aeterna_node_api::links;
 use aeterna_node_api::problem::{PROBLEM_TYPE, ProblemBody, Refusal};
@@ -40,14 +40,8 @@ pub struct InProcess {
 }
 
 impl InProcess {
-    pub fn new(api: Router, caller: impl AsActor) -> Self {
-        Self {
-            api,
-            caller: caller.shared_actor(),
-            is_counted: true,
-            ignores_default_set: false,
-            preference: None,
-        }
+    pub fn new(api: Router, caller: Arc<Actor>) -> Self {
+        Self { api, caller, is_counted: true, ignores_default_set: false, preference: None }
     }
 
     /// Exempts the requests from the caller's limits, for a handler that bounds them itself.

@@ -6,7 +6,7 @@
 
 use std::ops::ControlFlow;
 
-use aeterna_access::any_actor;
+use aeterna_access::Actor;
 use aeterna_index::search::{Explain, Progress, Ranked};
 
 pub use crate::compat::restricted::*;
@@ -14,8 +14,8 @@ use crate::sink::Sink;
 use crate::state::ServerState;
 
 /// Returns whether the caller may find all repositories, regardless of the policies.
-pub fn finds_everything(state: &ServerState, caller: &any_actor!()) -> bool {
-    !state.access.applies_to(&caller.to_actor())
+pub fn finds_everything(state: &ServerState, caller: &Actor) -> bool {
+    !state.access.applies_to(caller)
 }
 
 /// Replaces the engine's statistics by the number of documents found.

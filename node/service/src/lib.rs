@@ -32,7 +32,6 @@ pub mod access;
 pub mod cache;
 pub mod certificates;
 pub mod cluster;
-mod compat;
 pub mod config;
 pub mod sets;
 pub mod starting;

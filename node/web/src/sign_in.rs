@@ -142,7 +142,7 @@ pub async fn with_token(
         return failed(&state, to, &SignInFailure::Invalid);
     }
     let person = person_name(&state.access, &headers, &extensions).await;
-    begun(&state, state.access.begin_proxied_session(&caller, person).await, to)
+    begun(&state, state.access.begin_session(&caller, person).await, to)
 }
 
 fn begun(state: &ServerState, cookie: Result<Secret, SignInFailure>, to: &str) -> Response {

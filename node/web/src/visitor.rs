@@ -100,7 +100,7 @@ pub async fn admit(
                 }
                 None => None,
             };
-            state.access.authenticate_proxied_session(cookie, person, current().request).await
+            state.access.authenticate_session(cookie, person, current().request).await
         }
     };
     // A session comes first, so that an administrator can sign in with a token behind the proxy.

@@ -21,7 +21,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_access::any_actor;
+use aeterna_access::Actor;
 use aeterna_access::credential::IdentityStore;
 use aeterna_index::search::{UnindexedRepository, Visible};
 use aeterna_index::{RepositoryId, ShardSet, Sharing};
@@ -175,7 +175,7 @@ impl RepoManager {
         }))
     }
 
-    pub fn for_caller<'a>(&'a self, caller: &'a any_actor!()) -> Operations<'a> {
+    pub fn for_caller<'a>(&'a self, caller: &'a Actor) -> Operations<'a> {
         Operations::new(self, caller)
     }
 

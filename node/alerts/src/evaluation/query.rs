@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use aeterna_access::{Actor, any_actor};
+use aeterna_access::Actor;
 use aeterna_index::PullRequest;
 use aeterna_index::search::{PreparedQuery, SearchFailure, new_query};
 use aeterna_node_api::search::SearchParameters;
@@ -95,11 +95,7 @@ fn decide(node: &Node, passes: &dyn Fn(&Filter) -> Option<bool>) -> Option<bool>
 }
 
 /// Refuses a query that is invalid or cannot be an alert.
-pub async fn check_query(
-    state: &ServerState,
-    caller: &any_actor!(),
-    query: &str,
-) -> Result<(), Problem> {
+pub async fn check_query(state: &ServerState, caller: &Actor, query: &str) -> Result<(), Problem> {
     search::check_query(query, state.config.max_query_bytes)?;
     let query = new_query(query);
     let (shared, has_history) = (query.clone(), state.config.history_max_commits > 0);
@@ -108,7 +104,7 @@ pub async fn check_query(
         let detail = format!("this query cannot be an alert: {reason}");
         return Err(Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail));
     }
-    resolve_sets(state, &caller.to_actor(), &query).await.map(drop)
+    resolve_sets(state, caller, &query).await.map(drop)
 }
 
 /// Refuses a query whose `path:` selects only files of submodules, as no push to the parent contains these.

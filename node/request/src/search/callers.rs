@@ -2,7 +2,7 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use aeterna_access::{Actor, SignInMethod, any_actor};
+use aeterna_access::{Actor, SignInMethod};
 use aeterna_node_service::access::network;
 use aeterna_query::{Qualifier, Query, Token};
 
@@ -13,8 +13,7 @@ const VISITOR_GROUPS: u64 = 16;
 
 /// Hashes the tenant and principal into the id by which callers are told apart. All tokens and sessions of a principal
 /// have the same id. That of a visitor depends on its network.
-pub fn number_of(caller: &any_actor!()) -> u64 {
-    let caller = caller.to_actor();
+pub fn number_of(caller: &Actor) -> u64 {
     let group = caller.address().map(|address| hash(network(address)) % VISITOR_GROUPS);
     hash((&caller.tenant, &caller.principal, group))
 }

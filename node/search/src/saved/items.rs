@@ -4,7 +4,7 @@
 
 use aeterna_access::audit::Object;
 use aeterna_access::policy::Resource;
-use aeterna_access::{Action, Actor, Scope, any_actor};
+use aeterna_access::{Action, Actor, Scope};
 use aeterna_node_api::saved::{SavedSummary, Sharing};
 use aeterna_node_api::time_of;
 use aeterna_node_request::access::check_scope;
@@ -88,11 +88,10 @@ fn not_found(kind: SavedKind, name: &str) -> Problem {
 /// `candidates` may include unrelated items.
 pub fn choose<'a>(
     kind: SavedKind,
-    caller: &any_actor!(),
+    caller: &Actor,
     name: &str,
     candidates: &'a [SavedItem],
 ) -> Result<&'a SavedItem, Problem> {
-    let caller = &*caller.to_actor();
     let reference = Reference::parse(name).ok_or_else(|| not_found(kind, name))?;
     let is_meant = |item: &&SavedItem| {
         item.name == reference.name

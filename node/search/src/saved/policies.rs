@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use aeterna_access::policy::{Mention, Mentioned, PolicyError, PolicyEvaluator, Resource};
-use aeterna_access::{Action, Actor, Scope, any_actor};
+use aeterna_access::{Action, Actor, Scope};
 use aeterna_node_api::similar::nearest;
 use aeterna_node_request::access::check_scope;
 use aeterna_node_request::problem::Problem;
@@ -53,10 +53,9 @@ async fn visible_sets(state: &ServerState, caller: &Actor) -> Result<Vec<String>
 /// caller's tenant lacks. The caller must be allowed to view or change the policies.
 pub async fn policy_warnings(
     state: &ServerState,
-    caller: &any_actor!(),
+    caller: &Actor,
     policies: &PolicyEvaluator,
 ) -> Result<Vec<String>, Problem> {
-    let caller = &*caller.to_actor();
     let mut warnings: Vec<String> = policies.warnings().iter().map(ToString::to_string).collect();
     warnings.extend(state.access.visitor_warning(policies));
     warnings.extend(state.access.name_warnings(policies));

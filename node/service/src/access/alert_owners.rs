@@ -5,7 +5,7 @@
 //! fail instead.
 
 use aeterna_access::audit::Digest;
-use aeterna_access::{Actor, SignInMethod, any_actor};
+use aeterna_access::{Actor, SignInMethod};
 use aeterna_index::RepositoryId;
 use aeterna_repo::Repository;
 use aeterna_repo::catalog::CatalogError;
@@ -81,9 +81,8 @@ impl AlertCredential {
 
 impl Access {
     /// Serialises the caller's sign-in, to be stored with a new alert.
-    pub fn alert_credential(&self, caller: &any_actor!()) -> String {
-        AlertCredential { sign_in: self.stored_sign_in(&caller.to_actor()), destinations: None }
-            .to_text()
+    pub fn alert_credential(&self, caller: &Actor) -> String {
+        AlertCredential { sign_in: self.stored_sign_in(caller), destinations: None }.to_text()
     }
 
     pub(super) fn stored_sign_in(&self, caller: &Actor) -> StoredSignIn {
@@ -143,10 +142,9 @@ impl Access {
     /// need not be on this node.
     pub async fn may_see(
         &self,
-        caller: &any_actor!(),
+        caller: &Actor,
         repository: RepositoryId,
     ) -> Result<bool, PermissionsUnavailable> {
-        let caller = &*caller.to_actor();
         let repository = self.with_current_permissions(repository).await?;
         Ok(repository.is_some_and(|repository| self.may_find(caller, &repository)))
     }
@@ -169,10 +167,9 @@ impl Access {
     /// returned. Fails while the repository is hidden until its forge confirms the owner's access.
     pub fn owner_finds(
         &self,
-        owner: &any_actor!(),
+        owner: &Actor,
         repository: &Repository,
     ) -> Result<bool, PermissionsUnavailable> {
-        let owner = &*owner.to_actor();
         if self.may_find(owner, repository) {
             return Ok(true);
         }

@@ -9,10 +9,18 @@ use std::collections::BTreeMap;
 
 use aeterna_access::policy::{DEFAULT_DOCUMENT, DEFAULT_POLICIES, PolicyEvaluator};
 use aeterna_repo::catalog::CatalogError;
+use aeterna_repo::catalog::PolicyVersion;
 
 use super::Access;
 use super::policies::PolicyChangeError;
-use crate::compat::agent_comment;
+
+/// Begins the stored comment of each version of the policies that a client of a Cedar Agent has made.
+const AGENT_COMMENT: &str = "Cedar Agent API: ";
+
+/// Returns whether further versions of the same change may follow this version.
+pub(super) fn may_be_incomplete(version: &PolicyVersion) -> bool {
+    version.comment.starts_with(AGENT_COMMENT)
+}
 
 /// Maximum number of attempts to store a change that conflicts with concurrent changes.
 const ATTEMPTS: usize = 10;
@@ -64,7 +72,7 @@ impl Access {
             let policies = self.with_sets(PolicyEvaluator::new(&documents)?).await?;
             self.check_values(&policies)?;
             policies.check_sets(&in_force.now(), |_| None)?;
-            let comment = agent_comment(verb, id);
+            let comment = format!("{AGENT_COMMENT}{verb} {id}");
             let catalog = self.manager.catalog();
             match catalog.replace_policies(version, &documents, by, &comment).await {
                 Ok(_) => return Ok(()),

@@ -147,7 +147,7 @@ impl Access {
         let catalog = self.manager.catalog();
         let asked_at = OffsetDateTime::now_utc();
         let (caller, account) = identify(github, catalog, grant).await?;
-        catalog.record_sign_in_issued(&caller, asked_at).await?;
+        catalog.record_sign_in(&caller, asked_at).await?;
         link(github, catalog, &caller, &account).await?;
         // Replaces this node's cached record of the person, which predates this sign-in.
         control.callers.person(catalog, &caller, Freshness::Current).await?;

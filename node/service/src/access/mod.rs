@@ -24,6 +24,7 @@ mod proxy;
 mod readers;
 mod rechecks;
 mod replay;
+mod request_resource;
 mod roles;
 mod sessions;
 mod settings;
@@ -38,7 +39,7 @@ use aeterna_access::audit::{AuditEvent, Digest, Object};
 use aeterna_access::networks::Networks;
 use aeterna_access::policy::{Decision, RepositoryAttributes, Resource};
 use aeterna_access::session::{StoredGrant, StoredSession};
-use aeterna_access::{Action, Actor, SignInMethod, any_actor};
+use aeterna_access::{Action, Actor, SignInMethod};
 use aeterna_index::RepositoryId;
 use aeterna_index::search::{EVERY_ACCOUNT, Visible};
 pub use aeterna_node_service_cache::visible::attributes_of;
@@ -70,11 +71,11 @@ pub use self::proxy::ProxyFailure;
 use self::readers::ForgeReaders;
 pub use self::rechecks::CheckFailure;
 pub use self::replay::Preview;
+pub use self::request_resource::request_resource;
 pub use self::settings::AccessError;
 use self::sign_in::SignInMethods;
 pub use self::sign_in::{SignInFailure, encode_caller};
 use self::visitors::Visitors;
-pub use crate::compat::request_resource;
 use crate::config::suggestion;
 
 const EXPIRE_EVERY: Duration = Duration::from_secs(3600);
@@ -130,15 +131,6 @@ impl Access {
     /// everything is allowed.
     pub fn decide(
         &self,
-        caller: &any_actor!(),
-        action: Action,
-        resource: &Resource<'_>,
-    ) -> Option<Decision> {
-        self.decide_as(&caller.to_actor(), action, resource)
-    }
-
-    fn decide_as(
-        &self,
         caller: &Actor,
         action: Action,
         resource: &Resource<'_>,
@@ -173,17 +165,13 @@ impl Access {
         Err(format!("no policy names the role `{role}`, so it allows nothing{suggestion}"))
     }
 
-    pub fn allows(&self, caller: &any_actor!(), action: Action, resource: &Resource<'_>) -> bool {
+    pub fn allows(&self, caller: &Actor, action: Action, resource: &Resource<'_>) -> bool {
         self.decide(caller, action, resource).is_none_or(|decision| decision.allowed)
     }
 
     /// Returns whether a caller may find a repository, its issues or its pull requests. [`Self::visible`] answers this for all
     /// repositories of a node at once.
-    pub fn may_find(&self, caller: &any_actor!(), repository: &Repository) -> bool {
-        self.may_find_as(&caller.to_actor(), repository)
-    }
-
-    fn may_find_as(&self, caller: &Actor, repository: &Repository) -> bool {
+    pub fn may_find(&self, caller: &Actor, repository: &Repository) -> bool {
         let tenant = tenant_of(&repository.tenant);
         if tenant != caller.tenant {
             return false;
@@ -205,18 +193,13 @@ impl Access {
     }
 
     /// Like [`Self::may_find`], for a repository of the caller's tenant that is given by its attributes.
-    pub fn may_find_described(
-        &self,
-        caller: &any_actor!(),
-        repository: RepositoryAttributes<'_>,
-    ) -> bool {
+    pub fn may_find_described(&self, caller: &Actor, repository: RepositoryAttributes<'_>) -> bool {
         self.allows(caller, Action::SearchRepository, &Resource::Repository(repository))
     }
 
     /// Returns whether the policies would let a caller find a repository that is not on this
     /// server.
-    pub fn would_find(&self, caller: &any_actor!(), repository: RepositoryAttributes<'_>) -> bool {
-        let caller = &*caller.to_actor();
+    pub fn would_find(&self, caller: &Actor, repository: RepositoryAttributes<'_>) -> bool {
         let Some(control) = self.control_of(caller) else { return true };
         if caller.grant().is_some() {
             return false;
@@ -225,8 +208,7 @@ impl Access {
         control.policies.now().decide(caller, Action::SearchRepository, &resource).allowed
     }
 
-    pub fn begin(&self, caller: &any_actor!()) -> Result<Option<InProgress>, Exceeded> {
-        let caller = &*caller.to_actor();
+    pub fn begin(&self, caller: &Actor) -> Result<Option<InProgress>, Exceeded> {
         match &self.control {
             Some(control) => control.limits.begin(caller, Instant::now()),
             None => Ok(None),
@@ -234,22 +216,20 @@ impl Access {
     }
 
     /// Returns the repositories on this node that the caller may find.
-    pub fn visible(&self, caller: &any_actor!(), about: About) -> Visible {
-        self.visible_to(&caller.to_actor(), about)
+    pub fn visible(&self, caller: &Actor, about: About) -> Visible {
+        if about.is_of_accounts() {
+            self.visible_accounts(caller)
+        } else {
+            self.visible_in(caller, collection_of(caller, about))
+        }
     }
 
     /// Like [`Self::visible`], for the collection that a query searches.
     pub fn visible_for(&self, caller: &Actor, query: &Query) -> Visible {
-        match query.searches_pull_requests() {
-            true => self.visible_in(caller, collection(&caller.tenant, PULL_REQUESTS)),
-            false => self.visible_to(caller, query.about()),
-        }
-    }
-
-    fn visible_to(&self, caller: &Actor, about: About) -> Visible {
-        match about.is_of_accounts() {
-            true => self.visible_accounts(caller),
-            false => self.visible_in(caller, collection_of(caller, about)),
+        if query.searches_pull_requests() {
+            self.visible_in(caller, collection(&caller.tenant, PULL_REQUESTS))
+        } else {
+            self.visible(caller, query.about())
         }
     }
 
@@ -319,34 +299,32 @@ impl Access {
 
     /// Returns whether decisions about a caller go into the audit log. Only callers who have signed
     /// in are audited.
-    pub fn records(&self, caller: &any_actor!()) -> bool {
+    pub fn records(&self, caller: &Actor) -> bool {
         let unnamed = [SignInMethod::Local, SignInMethod::Node, SignInMethod::Visitor];
-        self.is_on() && !unnamed.contains(&caller.to_actor().sign_in)
+        self.is_on() && !unnamed.contains(&caller.sign_in)
     }
 
     /// Records a decision in the audit log. If this fails, the action must not be performed.
     pub async fn record(
         &self,
-        caller: &any_actor!(),
+        caller: &Actor,
         action: Action,
         object: &Object,
         operation: &str,
         allowed: bool,
     ) -> Result<(), CatalogError> {
-        let caller = &*caller.to_actor();
         self.record_as(caller, action.name(), object, operation, allowed).await
     }
 
     /// Like [`Self::record`], but takes the action's name, so it can record actions that policies do not define.
     pub async fn record_as(
         &self,
-        caller: &any_actor!(),
+        caller: &Actor,
         action: &str,
         object: &Object,
         operation: &str,
         allowed: bool,
     ) -> Result<(), CatalogError> {
-        let caller = &*caller.to_actor();
         if !self.records(caller) {
             return Ok(());
         }

@@ -11,9 +11,9 @@ use aeterna_access::policy::{PolicyError, PolicyEvaluator};
 use aeterna_repo::catalog::{Catalog, CatalogError, PolicyVersion};
 use parking_lot::{Mutex, RwLock};
 
+use super::documents::may_be_incomplete;
 use super::policy_sets::PolicySets;
 use super::{Access, Control};
-use crate::compat::may_be_incomplete;
 use crate::sets::names::missing_set_warning;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

@@ -286,7 +286,7 @@ impl Check {
         }
         let catalog = self.grants.catalog();
         match self.trigger {
-            Trigger::Person => catalog.record_sign_in_issued(person, issued_at).await?,
+            Trigger::Person => catalog.record_sign_in(person, issued_at).await?,
             Trigger::TokenOrAlert => catalog.update_claims(person, issued_at).await?,
         }
         Ok(())

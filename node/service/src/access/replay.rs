@@ -8,7 +8,7 @@ use aeterna_access::audit::{AuditEvent, Chain};
 use aeterna_access::policy::{
     PermissionChange, PolicyError, PolicyEvaluator, RequestAttributes, Resource, host_of,
 };
-use aeterna_access::{Action, Actor, SignInMethod, any_actor};
+use aeterna_access::{Action, Actor, SignInMethod};
 use aeterna_repo::Repository;
 use aeterna_repo::catalog::{Catalog, CatalogError};
 use time::OffsetDateTime;
@@ -17,7 +17,7 @@ use uuid::Uuid;
 use super::Access;
 use super::attributes_of;
 use super::policies::PolicyChangeError;
-use crate::compat::read_request_resource;
+use super::request_resource::read_request_resource;
 
 const REPLAY_PERIOD: time::Duration = time::Duration::DAY;
 /// Maximum number of records to replay, divided equally among the tenants. The newest records are
@@ -74,10 +74,9 @@ impl Access {
     /// for the administrator token. The policies must have [their sets](Self::with_sets).
     pub async fn preview(
         &self,
-        caller: &any_actor!(),
+        caller: &Actor,
         others: PolicyEvaluator,
     ) -> Result<Preview, PolicyChangeError> {
-        let caller = &*caller.to_actor();
         let control = self.control.as_ref().ok_or(PolicyChangeError::Off)?;
         let (policies, catalog) = (control.policies.now(), self.manager.catalog());
         let mut chains = catalog.audit_chains().await?;

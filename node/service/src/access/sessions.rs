@@ -5,7 +5,7 @@ use std::sync::Arc;
 use aeterna_access::oidc::{Login, MissingClaims, issued_at};
 use aeterna_access::session::{StoredGrant, StoredSession};
 use aeterna_access::token::Secret;
-use aeterna_access::{Actor, SignInMethod, any_actor};
+use aeterna_access::{Actor, SignInMethod};
 use aeterna_repo::catalog::CatalogError;
 use time::OffsetDateTime;
 
@@ -20,13 +20,8 @@ pub(super) const SESSION_PREFIX: &str = "aes_";
 
 impl Access {
     /// Creates a session for a caller who has just signed in with a token, and returns the cookie's value.
-    pub async fn begin_session(&self, caller: &any_actor!()) -> Result<Secret, SignInFailure> {
-        let caller = &*caller.to_actor();
-        self.begin_proxied_session(caller, None).await
-    }
-
-    /// Like [`Self::begin_session`], for the person from [`Self::proxied_name`] alone.
-    pub async fn begin_proxied_session(
+    /// A session with a `person` from [`Self::proxied_name`] is valid only for that person.
+    pub async fn begin_session(
         &self,
         caller: &Actor,
         person: Option<(String, String)>,
@@ -68,10 +63,9 @@ impl Access {
     /// that renew a sign-in without an ID token.
     pub async fn begin_command_session(
         &self,
-        caller: &any_actor!(),
+        caller: &Actor,
         expires_at: OffsetDateTime,
     ) -> Result<Secret, SignInFailure> {
-        let caller = &*caller.to_actor();
         let now = OffsetDateTime::now_utc();
         self.record_sign_in(caller, now.truncate_to_second()).await?;
         let mut session = StoredSession::new(caller.clone(), None, now);
@@ -101,17 +95,9 @@ impl Access {
         Ok(cookie)
     }
 
+    /// `person` is from [`Self::proxied_name`]. A sign-out at the proxy leaves this server's cookie in the browser, so a
+    /// session belongs to the first person whom the proxy names with it.
     pub async fn authenticate_session(
-        &self,
-        cookie: Option<&str>,
-        request_id: String,
-    ) -> Result<Arc<Actor>, SignInFailure> {
-        self.authenticate_proxied_session(cookie, None, request_id).await
-    }
-
-    /// Like [`Self::authenticate_session`], with the person from [`Self::proxied_name`]. A sign-out at the proxy leaves this
-    /// server's cookie in the browser, so a session belongs to the first person whom the proxy names with it.
-    pub async fn authenticate_proxied_session(
         &self,
         cookie: Option<&str>,
         person: Option<(String, String)>,

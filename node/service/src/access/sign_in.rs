@@ -6,7 +6,7 @@ use aeterna_access::caller::{ADMINISTRATOR, DEFAULT_TENANT, DEVELOPER, LEAD, OPE
 use aeterna_access::oauth::github::GitHub;
 use aeterna_access::oidc::{self, Provider};
 use aeterna_access::token::{PresentedToken, TOKEN_PREFIX, TokenRecord};
-use aeterna_access::{Actor, SignInMethod, any_actor};
+use aeterna_access::{Actor, SignInMethod};
 use aeterna_node_api::json;
 use aeterna_repo::catalog::{Catalog, CatalogError, SignedOut};
 use serde::{Deserialize, Serialize};
@@ -69,8 +69,7 @@ struct SentCaller {
 }
 
 /// Encodes a caller for [`Access::decode_actor`] on another node.
-pub fn encode_caller(caller: &any_actor!()) -> Vec<u8> {
-    let caller = &*caller.to_actor();
+pub fn encode_caller(caller: &Actor) -> Vec<u8> {
     let Some(required) = caller.required_memberships() else { return json(caller) };
     let owner = caller.with_memberships(required.first().cloned().unwrap_or_default());
     json(&SentCaller { caller: owner, narrowed: Some(caller.clone()) })
@@ -147,10 +146,10 @@ impl Access {
     pub async fn sign_out(
         &self,
         principal: (&str, &str),
-        by: &any_actor!(),
+        by: &Actor,
     ) -> Result<SignedOut, CatalogError> {
         let (catalog, at) = (self.manager.catalog(), OffsetDateTime::now_utc());
-        let reason = format!("{} signed the alert's owner out", by.to_actor().principal);
+        let reason = format!("{} signed the alert's owner out", by.principal);
         let mut ended = catalog.sign_out(principal, at, &reason).await?;
         sleep(CONFIRMED_FOR).await;
         // Until now, nodes have accepted cached credentials, which may have created further ones.
@@ -165,8 +164,7 @@ impl Access {
     }
 
     /// Returns whether an administrator has signed a person out since the provider issued a token.
-    pub async fn is_signed_out(&self, person: &any_actor!(), id_token: &str) -> bool {
-        let person = &*person.to_actor();
+    pub async fn is_signed_out(&self, person: &Actor, id_token: &str) -> bool {
         let Some(control) = &self.control else { return false };
         match control.callers.person(self.manager.catalog(), person, Freshness::Recent).await {
             Ok(known) => {
@@ -242,7 +240,7 @@ impl Access {
             Some(control) => {
                 let token = token.ok_or(SignInFailure::Missing)?;
                 if let Some(key) = token.strip_prefix(SESSION_PREFIX) {
-                    return Box::pin(self.authenticate_session(Some(key), request_id)).await;
+                    return Box::pin(self.authenticate_session(Some(key), None, request_id)).await;
                 }
                 // These futures are large, and without the boxes every request would copy them several times.
                 Box::pin(control.sign_in(self.manager.catalog(), token)).await?

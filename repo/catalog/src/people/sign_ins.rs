@@ -1,12 +1,11 @@
 //! The last sign-in of each person at the identity provider, and sign-outs by administrators.
 
 use std::collections::BTreeSet;
-use std::pin::Pin;
 
+use aeterna_access::Actor;
 use aeterna_access::names::{folded, same};
 use aeterna_access::oidc::MissingClaims;
 use aeterna_access::session::StoredGrant;
-use aeterna_access::{Actor, any_actor};
 use aeterna_repo_boxed::boxed;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
@@ -65,28 +64,13 @@ fn caller_text(caller: &Actor, unknown: MissingClaims) -> String {
 
 #[boxed]
 impl Catalog {
-    /// Records a sign-in whose claims are current.
-    pub fn record_sign_in<'a>(
-        &'a self,
-        caller: &'a any_actor!(),
-    ) -> Pin<Box<dyn Future<Output = Result<(), CatalogError>> + Send + 'a>> {
-        let caller = caller.to_actor();
-        Box::pin(async move {
-            self.record_sign_in_issued(&*caller, OffsetDateTime::now_utc().truncate_to_second())
-                .await
-        })
-    }
-
     /// Records a sign-in, unless one with newer claims is recorded.
-    pub fn record_sign_in_issued<'a>(
-        &'a self,
-        caller: &'a any_actor!(),
+    pub async fn record_sign_in(
+        &self,
+        caller: &Actor,
         issued_at: OffsetDateTime,
-    ) -> Pin<Box<dyn Future<Output = Result<(), CatalogError>> + Send + 'a>> {
-        let caller = caller.to_actor();
-        Box::pin(async move {
-            self.record_partial_sign_in(&caller, MissingClaims::default(), issued_at).await
-        })
+    ) -> Result<(), CatalogError> {
+        self.record_partial_sign_in(caller, MissingClaims::default(), issued_at).await
     }
 
     /// Records a sign-in with `unknown` claims, unless one with newer claims is recorded.

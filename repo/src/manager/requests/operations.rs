@@ -1,6 +1,6 @@
 //! Operations on repositories on behalf of a caller. Repositories of other tenants count as missing.
 
-use aeterna_access::{SignInMethod, any_actor};
+use aeterna_access::{Actor, SignInMethod};
 use aeterna_index::RepositoryId;
 use aeterna_index::search::Visible;
 use aeterna_repo_boxed::boxed;
@@ -60,11 +60,10 @@ pub struct Operations<'a> {
 
 #[boxed]
 impl<'a> Operations<'a> {
-    pub(crate) fn new(manager: &'a RepoManager, caller: &'a any_actor!()) -> Self {
-        let is_known =
-            !matches!(caller.to_actor().sign_in, SignInMethod::Local | SignInMethod::Node);
-        let (tenant, principal) = caller.tenant_and_principal();
-        Self { manager, tenant, by: is_known.then_some(principal), has_positions: true }
+    pub(crate) fn new(manager: &'a RepoManager, caller: &'a Actor) -> Self {
+        let is_known = !matches!(caller.sign_in, SignInMethod::Local | SignInMethod::Node);
+        let by = is_known.then_some(caller.principal.as_str());
+        Self { manager, tenant: &caller.tenant, by, has_positions: true }
     }
 
     /// Returns single repositories without their positions in the queue, which take a list of all jobs.

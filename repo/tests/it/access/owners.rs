@@ -20,7 +20,7 @@ async fn older_claims_do_not_replace_the_last_sign_in() {
         let now = OffsetDateTime::now_utc();
         for (group, age, last) in [("one", 20, "one"), ("two", 10, "two"), ("one", 20, "two")] {
             let issued_at = now - Duration::seconds(age);
-            catalog.record_sign_in_issued(&person("ann", group), issued_at).await.unwrap();
+            catalog.record_sign_in(&person("ann", group), issued_at).await.unwrap();
             let (caller, _) =
                 catalog.person_record("a", "ann").await.unwrap().last_sign_in.unwrap();
             assert_eq!(caller, person("ann", last));

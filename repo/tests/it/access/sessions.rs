@@ -24,7 +24,7 @@ async fn the_last_refused_grant_ends_the_sign_in() {
                     one.store_grant(grant, session.expires_at).await.unwrap();
                 }
                 let later = OffsetDateTime::now_utc() + Duration::seconds(i64::from(remains));
-                one.record_sign_in_issued(&ann, later).await.unwrap();
+                one.record_sign_in(&ann, later).await.unwrap();
                 let holds = async || {
                     let person = other.person_record(&ann.tenant, &ann.principal).await.unwrap();
                     let at = person.last_sign_in.map(|(_, at)| at);
@@ -64,7 +64,7 @@ async fn a_persons_newest_grant_outlives_its_sign_in() {
         let now = OffsetDateTime::now_utc();
         let past = now - Duration::HOUR;
         let future = now + Duration::HOUR;
-        one.record_sign_in(&ann).await.unwrap();
+        one.record_sign_in(&ann, OffsetDateTime::now_utc().truncate_to_second()).await.unwrap();
         let all =
             [(&ann, "held", future), (&ann, "old", past), (&bob, "b", past), (&ann, "new", past)];
         for (person, name, held_until) in all {
@@ -92,7 +92,9 @@ async fn a_sign_out_ends_the_sessions_of_every_spelling() {
         let now = OffsetDateTime::now_utc().truncate_to_second();
         for name in ["Zoë", "ZOË", "Zoe", "administrator"] {
             let caller = Actor::local().with_tenant("a").with_principal(name);
-            one.record_sign_in(&caller).await.unwrap();
+            one.record_sign_in(&caller, OffsetDateTime::now_utc().truncate_to_second())
+                .await
+                .unwrap();
             one.store_session(StoredSession::hash(name), &StoredSession::new(caller, None, now))
                 .await
                 .unwrap();

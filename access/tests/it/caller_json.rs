@@ -1,16 +1,13 @@
-//! Uses the types of earlier releases as their programs and nodes do.
-
-#![allow(deprecated)]
+//! The JSON of a caller, which the catalog stores and nodes exchange.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use aeterna_access::audit::{AuditEvent, Object};
-use aeterna_access::policy::{PerCaller, PolicyEvaluator, RepositoryAttributes, Resource};
+use aeterna_access::policy::{PerActor, PolicyEvaluator, RepositoryAttributes, Resource};
 use aeterna_access::reader::RepositoryGrant;
-use aeterna_access::session::{Session, StoredSession};
+use aeterna_access::session::StoredSession;
 use aeterna_access::token::{self, Lineage, NewToken, Origin, Ownership};
-use aeterna_access::{Action, Actor, AsActor, Caller, Memberships, SignIn, SignInMethod};
+use aeterna_access::{Action, Actor, Memberships, SignInMethod};
 use serde_json::{Value, json};
 use time::OffsetDateTime;
 use uuid::Uuid;
@@ -20,22 +17,16 @@ use super::names;
 const POLICIES: &str = r#"permit (principal, action, resource);
 forbid (principal in Aeterna::Group::"contractors", action, resource);"#;
 
-/// The restrictions of [`narrowed`], as earlier releases write and read them.
+/// The restrictions of [`narrowed`], as a reserved role.
 const ENTRY: &str = concat!(
     "\0",
     r#"[{"roles":["developer"],"groups":["contractors","web"]},{"roles":["developer"],"groups":["web"]}]"#,
 );
 
-fn owner() -> Caller {
-    Caller {
-        principal: "ann".to_owned(),
-        tenant: "acme".to_owned(),
-        roles: names(&["developer"]),
-        groups: names(&["contractors", "web"]),
-        sign_in: SignIn::OpenId,
-        scopes: None,
-        request_id: String::new(),
-    }
+fn owner() -> Actor {
+    Actor::new("acme", "ann", SignInMethod::OpenId)
+        .with_roles(names(&["developer"]))
+        .with_groups(names(&["contractors", "web"]))
 }
 
 /// Returns a token of [`owner`] without the group that [`POLICIES`] forbid.
@@ -57,10 +48,10 @@ fn narrowed() -> Lineage {
 }
 
 fn narrowed_actor() -> Actor {
-    narrowed().actor(Some(&Actor::from(owner()))).unwrap()
+    narrowed().actor(Some(&owner())).unwrap()
 }
 
-fn may_search(caller: &dyn AsActor) -> bool {
+fn may_search(caller: &Actor) -> bool {
     let documents = BTreeMap::from([("test.cedar".to_owned(), POLICIES.to_owned())]);
     let policies = PolicyEvaluator::new(&documents).unwrap();
     let repository = RepositoryAttributes {
@@ -81,29 +72,27 @@ fn may_search(caller: &dyn AsActor) -> bool {
     allowed
 }
 
+fn after_transfer(actor: &Actor) -> Actor {
+    serde_json::from_value(json!(actor)).unwrap()
+}
+
 #[test]
-fn a_narrowed_token_keeps_its_restrictions_in_the_former_types() {
-    let lineage = narrowed();
-    let actor = lineage.actor(Some(&Actor::from(owner()))).unwrap();
-    let caller = lineage.caller(Some(&owner())).unwrap();
+fn a_narrowed_token_keeps_its_restrictions_in_messages_the_audit_log_and_caches() {
+    let actor = narrowed_actor();
     assert_eq!(actor.roles, names(&["developer"]));
-    assert_eq!(caller.roles, names(&[ENTRY, "developer"]));
-    assert_eq!(caller.memberships(), actor.memberships());
-    assert_eq!(caller.required_memberships().as_deref(), actor.required_memberships());
-    assert_eq!(Actor::from(&caller), actor);
+    assert_eq!(after_transfer(&actor), actor);
 
-    let unrestricted = caller.with_memberships(caller.memberships());
+    let unrestricted = actor.with_memberships(actor.memberships());
     assert!(may_search(&unrestricted));
-    assert!(!may_search(&actor) && !may_search(&caller) && !may_search(&Arc::new(caller.clone())));
-    assert!(!may_search(&Caller { request_id: "r1".to_owned(), ..caller.clone() }));
+    assert!(!may_search(&actor));
+    assert!(!may_search(&actor.clone().in_request("r1")));
 
-    let event = AuditEvent::decision(&caller, Action::ViewAudit, &Object::default(), "read", true);
-    assert_eq!(event.caller().as_ref(), Some(&caller));
-    assert_eq!(event.actor(), Some(actor));
-
-    let cache = PerCaller::default();
+    let cache = PerActor::default();
     assert!(cache.get(&unrestricted, (), |caller, ()| may_search(caller)));
-    assert!(!cache.get(&caller, (), |caller, ()| may_search(caller)));
+    assert!(!cache.get(&actor, (), |caller, ()| may_search(caller)));
+
+    let event = AuditEvent::decision(&actor, Action::ViewAudit, &Object::default(), "read", true);
+    assert_eq!(event.actor(), Some(actor));
 }
 
 #[test]
@@ -122,37 +111,37 @@ fn a_caller_has_the_json_of_earlier_releases() {
     assert_eq!(serde_json::from_str::<Actor>(&released).unwrap(), actor);
 
     let now = OffsetDateTime::from_unix_timestamp(1_800_000_000).unwrap();
-    let former = Session::new(serde_json::from_str(&released).unwrap(), None, now);
     let stored = StoredSession::new(actor, None, now);
-    let text = serde_json::to_string(&former).unwrap();
+    let expires_at = stored.expires_at.unix_timestamp();
+    let text = format!(r#"{{"caller":{released},"expiresAt":{expires_at}}}"#);
     assert_eq!(serde_json::to_string(&stored).unwrap(), text);
     assert_eq!(serde_json::from_str::<StoredSession>(&text).unwrap(), stored);
 }
 
 #[test]
-fn restrictions_that_the_former_format_cannot_hold_allow_nothing() {
+fn restrictions_that_the_format_cannot_hold_allow_nothing() {
     let mut damaged = serde_json::to_value(narrowed_actor()).unwrap();
     damaged["roles"] = Value::from(vec!["\0[{", "developer"]);
     assert!(!may_search(&serde_json::from_value::<Actor>(damaged).unwrap()));
 
     let of_person = narrowed_actor().with_sign_in(SignInMethod::OpenId);
-    assert!(!may_search(&of_person) && !may_search(&Caller::from(&of_person)));
+    assert!(!may_search(&of_person));
+    assert!(!may_search(&after_transfer(&of_person)));
 }
 
 #[test]
-fn earlier_releases_refuse_callers_with_newer_sign_in_methods() {
+fn a_sign_in_method_is_stored_as_its_name() {
     for method in [SignInMethod::Proxy, SignInMethod::GitHub, SignInMethod::Visitor] {
         let actor = Actor::new("acme", "ann", method);
         let sent = serde_json::to_value(&actor).unwrap();
         assert_eq!(sent["sign_in"], method.name());
-        assert_eq!(serde_json::from_value::<Actor>(sent.clone()).unwrap(), actor);
-        assert!(serde_json::from_value::<Caller>(sent).is_err());
-        assert!(may_search(&actor) && !may_search(&Caller::from(&actor)));
+        assert_eq!(serde_json::from_value::<Actor>(sent).unwrap(), actor);
+        assert!(may_search(&actor));
     }
 }
 
 #[test]
-fn earlier_releases_refuse_a_token_that_was_given_repositories() {
+fn a_node_of_0_6_refuses_a_token_that_was_given_repositories() {
     let grant = RepositoryGrant { repositories: [Uuid::from_u128(1)].into(), giver: None };
     let plain = narrowed().token().clone();
     let record = plain.clone().with_grant(grant.clone());
@@ -162,15 +151,16 @@ fn earlier_releases_refuse_a_token_that_was_given_repositories() {
     assert_eq!(actor.grant(), Some(&grant));
     let sent = serde_json::to_value(&actor).unwrap();
     assert_eq!(serde_json::from_value::<Actor>(sent.clone()).unwrap(), actor);
-    assert!(serde_json::from_value::<Caller>(sent).is_err());
-    assert!(may_search(&actor) && !may_search(&Caller::from(&actor)));
+    // That release reads this field as a `SignInMethod`.
+    assert!(serde_json::from_value::<SignInMethod>(sent["sign_in"].clone()).is_err());
+    assert!(may_search(&actor));
 }
 
 #[test]
 fn the_name_of_a_role_cannot_replace_the_restrictions() {
     // This name would be sorted before the real entry.
     let actor = narrowed_actor().with_roles(names(&["\0 [{}]"]));
-    let caller = Caller::from(&actor);
-    assert_eq!(caller.roles, names(&[ENTRY]));
-    assert!(!may_search(&actor) && !may_search(&caller));
+    assert_eq!(json!(actor)["roles"], json!([ENTRY]));
+    assert!(!may_search(&actor));
+    assert!(!may_search(&after_transfer(&actor)));
 }
