@@ -6,7 +6,6 @@
 use std::sync::Arc;
 
 use aeterna_node_api::copies::FOLD_COPIES;
-use aeterna_node_api::order::OrderedSearch;
 use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_api::search::SearchParameters;
 use aeterna_node_mcp::Tools;
@@ -176,11 +175,6 @@ impl Api for CallerApi {
         let api = self.api.clone().preferring(FOLD_COPIES);
         let folding = Self { api, ids: self.ids.clone(), span: self.span.clone() };
         folding.ask(Call::Search(Box::new(parameters))).await
-    }
-
-    async fn search_ordered(&self, search: OrderedSearch) -> Result<Vec<u8>, Failure> {
-        let body = aeterna_node_api::json(&search);
-        self.send(uri(&["api", "v1", "search"], &[]), Some(body), Some(&search.parameters.q)).await
     }
 
     async fn ask_history(&self, call: HistoryCall) -> Result<Vec<u8>, Failure> {

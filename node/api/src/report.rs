@@ -1,24 +1,10 @@
-//! The answer of a search together with the query that was run and its completeness.
-//!
-//! Links, counts, exports and alerts are made from [`Report::query`], and exit statuses from [`Completeness`].
+//! The completeness of an answer, from which commands derive their exit status.
 
 use aeterna_index::search::{Gap, GapReason, SearchOutcome};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::search::{Count, Relation, SearchAnswer};
-
-/// The response of a search.
-#[derive(Clone, Debug, Serialize, ToSchema)]
-#[schema(as = SearchReport)]
-pub struct Report {
-    #[serde(flatten)]
-    pub answer: SearchAnswer,
-    /// The query that was run, unless that is `q`. They differ for pasted text and with `mode=question`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub query: Option<String>,
-    pub completeness: Completeness,
-}
+use crate::search::{Count, Relation};
 
 /// How far an answer can be relied on, from best to worst. Several pages have the worst value of any of them.
 #[derive(

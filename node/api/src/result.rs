@@ -193,7 +193,6 @@ mod tests {
     use aeterna_index::{ContentId, RepositoryId, RepositoryInfo};
 
     use super::*;
-    use crate::origin::FoundResult;
     use crate::search::SearchResult;
 
     fn position(offset: u64) -> Position {
@@ -265,8 +264,8 @@ mod tests {
         found.pull_request =
             Some(Box::new(aeterna_index::PullRequest { number: 7, ..Default::default() }));
         write_finding(&found, &mut written);
-        let read = FoundResult::from_json(&written).unwrap();
-        assert_eq!(read.origin.pull_request.as_ref().map(|one| one.number), Some(7));
+        let read: SearchResult = serde_json::from_slice(&written).unwrap();
+        assert_eq!(read.pull_request.as_ref().map(|one| one.number), Some(7));
         assert_eq!(json(&read), written);
     }
 

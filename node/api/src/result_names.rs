@@ -1,21 +1,22 @@
-//! The names under which pages, commands and tools show results from pull requests and submodules.
+//! The texts with which pages, commands and tools show results from pull requests, submodules and manifests.
 
 use aeterna_query::Query;
 use aeterna_query::past::is_commit_id;
 
 use super::bytes_of;
-use super::origin::{FoundResult, PullRequest};
+use super::origin::PullRequest;
+use super::search::SearchResult;
 
-impl FoundResult {
+impl SearchResult {
     /// Returns the repository that was searched, which is the parent for a file in a submodule.
     pub fn outer_repository(&self) -> &str {
-        self.origin.submodule.as_ref().map_or(&self.result.repository, |one| &one.repository)
+        self.submodule.as_ref().map_or(&self.repository, |one| &one.repository)
     }
 
     /// Returns the path from the root of [`Self::outer_repository`].
     pub fn outer_path(&self) -> Vec<u8> {
         let path = bytes_of(&self.path, self.path_base64.as_deref());
-        match &self.origin.submodule {
+        match &self.submodule {
             Some(submodule) if !path.is_empty() => {
                 [submodule.path.as_bytes(), path.as_slice()].join(&b'/')
             }
@@ -23,20 +24,31 @@ impl FoundResult {
         }
     }
 
-    /// Returns whether the file is in a submodule. Related and corrected results have no field for that, but are at a
+    /// Returns whether the file is in a submodule. Related and corrected results lack `submodule`, but are at a
     /// commit that the query does not name.
     pub fn is_pinned(&self, query: &Query) -> bool {
         let revision = self.revision();
         let is_at_commit = is_commit_id(revision) && self.commit.starts_with(revision);
-        self.origin.submodule.is_some() || is_at_commit && !query.names_past_revision()
+        self.submodule.is_some() || is_at_commit && !query.names_past_revision()
     }
 
     /// Returns the revision at which the file can be read in its own repository.
     pub fn revision(&self) -> &str {
-        match self.origin.submodule {
+        match self.submodule {
             Some(_) => &self.commit,
             None => self.branches.first().map_or("", String::as_str),
         }
+    }
+
+    /// Describes the matching dependencies of a line, if it has any. The description does not repeat `text`.
+    pub fn dependencies_in(&self, line: u64, text: &[u8]) -> Option<String> {
+        let all = &self.dependencies;
+        let rest = all.iter().skip(all.partition_point(|one| u64::from(one.line) < line));
+        let mut found = Vec::from_iter(
+            rest.take_while(|one| u64::from(one.line) == line).filter_map(|one| one.beside(text)),
+        );
+        found.dedup();
+        (!found.is_empty()).then(|| found.join("; "))
     }
 }
 

@@ -5,7 +5,12 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::changes::{Change, MatchedHunk};
+use super::copies::Copies;
+use super::dependencies::Dependency;
+use super::order::Order;
+use super::origin::{PullRequest, Submodule};
 use super::question::SearchMode;
+use super::report::Completeness;
 
 /// The query and options of a search.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, IntoParams, ToSchema)]
@@ -55,6 +60,11 @@ pub struct SearchParameters {
     #[param(minimum = 1, maximum = 16_777_216)]
     #[schema(minimum = 1, maximum = 16_777_216)]
     pub line_bytes: Option<i64>,
+    /// Which commits of `type:diff` and `type:commit` come first; default `newest`. Repeat it with a cursor.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[param(inline)]
+    #[schema(inline, nullable = false)]
+    pub order: Option<Order>,
 }
 
 /// Upper bound of [`SearchParameters::ranges_per_file`], as a result is held in memory.
@@ -62,8 +72,10 @@ pub const MAX_RANGES_PER_FILE: u32 = 100_000;
 /// Upper bound of [`SearchParameters::line_bytes`].
 pub const MAX_LINE_BYTES: u32 = 16 << 20;
 
+/// The response of a search.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
+#[schema(as = SearchReport)]
 pub struct SearchAnswer {
     /// Results, best first.
     pub results: Vec<SearchResult>,
@@ -91,6 +103,12 @@ pub struct SearchAnswer {
     /// Results of a corrected query, if the query as typed finds nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub corrected: Option<Box<Corrected>>,
+    /// The query that was run, unless that is `q`. They differ for pasted text and with `mode=question`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub query: Option<String>,
+    #[serde(default)]
+    #[schema(required = true)]
+    pub completeness: Completeness,
 }
 
 /// Results of the query that was most likely meant: `a OR b` for `a || b`.
@@ -161,6 +179,19 @@ pub struct ForgePage {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SearchResult {
+    // Nodes of 0.6.0 read these four fields only if the JSON does not start with `type`.
+    /// The pull request that changes the file, for `pr:`. `commit` is then its head, and `branches` is empty.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pull_request: Option<PullRequest>,
+    /// Set if the file was found as a part of another repository. `commit` is then the pinned commit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub submodule: Option<Submodule>,
+    /// The files that are folded into this result, with `Prefer: copies=fold`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copies: Option<Copies>,
+    /// The matching packages by line, for `type:dependency`. A line has several if branches lock different versions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub dependencies: Vec<Dependency>,
     #[serde(rename = "type")]
     pub kind: ResultType,
     /// Name of the repository, `owner/name`.
@@ -422,6 +453,7 @@ impl SearchAnswer {
     /// [`write_finding`]: super::result::write_finding
     pub fn from_outcome(response: engine::SearchOutcome, shards: u64) -> Self {
         let failed = failed_shards(&response.skipped).min(shards);
+        let completeness = Completeness::from(&response);
         let steps: Vec<Step> = response
             .steps
             .iter()
@@ -447,6 +479,8 @@ impl SearchAnswer {
             explain: response.explain.map(|explain| Explain::new(explain, steps)),
             next_cursor: response.next,
             corrected: None,
+            query: None,
+            completeness,
         }
     }
 }

@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use aeterna_node_api::copies::FOLD_COPIES;
-use aeterna_node_api::order::OrderedSearch;
 use aeterna_node_api::search::SearchParameters;
 use aeterna_node_control::{Needs, Session};
 use aeterna_node_mcp::Tools;
@@ -101,11 +100,6 @@ impl Api for Local {
         self.client(Needs::default()).await?.ask_history(call).await
     }
 
-    async fn search_ordered(&self, search: OrderedSearch) -> Result<Vec<u8>, Failure> {
-        let needs = index_needs(&typed_query(&search.parameters.q));
-        self.client(needs).await?.search_ordered(search).await
-    }
-
     fn local_folder(&self) -> Option<&Path> {
         Some(&self.0)
     }
@@ -135,11 +129,6 @@ impl Api for Client {
         let request = self.api(Method::POST, &["search"]).json(&parameters);
         let request = request.header("prefer", FOLD_COPIES);
         self.bytes(request).await.map_err(|error| refusal(&error, Some(&parameters.q)))
-    }
-
-    async fn search_ordered(&self, search: OrderedSearch) -> Result<Vec<u8>, Failure> {
-        let request = self.api(Method::POST, &["search"]).json(&search);
-        self.bytes(request).await.map_err(|error| refusal(&error, Some(&search.parameters.q)))
     }
 
     async fn ask_history(&self, call: HistoryCall) -> Result<Vec<u8>, Failure> {

@@ -36,9 +36,9 @@ pub struct Gaps {
 impl Gaps {
     /// Adds a page. If it is truncated or worse than the pages before, returns the gaps that they did not have.
     pub fn add(&mut self, page: &SpooledAnswer) -> Vec<Skipped> {
-        let matters =
-            page.completeness > self.completeness || page.completeness == Completeness::Truncated;
-        self.completeness = self.completeness.max(page.completeness);
+        let matters = page.rest.completeness > self.completeness
+            || page.rest.completeness == Completeness::Truncated;
+        self.completeness = self.completeness.max(page.rest.completeness);
         let mut is_new = |one: &Skipped| {
             self.reported.len() < MAX_REPORTED && self.reported.insert(skipped_line(one))
         };

@@ -15,11 +15,11 @@ use aeterna_node_api::json as api_json;
 use aeterna_node_api::lines::{FILE_ORDER, LINES_TYPE};
 use aeterna_node_api::names::{Name, take_definitions};
 use aeterna_node_api::notes::{ABOVE_RESULTS, FLAG_DEFINITION, Note};
-use aeterna_node_api::order::{Order as TimeOrder, OrderedSearch};
+use aeterna_node_api::order::Order as TimeOrder;
 use aeterna_node_api::pasted::{Certainty, PastedText, may_be_pasted};
 use aeterna_node_api::question::{SearchMode, remove_repeated};
 use aeterna_node_api::reading::{SENTENCE_RANGES, shown_phrase};
-use aeterna_node_api::report::{Completeness, Report, total};
+use aeterna_node_api::report::{Completeness, total};
 use aeterna_node_api::search::{
     Corrected, Count, LISTED_ITEMS, MAX_LINE_BYTES, MAX_RANGES_PER_FILE, SearchAnswer,
     SearchParameters, Skipped,
@@ -63,7 +63,7 @@ pub async fn run(args: &SearchArgs, options: &SearchOptions) -> Result<Exit, Com
     }
     let (query, limit) = limited(query, args.limit);
     let is_question = Intent::from(&query) == Intent::Question;
-    let time_order = if options.oldest_first { TimeOrder::Oldest } else { TimeOrder::Newest };
+    let time_order = options.oldest_first.then_some(TimeOrder::Oldest);
     let mut search =
         Search { args, time_order, client: &client, paths, limit, is_question, words: None };
     search.words = search.shows_best_lines(&query).then(|| query.text().to_owned());
@@ -107,7 +107,7 @@ enum Order {
 
 struct Search<'a> {
     args: &'a SearchArgs,
-    time_order: TimeOrder,
+    time_order: Option<TimeOrder>,
     client: &'a Client,
     paths: LocalPaths,
     limit: Option<u64>,
@@ -200,9 +200,8 @@ impl Search<'_> {
             Order::Files => Some(FILE_ORDER),
             Order::Rank => self.is_read_by_person().then_some(FOLD_COPIES),
         };
-        let send = |body| {
-            post(self.client, OrderedSearch::new(body, self.time_order), takes_lines, preference)
-        };
+        body.order = self.time_order;
+        let send = |body| post(self.client, body, takes_lines, preference);
         if self.words.is_some() && !query.is_question() {
             match send(SearchParameters { context: Some(1), ..body.clone() }).await {
                 // A server may allow no context.
@@ -246,8 +245,9 @@ impl Search<'_> {
             rest.related.extend_from_slice(&found.rest.related);
         }
         rest.next_cursor = None;
-        let report = Report { answer: rest, query: found.query, completeness: gaps.completeness };
-        out.write_all(&api_json(&report)[START.len()..])?;
+        rest.query = found.rest.query;
+        rest.completeness = gaps.completeness;
+        out.write_all(&api_json(&rest)[START.len()..])?;
         out.write_all(b"\n")?;
         out.flush()?;
         Ok(exit_status(has_results || !is_first, gaps.completeness))
@@ -399,7 +399,7 @@ fn is_commit(typed: &Query, corrected: &Corrected) -> bool {
 /// `mode` always searches exactly, and one without the lines format answers in JSON.
 async fn post(
     client: &Client,
-    mut asked: OrderedSearch,
+    mut asked: SearchParameters,
     takes_lines: bool,
     preference: Option<&str>,
 ) -> Result<SpooledAnswer, CommandError> {
@@ -425,7 +425,7 @@ async fn post(
                 "`--oldest-first` needs a server of version 0.5 or later",
             ));
         }
-        let body = &mut asked.parameters;
+        let body = &mut asked;
         let is_removed = refuses("mode") && body.mode.take().is_some()
             || refuses("rangesPerFile") && body.ranges_per_file.take().is_some()
             || refuses("lineBytes") && body.line_bytes.take().is_some();
@@ -457,6 +457,7 @@ fn parameters(
         mode: None,
         ranges_per_file: None,
         line_bytes: None,
+        order: None,
     }
 }
 
@@ -474,7 +475,7 @@ fn print_facets_or_plan(
         printer::explain(&mut out, explain)?;
     }
     out.flush()?;
-    Ok(exit_status(has_results, found.completeness))
+    Ok(exit_status(has_results, found.rest.completeness))
 }
 
 /// Prints the notes to standard error, so that they do not end up in a pipe.

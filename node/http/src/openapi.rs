@@ -1,18 +1,14 @@
 //! `/openapi.json`, generated from the handlers' types.
 
-use aeterna_node_api::copies::Copies;
-use aeterna_node_api::dependencies::Dependency;
-use aeterna_node_api::origin::{Origin, PullRequest, Submodule};
 use aeterna_node_api::problem::{PROBLEM_TYPE, ProblemBody};
-use aeterna_node_api::search::SearchResult;
 use aeterna_node_http_listener::layers::Document;
 use axum::Extension;
 use axum::body::Bytes;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use utoipa::openapi::path::{Operation, PathItem};
-use utoipa::openapi::{Content, Ref, RefOr, Schema};
-use utoipa::{OpenApi, PartialSchema, ToSchema};
+use utoipa::openapi::{Content, Ref, RefOr};
+use utoipa::{OpenApi, ToSchema};
 
 #[derive(OpenApi)]
 #[openapi(
@@ -36,9 +32,12 @@ use utoipa::{OpenApi, PartialSchema, ToSchema};
         (name = "sourcegraph", description = "For Sourcegraph's commands `src search` and `src code-intel upload`"),
         (name = "cedar-agent", description = "For OPAL's client, which keeps policies in git"),
     ),
-    components(schemas(ProblemBody, Copies, PullRequest, Submodule, Dependency)),
+    components(schemas(ProblemBody)),
 )]
 struct Base;
+
+/// The schemas that clients know under two names, and their second names.
+const SECOND_NAMES: &[(&str, &str)] = &[("SearchReport", "SearchAnswer")];
 
 /// Returns the document without its routes.
 pub fn document() -> utoipa::openapi::OpenApi {
@@ -50,13 +49,12 @@ pub fn finished(mut document: utoipa::openapi::OpenApi) -> Document {
         let PathItem { get, put, post, patch, delete, .. } = path;
         [get, put, post, patch, delete].into_iter().flatten().for_each(describe_problems);
     }
-    // The JSON of a result has the fields of both types.
-    let components = document.components.as_mut();
-    let result = components.and_then(|all| all.schemas.get_mut(&*SearchResult::name()));
-    if let (Some(RefOr::T(Schema::Object(result))), RefOr::T(Schema::Object(origin))) =
-        (result, Origin::schema())
-    {
-        result.properties.extend(origin.properties);
+    if let Some(components) = &mut document.components {
+        for &(name, second_name) in SECOND_NAMES {
+            if let Some(schema) = components.schemas.get(name).cloned() {
+                components.schemas.insert(second_name.to_owned(), schema);
+            }
+        }
     }
     // Serialisation cannot fail: the document has only text keys and finite numbers.
     Document(Bytes::from(serde_json::to_vec(&document).unwrap_or_default()))

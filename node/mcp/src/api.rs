@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 
 use aeterna_node_api::json;
 use aeterna_node_api::navigation::{Lookup, PositionParameters};
-use aeterna_node_api::order::OrderedSearch;
 use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_api::search::SearchParameters;
 use serde::de::DeserializeOwned;
@@ -29,14 +28,6 @@ pub trait Api: Send + Sync + 'static {
         _call: HistoryCall,
     ) -> impl Future<Output = Result<Vec<u8>, Failure>> + Send {
         std::future::ready(Err(Failure("this connection cannot read the history".to_owned())))
-    }
-
-    /// Searches the history in another order. Without it, the argument `order` fails.
-    fn search_ordered(
-        &self,
-        _search: OrderedSearch,
-    ) -> impl Future<Output = Result<Vec<u8>, Failure>> + Send {
-        std::future::ready(Err(Failure("this connection cannot change the order".to_owned())))
     }
 
     /// Returns the folder whose project the API searches, if it is that of the local server.

@@ -2,7 +2,6 @@
 
 use std::collections::{HashMap, HashSet};
 
-use aeterna_node_api::origin::FoundResult;
 use aeterna_node_api::pasted::PastedKind;
 use aeterna_node_api::reading::phrase_of_words;
 use aeterna_node_api::report::total;
@@ -70,12 +69,12 @@ impl View {
     async fn group(
         &self,
         api: &impl Api,
-        (result, section, context): (&FoundResult, Section, u64),
+        (result, section, context): (&SearchResult, Section, u64),
         has_words: bool,
         sources: &mut Sources,
         answer: &mut Answer,
     ) -> Option<Group<Vec<Row>>> {
-        if let (Some(change), Some(_)) = (&result.change, &result.origin.pull_request) {
+        if let (Some(change), Some(_)) = (&result.change, &result.pull_request) {
             return Some(rows::changed_file(result, change, context.into()));
         }
         match self {
@@ -83,7 +82,7 @@ impl View {
             // A passage is shown whole, including lines that have no word of the question.
             _ if section == Section::Related => Some(rows::passage(result)),
             Self::Matches { context, .. } | Self::Enclosing(context)
-                if !result.origin.dependencies.is_empty() =>
+                if !result.dependencies.is_empty() =>
             {
                 Some(rows::dependencies(result, *context))
             }
@@ -261,13 +260,13 @@ impl<'a> Layout<'a> {
     async fn without_tests(
         &mut self,
         api: &impl Api,
-        result: &FoundResult,
+        result: &SearchResult,
         answer: &mut Answer,
-    ) -> Option<FoundResult> {
+    ) -> Option<SearchResult> {
         let applies = self.excludes_tests
             && result.path.ends_with(".rs")
             && result.change.is_none()
-            && result.origin.copies.is_none()
+            && result.copies.is_none()
             && !result.chunks.is_empty()
             && self.files.is_some_and(|files| files <= MAX_FILES_FOR_SCOPES);
         if !applies {
@@ -301,7 +300,7 @@ impl<'a> Layout<'a> {
     async fn group(
         &mut self,
         api: &impl Api,
-        result: &FoundResult,
+        result: &SearchResult,
         rank: Rank,
         answer: &mut Answer,
     ) -> Option<Group<Vec<Row>>> {
@@ -365,7 +364,7 @@ impl<'a> Layout<'a> {
     async fn name_scopes(
         &mut self,
         api: &impl Api,
-        result: &FoundResult,
+        result: &SearchResult,
         rank: Rank,
         rows: &mut [Row],
         answer: &mut Answer,
@@ -376,7 +375,7 @@ impl<'a> Layout<'a> {
             position => self.view.names_scopes(rank.section, position, self.files),
         };
         let shown: HashSet<u32> = rows.iter().filter_map(|row| row.line).collect();
-        if !is_wanted || shown.is_empty() || !result.origin.dependencies.is_empty() {
+        if !is_wanted || shown.is_empty() || !result.dependencies.is_empty() {
             return;
         }
         let Some(source) = self.sources.read(api, result, answer).await else { return };
@@ -415,7 +414,7 @@ pub async fn write(
     let prefix = known_prefix(&results.query).filter(|_| !matches!(view, View::Paths));
     while let Some((result, section)) = results.next(api, &mut answer).await? {
         let (position, files_before, before) = (count, files, digest);
-        files += 1 + result.origin.copies.as_ref().map_or(0, |copies| copies.count.value);
+        files += 1 + result.copies.as_ref().map_or(0, |copies| copies.count.value);
         count += 1;
         let commit = result.change.as_ref().map(|_| &*result.commit);
         let object = commit.or(result.object.as_deref()).unwrap_or_default();
@@ -508,8 +507,8 @@ fn remark(section: Section) -> &'static str {
     }
 }
 
-fn copies_of(result: &FoundResult, answer: &mut Answer) -> Option<Row> {
-    let copies = result.origin.copies.as_ref()?;
+fn copies_of(result: &SearchResult, answer: &mut Answer) -> Option<Row> {
+    let copies = result.copies.as_ref()?;
     answer.note("copies have the same matching lines; `copies: \"all\"` shows each".to_owned());
     Some(Row::plain(
         copies.described(&|file| one_line(&format!("{}:{}", file.repository, file.path))),

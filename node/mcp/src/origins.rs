@@ -6,28 +6,15 @@
 use std::collections::HashMap;
 
 use aeterna_node_api::change_lines::short_commit;
-use aeterna_node_api::origin::{FoundResult, Origin};
+use aeterna_node_api::search::SearchResult;
 use aeterna_query::Qualifier;
-use serde::Deserialize;
 
-use super::api::{Failure, parse};
+use super::api::Failure;
 use super::rows::{one_line, short_line};
 
-/// Returns the origins of the results in a search's answer. The list is empty if no result has one.
-pub fn in_answer(json: &[u8]) -> Result<Vec<Origin>, Failure> {
-    #[derive(Deserialize)]
-    struct Origins {
-        results: Vec<Origin>,
-    }
-    if !Origin::occurs_in(json) {
-        return Ok(Vec::new());
-    }
-    Ok(parse::<Origins>(json)?.results)
-}
-
 /// Returns the revision of a result from a pull request or submodule.
-pub fn revision(result: &FoundResult) -> Option<String> {
-    match (&result.origin.pull_request, &result.origin.submodule) {
+pub fn revision(result: &SearchResult) -> Option<String> {
+    match (&result.pull_request, &result.submodule) {
         (Some(one), _) => Some(Qualifier::PullRequest.with(&one.number.to_string())),
         (None, Some(_)) => Some(short_commit(&result.commit).to_owned()),
         (None, None) => None,
@@ -54,11 +41,11 @@ pub struct Described(HashMap<String, String>);
 
 impl Described {
     /// Adds the place of a submodule to a title, or a line about the pull request to the title of its first file.
-    pub fn add(&mut self, result: &FoundResult, title: &mut String) {
-        if let Some(one) = &result.origin.submodule {
+    pub fn add(&mut self, result: &SearchResult, title: &mut String) {
+        if let Some(one) = &result.submodule {
             title.push_str(&one_line(&format!(" (submodule {}:{})", one.repository, one.path)));
         }
-        let Some(one) = &result.origin.pull_request else { return };
+        let Some(one) = &result.pull_request else { return };
         let key = format!("{}#{}", result.repository, one.number);
         if *self.0.entry(key).or_insert_with(|| title.clone()) == *title {
             let about = short_line(&one.described().replace(char::is_control, " "));

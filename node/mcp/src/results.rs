@@ -5,8 +5,7 @@ use std::collections::{HashSet, VecDeque};
 use aeterna_index::search::{Intent, reads_as_sentence};
 use aeterna_node_api::dependencies::Ecosystems;
 use aeterna_node_api::names::{Name, take_definitions};
-use aeterna_node_api::order::{Order, OrderedSearch};
-use aeterna_node_api::origin::{FoundResult, Origin};
+use aeterna_node_api::order::Order;
 use aeterna_node_api::pasted::{PastedKind, may_be_pasted};
 use aeterna_node_api::question::SearchMode;
 use aeterna_node_api::reading::SENTENCE_RANGES;
@@ -18,7 +17,6 @@ use aeterna_query::{Qualifier, Query, negated};
 use super::answer::Answer;
 use super::api::{Api, Call, Failure, parse};
 use super::gaps::Gaps;
-use super::origins;
 use super::query::{lists_files, restricted, selects};
 
 /// Maximum number of files that are shown for a pasted message or bug report.
@@ -41,8 +39,6 @@ pub struct Page {
     pub query: Query,
     pub content: Content,
     pub found: SearchAnswer,
-    /// The origin of each result, if any has one.
-    origins: Vec<Origin>,
 }
 
 impl Page {
@@ -55,7 +51,7 @@ impl Page {
     }
 
     pub fn has_copies(&self) -> bool {
-        self.origins.iter().any(|origin| origin.copies.is_some())
+        self.found.results.iter().any(|result| result.copies.is_some())
     }
 
     fn total(&self) -> Count {
@@ -116,20 +112,21 @@ async fn ask(
     api: &impl Api,
     query: &Query,
     content: Content,
-    parameters: SearchParameters,
+    mut parameters: SearchParameters,
 ) -> Result<Page, Failure> {
-    let order = Order::of(query);
-    let json = match content {
-        _ if order == Order::Oldest => {
-            api.search_ordered(OrderedSearch::new(parameters, order)).await?
-        }
-        Content::Folded(_) => api.search_folded(parameters).await?,
-        Content::Lines(_) | Content::None => api.ask(Call::Search(Box::new(parameters))).await?,
+    if query.is_oldest_first() {
+        parameters.order = Some(Order::Oldest);
+    }
+    let json = if matches!(content, Content::Folded(_)) && parameters.order.is_none() {
+        api.search_folded(parameters).await?
+    } else {
+        api.ask(Call::Search(Box::new(parameters))).await?
     };
-    let (mut origins, mut ecosystems) = (origins::in_answer(&json)?, Ecosystems::default());
-    origins.iter().for_each(|origin| ecosystems.add(&origin.dependencies));
-    origins.iter_mut().for_each(|origin| ecosystems.mark(&mut origin.dependencies));
-    Ok(Page { query: query.clone(), content, found: parse(&json)?, origins })
+    let mut found: SearchAnswer = parse(&json)?;
+    let mut ecosystems = Ecosystems::default();
+    found.results.iter().for_each(|result| ecosystems.add(&result.dependencies));
+    found.results.iter_mut().for_each(|result| ecosystems.mark(&mut result.dependencies));
+    Ok(Page { query: query.clone(), content, found })
 }
 
 /// Fetches the `size` files that answer a query best, if it is read as a question.
@@ -174,23 +171,18 @@ pub enum Section {
 struct Queue {
     section: Section,
     query: Query,
-    results: VecDeque<FoundResult>,
+    results: VecDeque<SearchResult>,
     next_page: Option<String>,
 }
 
 impl Queue {
     fn new(section: Section, query: Query, results: Vec<SearchResult>) -> Self {
-        let results = results.into_iter().map(FoundResult::from).collect();
-        Self { section, query, results, next_page: None }
+        Self { section, query, results: results.into(), next_page: None }
     }
 
-    fn of_page(section: Section, Page { query, found, origins, .. }: Page) -> Self {
-        let (results, origins) = match section {
-            Section::Related => (found.related, Vec::new()),
-            _ => (found.results, origins),
-        };
+    fn of_page(section: Section, Page { query, found, .. }: Page) -> Self {
+        let results = if section == Section::Related { found.related } else { found.results };
         let mut queue = Self::new(section, query, results);
-        queue.results.iter_mut().zip(origins).for_each(|(result, origin)| result.origin = origin);
         queue.next_page = found.next_cursor;
         queue
     }
@@ -293,7 +285,7 @@ impl Results {
     }
 
     /// Returns the files with passages for a question, if no other results precede them.
-    pub fn leading_passages(&mut self) -> Option<&mut VecDeque<FoundResult>> {
+    pub fn leading_passages(&mut self) -> Option<&mut VecDeque<SearchResult>> {
         let mut queues = self.queues.iter_mut();
         let first = queues.find(|one| !one.results.is_empty() || one.next_page.is_some())?;
         (first.section == Section::Related).then_some(&mut first.results)
@@ -348,7 +340,7 @@ impl Results {
         &mut self,
         api: &impl Api,
         answer: &mut Answer,
-    ) -> Result<Option<(FoundResult, Section)>, Failure> {
+    ) -> Result<Option<(SearchResult, Section)>, Failure> {
         while let Some(queue) = self.queues.front_mut() {
             if let Some(result) = queue.results.pop_front() {
                 let section = queue.section;

@@ -2,7 +2,6 @@
 
 use aeterna_node_api::change_lines::short_commit;
 use aeterna_node_api::changes::Change;
-use aeterna_node_api::origin::FoundResult;
 use aeterna_node_api::search::{Chunk, ForgePage, Position, Range, ResultType, SearchResult};
 
 use super::answer::{Group, Row};
@@ -60,11 +59,11 @@ pub fn passage(result: &SearchResult) -> Group<Vec<Row>> {
 }
 
 /// Like [`matches()`], with the package and its version after each line.
-pub fn dependencies(result: &FoundResult, context: Context) -> Group<Vec<Row>> {
+pub fn dependencies(result: &SearchResult, context: Context) -> Group<Vec<Row>> {
     let mut group = matches(result, context);
     for row in &mut group.rows {
         let Some(line) = row.line else { continue };
-        let Some(found) = result.dependencies_in(line.into()) else { continue };
+        let Some(found) = result.dependencies_in(line.into(), b"") else { continue };
         let found = short_line(&found);
         let package = found.split(" (").next().unwrap_or_default();
         // A line of `go.mod` says nothing that its description lacks.

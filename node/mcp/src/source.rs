@@ -7,7 +7,7 @@ use std::sync::Arc;
 use aeterna_index::languages::Language;
 use aeterna_index::symbols::{Extractor, Limits, SymbolKind};
 use aeterna_node_api::navigation::Place;
-use aeterna_node_api::origin::FoundResult;
+use aeterna_node_api::search::SearchResult;
 use tokio::task::spawn_blocking;
 
 use super::answer::Answer;
@@ -157,7 +157,7 @@ impl Sources {
     pub async fn read(
         &mut self,
         api: &impl Api,
-        result: &FoundResult,
+        result: &SearchResult,
         answer: &mut Answer,
     ) -> Option<Arc<Source>> {
         self.of_file(api, file_of(result)?, result.language.as_deref(), answer).await
@@ -199,7 +199,7 @@ impl Sources {
 }
 
 /// Returns the text of a result's file in any language. A failure becomes a note.
-pub async fn text_of(api: &impl Api, result: &FoundResult, answer: &mut Answer) -> Option<String> {
+pub async fn text_of(api: &impl Api, result: &SearchResult, answer: &mut Answer) -> Option<String> {
     let location = file_of(result)?;
     let name = one_line(&location.path);
     let file = files::fetch(api, location).await;
@@ -208,7 +208,7 @@ pub async fn text_of(api: &impl Api, result: &FoundResult, answer: &mut Answer) 
 }
 
 /// Returns the location of a result, if it is a file that can be read there.
-fn file_of(result: &FoundResult) -> Option<Location> {
+fn file_of(result: &SearchResult) -> Option<Location> {
     let revision = origins::revision(result).unwrap_or_else(|| result.commit.clone());
     let is_file = result.page.is_none() && result.path_base64.is_none();
     let (repository, path) = (result.repository.clone(), result.path.clone());

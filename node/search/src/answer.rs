@@ -27,13 +27,9 @@ impl Answer {
     }
 
     /// Finishes the JSON with the fields that follow `results`.
-    pub fn end(self, rest: SearchAnswer) {
+    pub fn end(self, rest: &SearchAnswer) {
         debug_assert!(rest.results.is_empty());
-        self.end_with(&json(&rest));
-    }
-
-    /// `rest` is the JSON of an answer without results.
-    pub(crate) fn end_with(self, rest: &[u8]) {
+        let rest = json(rest);
         let Self { mut writer, results } = self;
         let from = if results == 0 { 0 } else { START.len() };
         // A failure only means that the client has disconnected.
@@ -57,6 +53,7 @@ impl Sink for Answer {
     }
 }
 
+/// Collects results for the lists `related` and `corrected`, which name no pull request, submodule or dependency.
 #[derive(Debug, Default)]
 pub struct Collected(Vec<SearchResult>);
 
@@ -68,7 +65,13 @@ impl Collected {
 
 impl Sink for Collected {
     fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
-        self.0.extend(read_results(&ranked));
+        self.0.extend(read_results(&ranked).map(|result| SearchResult {
+            pull_request: None,
+            submodule: None,
+            copies: None,
+            dependencies: Vec::new(),
+            ..result
+        }));
         ControlFlow::Continue(())
     }
 }

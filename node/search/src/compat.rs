@@ -85,7 +85,7 @@ pub mod entry {
         sink: &mut dyn Sink,
     ) -> Result<SearchAnswer, Problem> {
         let request = request.to_request().with_purpose(Page).with_mode(mode);
-        Search::new(state, caller, &request).answer(sink).map(|report| report.answer)
+        Search::new(state, caller, &request).answer(sink)
     }
 
     /// Returns the places of the frames in a query, or the lines that print it, if there are any. Blocks.
@@ -94,7 +94,7 @@ pub mod entry {
         caller: &Actor,
         request: &ParsedRequest,
     ) -> Option<SearchAnswer> {
-        Search::new(state, caller, &request.to_request()).pasted().map(|report| report.answer)
+        Search::new(state, caller, &request.to_request()).pasted()
     }
 }
 

@@ -7,7 +7,7 @@ use aeterna_node_api::access::NOT_PERMITTED;
 use aeterna_node_api::account_links::NOT_LINKED;
 use aeterna_node_api::pasted::Certainty;
 use aeterna_node_api::question::SearchMode;
-use aeterna_node_api::report::{Completeness, Report};
+use aeterna_node_api::report::Completeness;
 use aeterna_node_api::search::{LISTED_ITEMS, SearchAnswer, SearchParameters, Skipped};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::{Flag, Purpose, Request};
@@ -44,33 +44,33 @@ impl ServerState {
 impl Search<'_> {
     /// Sends the matches to the sink, and returns the remaining fields of the answer. Metrics and usage statistics count
     /// all of this as one search.
-    pub fn answer(&self, sink: &mut dyn Sink) -> Result<Report, Problem> {
+    pub fn answer(&self, sink: &mut dyn Sink) -> Result<SearchAnswer, Problem> {
         let query = self.request.query();
         let intent = self.request.mode().intent_for(&query);
-        let mut report = if intent == Intent::Question {
+        let mut answer = if intent == Intent::Question {
             self.question()?
         } else {
             let pasted = recognise(self.state, self.caller, &query);
             self.exact_and_related(intent, pasted.as_ref(), sink)?
         };
         if intent != Intent::Question && self.wants_related() {
-            self.add_definitions(&mut report.answer);
+            self.add_definitions(&mut answer);
         }
-        self.add_notices(&mut report.answer);
-        report.query.take_if(|run| run == query.text() && !self.request.has(Flag::Shortened));
-        Ok(report)
+        self.add_notices(&mut answer);
+        answer.query.take_if(|run| run == query.text() && !self.request.has(Flag::Shortened));
+        Ok(answer)
     }
 
     /// Returns the places of the frames in a query, or the lines that print it, without an exact search. Returns `None` if
     /// there are none or the search fails; [`Self::answer`] then reports why.
-    pub fn pasted(&self) -> Option<Report> {
+    pub fn pasted(&self) -> Option<SearchAnswer> {
         let query = self.request.is_first_page().then(|| self.request.query())?;
         let pasted = recognise(self.state, self.caller, &query)?;
         let mut answer = self.pasted_alone(&pasted.text)?;
         self.add_notices(&mut answer);
-        let completeness = Completeness::decode(answer.complete, &answer.skipped);
-        let query = pasted.literal.map(|literal| literal.query.to_string());
-        Some(Report { answer, query, completeness })
+        answer.completeness = Completeness::decode(answer.complete, &answer.skipped);
+        answer.query = pasted.literal.map(|literal| literal.query.to_string());
+        Some(answer)
     }
 
     pub(crate) fn wants_related(&self) -> bool {
@@ -82,63 +82,61 @@ impl Search<'_> {
         &self,
         pasted: Option<&Pasted>,
         sink: &mut dyn Sink,
-    ) -> Result<(Report, bool), Problem> {
+    ) -> Result<(SearchAnswer, bool), Problem> {
         let literal = pasted.and_then(|pasted| pasted.literal.as_ref());
         let request = literal.map(|literal| self.request.with_query(literal.query.clone()));
         let search = self.with(request.as_ref().unwrap_or(self.request));
-        let mut report = match search.request.is_first_page()
+        let mut answer = match search.request.is_first_page()
             && search.request.query().searches_dependencies()
         {
             true => packages::checked(search, sink)?,
             false => search.described(sink)?,
         };
-        let answer = &mut report.answer;
         answer.alerts.extend(literal.map(|literal| literal.notice.clone()));
         let text = pasted.map(|pasted| &pasted.text).filter(|_| self.wants_related());
         // Plain words may have been typed, so they get advice even if a line prints them.
         let is_plain = text.is_none_or(|text| text.certainty() == Certainty::Plain);
         if is_plain {
-            advise(search, answer);
+            advise(search, &mut answer);
         }
-        let has_lines = text.is_some_and(|text| self.add_lines(text, answer));
+        let has_lines = text.is_some_and(|text| self.add_lines(text, &mut answer));
         if !is_plain && !has_lines {
-            advise(search, answer);
+            advise(search, &mut answer);
         }
         if let Some(pasted) = pasted {
-            pasted.remove_hints(&self.request.query(), has_lines, answer);
+            pasted.remove_hints(&self.request.query(), has_lines, &mut answer);
         }
         // Positions and rewrites would refer to a query that nobody typed.
         for alert in answer.alerts.iter_mut().filter(|_| literal.is_some()) {
             (alert.position, alert.rewrite) = (None, None);
         }
-        Ok((report, has_lines))
+        Ok((answer, has_lines))
     }
 
-    fn question(&self) -> Result<Report, Problem> {
+    fn question(&self) -> Result<SearchAnswer, Problem> {
         let (typed, mode) = (self.request.query(), self.request.mode());
         let question = if mode == SearchMode::Question { typed.as_question() } else { typed };
         // The page is held in memory, so `count:` must not make it larger than other pages.
         let largest = usize::try_from(self.state.config.max_page_size).unwrap_or(usize::MAX);
         let request = self.request.with_query(question.clone()).at_most(largest);
         let (search, mut found) = (self.with(&request), Collected::default());
-        let mut report = search.described(&mut found).map_err(|mut problem| {
+        let mut answer = search.described(&mut found).map_err(|mut problem| {
             let body = problem.body_mut();
             to_typed(&question, &mut body.position, &mut body.rewrite);
             problem
         })?;
-        let answer = &mut report.answer;
         answer.related = found.take();
-        explain_question(search, answer);
+        explain_question(search, &mut answer);
         for alert in &mut answer.alerts {
             to_typed(&question, &mut alert.position, &mut alert.rewrite);
         }
         mark_uncounted(&mut answer.stats);
         self.count_usage(&answer.related, &[]);
-        Ok(report)
+        Ok(answer)
     }
 
     /// Runs the search. It names the missing repositories, also in the refusal of an incomplete answer.
-    pub(crate) fn described(&self, sink: &mut dyn Sink) -> Result<Report, Problem> {
+    pub(crate) fn described(&self, sink: &mut dyn Sink) -> Result<SearchAnswer, Problem> {
         let response = self.run(sink).map_err(|mut problem| {
             self.name_repositories(&mut problem.body_mut().skipped);
             problem
@@ -146,14 +144,13 @@ impl Search<'_> {
         let mut skipped: Vec<_> = response.skipped.iter().cloned().map(Skipped::from).collect();
         self.name_repositories(&mut skipped);
         skipped.iter_mut().for_each(|one| one.items.truncate(LISTED_ITEMS));
-        let completeness = Completeness::from(&response);
         let offer = omitted::offer(&self.request.query(), &response.skipped);
         let mut answer = SearchAnswer::from_outcome(response, self.shards());
         answer.alerts.extend(offer.filter(|_| self.request.is_first_page()));
         let is_text = answer.alerts.iter().any(|alert| alert.code == SEARCHED_AS_TEXT);
         let text = as_text(&self.request.query()).filter(|_| is_text);
         let query = Some(text.unwrap_or_else(|| self.request.query()).to_string());
-        Ok(Report { answer: SearchAnswer { skipped, ..answer }, query, completeness })
+        Ok(SearchAnswer { skipped, query, ..answer })
     }
 
     /// Adds an alert for a shortened query, and one for each forge whose private repositories the caller may miss for lack of a

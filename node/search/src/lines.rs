@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use aeterna_index::search::Ranked;
 use aeterna_node_api::json;
 use aeterna_node_api::lines::{END, FILE, LINES_TYPE, RESULT, header};
-use aeterna_node_api::report::Report;
+use aeterna_node_api::search::SearchAnswer;
 pub use aeterna_node_request::search::max_page_size;
 use axum::http::HeaderMap;
 use axum::http::header::ACCEPT;
@@ -23,7 +23,7 @@ pub(crate) fn is_preferred(headers: &HeaderMap) -> bool {
 pub(crate) struct Frames(pub Writer);
 
 impl Frames {
-    pub fn end(mut self, rest: &Report) {
+    pub fn end(mut self, rest: &SearchAnswer) {
         // A failure only means that the client has disconnected.
         if self.frame(END, &json(rest)).is_continue() {
             self.0.finish();

@@ -9,10 +9,9 @@ use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
 use aeterna_index::search::{Alert, Intent, Ranked, reads_as_sentence};
-use aeterna_node_api::origin::Origin;
+use aeterna_node_api::copies::Copies;
 use aeterna_node_api::pasted::Certainty;
 use aeterna_node_api::question::{RELATED_FAILED, RELATED_INCOMPLETE};
-use aeterna_node_api::report::Report;
 use aeterna_node_api::search::{
     Count, Relation, SearchAnswer, SearchNotice, SearchResult, Skipped, Span, Stats,
 };
@@ -61,15 +60,15 @@ impl Search<'_> {
         intent: Intent,
         pasted: Option<&Pasted>,
         sink: &mut dyn Sink,
-    ) -> Result<Report, Problem> {
+    ) -> Result<SearchAnswer, Problem> {
         if pasted.is_some_and(|pasted| pasted.literal.is_some()) {
-            let (mut report, has_lines) = self.exact(pasted, sink)?;
-            let is_empty = !has_lines && report.answer.stats.document_count.value == 0;
+            let (mut answer, has_lines) = self.exact(pasted, sink)?;
+            let is_empty = !has_lines && answer.stats.document_count.value == 0;
             // A valid query is here because of an unknown set, which a question would have too.
             if is_empty && self.wants_related() && self.request.query().tree().is_err() {
-                self.add_related(&[], &mut report.answer, None);
+                self.add_related(&[], &mut answer, None);
             }
-            return Ok(report);
+            return Ok(answer);
         }
         if intent != Intent::Either || !self.wants_related() {
             return match self.exact(pasted, sink) {
@@ -87,17 +86,17 @@ impl Search<'_> {
             let mut few = (!is_sentence).then(Vec::new);
             let mut remember = |ranked: &mut Vec<Ranked>| remember_few(&mut few, ranked);
             let exact = self.exact(pasted, &mut Inspected(&mut *sink, &mut remember));
-            let (mut report, has_lines) = exact.map_err(|problem| self.with_related(problem))?;
+            let (mut answer, has_lines) = exact.map_err(|problem| self.with_related(problem))?;
             if has_lines {
-                return Ok(report);
+                return Ok(answer);
             }
             // The best passage for a sentence may be in a file that has all of its words, so no file is left out.
             if is_sentence || (!is_plain && self.is_typed_question()) {
-                self.add_related(&[], &mut report.answer, asked);
-            } else if let Some(matched) = few.filter(|_| report.answer.next_cursor.is_none()) {
-                self.add_related(&matched, &mut report.answer, None);
+                self.add_related(&[], &mut answer, asked);
+            } else if let Some(matched) = few.filter(|_| answer.next_cursor.is_none()) {
+                self.add_related(&matched, &mut answer, None);
             }
-            Ok(report)
+            Ok(answer)
         })
     }
 
@@ -224,8 +223,6 @@ pub(crate) fn engine_alert(code: &str, message: String) -> Alert {
 }
 
 /// The fields of a result that identify its file on any branch.
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
 pub(crate) struct FileKey {
     repository_id: String,
     path: String,
@@ -239,14 +236,24 @@ impl FileKey {
 
 /// Adds the files of matches to `few`, which becomes `None` once [`ENOUGH_FILES`] files have matched.
 fn remember_few(few: &mut Option<Vec<FileKey>>, ranked: &[Ranked]) {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Matched {
+        repository_id: String,
+        path: String,
+        copies: Option<Copies>,
+    }
     few.take_if(|files| files.len() + ranked.len() >= ENOUGH_FILES);
     let Some(files) = few else { return };
     for result in ranked.iter().filter_map(|one| one.results.first()) {
-        match serde_json::from_slice(result) {
-            Ok(file) => files.push(file),
-            Err(error) => tracing::error!(%error, "a result cannot be read"),
-        }
-        let copies = Origin::from_json(result).ok().and_then(|origin| origin.copies);
+        let Matched { repository_id, path, copies } = match serde_json::from_slice(result) {
+            Ok(matched) => matched,
+            Err(error) => {
+                tracing::error!(%error, "a result cannot be read");
+                continue;
+            }
+        };
+        files.push(FileKey { repository_id, path });
         let copies = copies.into_iter().flat_map(|copies| copies.files);
         files
             .extend(copies.map(|one| FileKey { repository_id: one.repository_id, path: one.path }));

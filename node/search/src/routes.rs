@@ -7,11 +7,9 @@ use aeterna_access::Actor;
 use aeterna_index::search::{CountMethod, new_query};
 use aeterna_node_api::copies::FOLD_COPIES;
 use aeterna_node_api::facets::{FacetCounts, FacetParameters};
-use aeterna_node_api::json;
 use aeterna_node_api::lines::LINES_TYPE;
-use aeterna_node_api::order::{Order, OrderParameter, OrderedSearch};
-use aeterna_node_api::report::Report;
-use aeterna_node_api::search::{LISTED_ITEMS, SearchParameters};
+use aeterna_node_api::order::Order;
+use aeterna_node_api::search::{LISTED_ITEMS, SearchAnswer, SearchParameters};
 use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::in_process::WithoutDefaultSet;
@@ -44,8 +42,8 @@ pub fn routes(state: &Arc<ServerState>) -> OpenApiRouter {
 }
 
 /// Searches the repositories that the caller may find.
-#[utoipa::path(get, path = "/api/v1/search", tag = "search", params(SearchParameters, OrderParameter), responses(
-    (status = 200, content((Report = "application/json"), (String = "application/vnd.aeterna.lines"))),
+#[utoipa::path(get, path = "/api/v1/search", tag = "search", params(SearchParameters), responses(
+    (status = 200, content((SearchAnswer = "application/json"), (String = "application/vnd.aeterna.lines"))),
     (status = 400, description = "The query or a parameter is wrong"),
     (status = 410, description = "The cursor has expired"),
     (status = 429, description = "Too many searches run; try again after `Retry-After` seconds"),
@@ -55,14 +53,14 @@ async fn get_search(
     State(state): State<Arc<ServerState>>,
     Authorized { caller, .. }: Authorized,
     headers: HeaderMap,
-    Parameters(asked): Parameters<OrderedSearch>,
+    Parameters(asked): Parameters<SearchParameters>,
 ) -> Result<Response, Problem> {
     answer(&state, caller, &headers, asked, &[]).await
 }
 
 /// Searches with the parameters in a body, which suits long queries.
-#[utoipa::path(post, path = "/api/v1/search", tag = "search", request_body = OrderedSearch, responses(
-    (status = 200, content((Report = "application/json"), (String = "application/vnd.aeterna.lines"))),
+#[utoipa::path(post, path = "/api/v1/search", tag = "search", request_body = SearchParameters, responses(
+    (status = 200, content((SearchAnswer = "application/json"), (String = "application/vnd.aeterna.lines"))),
     (status = 400, description = "The query or a parameter is wrong"),
     (status = 410, description = "The cursor has expired"),
     (status = 413, description = "The body is too large"),
@@ -75,22 +73,20 @@ async fn post_search(
     Authorized { caller, .. }: Authorized,
     everywhere: Option<Extension<WithoutDefaultSet>>,
     headers: HeaderMap,
-    JsonBody(asked): JsonBody<OrderedSearch>,
+    JsonBody(asked): JsonBody<SearchParameters>,
 ) -> Result<Response, Problem> {
     let flags = [
         (Flag::Everywhere, everywhere.is_some()),
-        (
-            Flag::WithoutDefinitions,
-            crate::compat::may_be_earlier_agent(&headers, &asked.parameters),
-        ),
+        (Flag::WithoutDefinitions, crate::compat::may_be_earlier_agent(&headers, &asked)),
     ];
     answer(&state, caller, &headers, asked, &flags).await
 }
 
 /// Refuses an order that would have no effect. An invalid query gets its own error later.
-pub(crate) fn ordered_query(asked: &OrderedSearch) -> Result<Query, Problem> {
-    let query = asked.order.applied_to(new_query(&asked.parameters.q));
-    if Order::of(&query) != asked.order && query.tree().is_ok() {
+pub(crate) fn ordered_query(asked: &SearchParameters) -> Result<Query, Problem> {
+    let order = asked.order.unwrap_or_default();
+    let query = order.applied_to(new_query(&asked.q));
+    if Order::of(&query) != order && query.tree().is_ok() {
         let message = "only the history has an oldest result; add `type:diff` or `type:commit`";
         return Err(Problem::parameter("order", message));
     }
@@ -101,12 +97,12 @@ async fn answer(
     state: &Arc<ServerState>,
     caller: Arc<Actor>,
     headers: &HeaderMap,
-    asked: OrderedSearch,
+    asked: SearchParameters,
     flags: &[(Flag, bool)],
 ) -> Result<Response, Problem> {
     let is_framed = lines::is_preferred(headers);
     let purpose = if is_framed { Purpose::Pipe } else { Purpose::Page };
-    let request = state.request(&caller, purpose, ordered_query(&asked)?, asked.parameters)?;
+    let request = state.request(&caller, purpose, ordered_query(&asked)?, asked)?;
     let request = flags.iter().fold(request, |request, &(flag, is_set)| request.with(flag, is_set));
     let request = request.with(Flag::FoldsCopies, file_order::prefers(headers, FOLD_COPIES));
     let request = file_order::if_preferred(headers, request);
@@ -120,7 +116,7 @@ async fn answer(
         } else {
             let mut answer = Answer::new(writer);
             let rest = search.answer(&mut answer)?;
-            answer.end_with(&json(&rest));
+            answer.end(&rest);
         }
         Ok(())
     })?;

@@ -7,9 +7,7 @@ use std::time::Duration;
 
 use aeterna_index::search::{Progress, Ranked};
 use aeterna_node_api::json as written;
-use aeterna_node_api::order::{OrderParameter, OrderedSearch};
-use aeterna_node_api::report::Report;
-use aeterna_node_api::search::SearchParameters;
+use aeterna_node_api::search::{SearchAnswer, SearchParameters};
 use aeterna_node_request::access::Authorized;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
@@ -34,7 +32,7 @@ const BATCH_BYTES: usize = 128 << 10;
 /// (`{"verified","candidates"}`), `matches` (a list of results), `related` (a list of related
 /// results), `facets`, `alert` (one each), and always last `done`, with the other fields of
 /// `/search`. A stream that ends without `done` was aborted.
-#[utoipa::path(get, path = "/api/v1/search/stream", tag = "search", params(SearchParameters, OrderParameter), responses(
+#[utoipa::path(get, path = "/api/v1/search/stream", tag = "search", params(SearchParameters), responses(
     (status = 200, description = "Server-sent events", body = String, content_type = "text/event-stream"),
     (status = 400, description = "A parameter is wrong"),
     (status = 410, description = "The cursor has expired"),
@@ -44,10 +42,9 @@ const BATCH_BYTES: usize = 128 << 10;
 pub async fn stream(
     State(state): State<Arc<ServerState>>,
     Authorized { caller, .. }: Authorized,
-    Parameters(asked): Parameters<OrderedSearch>,
+    Parameters(asked): Parameters<SearchParameters>,
 ) -> Result<Sse<impl Stream<Item = Result<Event, io::Error>>>, Problem> {
-    let request =
-        state.request(&caller, Purpose::Page, ordered_query(&asked)?, asked.parameters)?;
+    let request = state.request(&caller, Purpose::Page, ordered_query(&asked)?, asked)?;
     let (sender, parts) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
     // With `requireComplete`, the search may still be refused, so progress events must not start the response.
     let mut events = Events { sender, has_begun: !request.require_complete };
@@ -92,7 +89,7 @@ impl Events {
     }
 
     /// Sends the events that follow the results.
-    fn end(&mut self, Report { mut answer, query, completeness }: Report) -> ControlFlow<()> {
+    fn end(&mut self, mut answer: SearchAnswer) -> ControlFlow<()> {
         let related: Vec<Vec<u8>> = answer.related.iter().map(written).collect();
         self.lists("related", &related)?;
         if let Some(facets) = answer.facets.take() {
@@ -102,8 +99,8 @@ impl Events {
             self.event("alert", text(&alert))?;
         }
         let mut done = json!({
-            "query": query,
-            "completeness": completeness,
+            "query": answer.query,
+            "completeness": answer.completeness,
             "stats": answer.stats,
             "complete": answer.complete,
             "skipped": answer.skipped,

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::io::{self, BufWriter, IsTerminal, Stdout};
 
 use aeterna_node_api::dependencies::Ecosystems;
-use aeterna_node_api::origin::FoundResult;
 use aeterna_node_api::report::total;
 use aeterna_node_api::search::{Count, Relation, ResultType, SearchResult};
 use aeterna_query::{About, Query};
@@ -99,7 +98,7 @@ impl Listing {
     /// Prints related results, whose passages are never shortened.
     pub fn passages(&mut self, related: &[SearchResult]) -> Result<(), PrintError> {
         self.printer.show_whole_files();
-        related.iter().try_for_each(|result| self.add(&result.clone().into()))
+        related.iter().try_for_each(|result| self.add(result))
     }
 
     /// Ends the output without reporting omitted results.
@@ -118,14 +117,14 @@ impl Listing {
         Ok(())
     }
 
-    fn add(&mut self, result: &FoundResult) -> Result<(), PrintError> {
+    fn add(&mut self, result: &SearchResult) -> Result<(), PrintError> {
         self.kind.get_or_insert(result.kind);
         if self.printer.form == Form::Vimgrep {
             check_file(result)?;
             if self.printer.local.is_empty() {
                 self.repositories.insert(result.outer_repository().to_owned());
             }
-            self.pull_requests.extend(result.origin.pull_request.as_ref().map(|one| one.number));
+            self.pull_requests.extend(result.pull_request.as_ref().map(|one| one.number));
         }
         // With `-l` and `--count` the limit counts files, so further definitions in a listed file do not exceed it.
         self.is_full |= self.limit == Some(self.shown) && !self.printer.has(result);
@@ -133,7 +132,7 @@ impl Listing {
             return Ok(());
         }
         self.shown += u64::from(self.printer.result(result)?);
-        if let Some(copies) = &result.origin.copies {
+        if let Some(copies) = &result.copies {
             self.printer.copies(copies)?;
             self.copies += copies.count.value;
         }
@@ -206,7 +205,7 @@ struct TruncatedFiles {
 }
 
 impl TruncatedFiles {
-    fn add(&mut self, result: &FoundResult) {
+    fn add(&mut self, result: &SearchResult) {
         if self.files == 0 {
             self.first = printable(&[source(result).into_bytes(), result.outer_path()].join(&b':'));
         }

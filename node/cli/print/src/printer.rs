@@ -9,8 +9,9 @@ use std::io::{self, BufRead, Write};
 
 use aeterna_node_api::bytes_of;
 use aeterna_node_api::change_lines::short_commit;
-use aeterna_node_api::origin::FoundResult;
-use aeterna_node_api::search::{Chunk, Explain, Facets, ForgePage, Position, ResultType};
+use aeterna_node_api::search::{
+    Chunk, Explain, Facets, ForgePage, Position, ResultType, SearchResult,
+};
 use aeterna_node_api::worth::LineWorths;
 use aeterna_query::{AnyLanguage, Query};
 use anstyle::{AnsiColor, Style};
@@ -115,7 +116,7 @@ impl<W: Write> Printer<W> {
     }
 
     /// Writes one result. Returns false if its file was printed or counted already.
-    pub fn result(&mut self, result: &FoundResult) -> io::Result<bool> {
+    pub fn result(&mut self, result: &SearchResult) -> io::Result<bool> {
         let title = self.title(result);
         match self.form {
             Form::Grouped => self.grouped(&title, result)?,
@@ -167,7 +168,7 @@ impl<W: Write> Printer<W> {
     }
 
     /// Returns whether the result's file has already been printed.
-    pub fn has(&self, result: &FoundResult) -> bool {
+    pub fn has(&self, result: &SearchResult) -> bool {
         match self.form {
             Form::Grouped | Form::Plain | Form::Vimgrep => false,
             Form::Paths => self.paths.contains(&xxh3_64(&self.title(result))),
@@ -196,7 +197,7 @@ impl<W: Write> Printer<W> {
     }
 
     /// Returns the [`source`] with `:path`, or without it for a repository.
-    fn title(&self, result: &FoundResult) -> Vec<u8> {
+    fn title(&self, result: &SearchResult) -> Vec<u8> {
         let path = result.outer_path();
         let mut title = source(result).into_bytes();
         if !path.is_empty() {
@@ -219,7 +220,7 @@ impl<W: Write> Printer<W> {
     }
 
     /// Formats the metadata of an issue, a pull request, a wiki page or an account.
-    fn about(&self, result: &FoundResult) -> String {
+    fn about(&self, result: &SearchResult) -> String {
         let Some(ForgePage { title, state, author, labels, url, .. }) = &result.page else {
             return String::new();
         };
@@ -244,7 +245,7 @@ impl<W: Write> Printer<W> {
     }
 
     /// Describes the pull request or commit of a result, unless the last heading did. Returns whether it wrote a line.
-    fn heading(&mut self, result: &FoundResult) -> io::Result<bool> {
+    fn heading(&mut self, result: &SearchResult) -> io::Result<bool> {
         let source = printable(source(result).as_bytes());
         if self.source == source {
             return Ok(false);
@@ -258,11 +259,11 @@ impl<W: Write> Printer<W> {
         Ok(true)
     }
 
-    fn grouped(&mut self, title: &[u8], result: &FoundResult) -> io::Result<()> {
+    fn grouped(&mut self, title: &[u8], result: &SearchResult) -> io::Result<()> {
         if let Some(change) = &result.change {
             return self.grouped_change(result, change);
         }
-        let has_heading = result.origin.pull_request.is_some() && self.heading(result)?;
+        let has_heading = result.pull_request.is_some() && self.heading(result)?;
         if self.printed && !has_heading && !result.chunks.is_empty() {
             self.out.write_all(b"\n")?;
         }
@@ -287,7 +288,7 @@ impl<W: Write> Printer<W> {
         Ok(())
     }
 
-    fn worths(&self, result: &FoundResult) -> LineWorths {
+    fn worths(&self, result: &SearchResult) -> LineWorths {
         match &self.words {
             Some(text) => {
                 LineWorths::in_file(&result.chunks, &Query::new(text, &AnyLanguage), &result.path)
@@ -297,7 +298,7 @@ impl<W: Write> Printer<W> {
     }
 
     /// Returns the number of matches that were printed.
-    fn lines_in_order(&mut self, result: &FoundResult, is_short: bool) -> io::Result<u64> {
+    fn lines_in_order(&mut self, result: &SearchResult, is_short: bool) -> io::Result<u64> {
         let most = if is_short { Some(SHORT) } else { self.lines.most };
         let chosen = Lines { most, ..self.lines };
         let best = is_short.then(|| self.worths(result).best(SHORT as usize));
@@ -324,7 +325,7 @@ impl<W: Write> Printer<W> {
         Ok(written)
     }
 
-    fn plain(&mut self, title: &[u8], result: &FoundResult) -> io::Result<()> {
+    fn plain(&mut self, title: &[u8], result: &SearchResult) -> io::Result<()> {
         if result.change.is_some() {
             return self.plain_change(title, result);
         }
@@ -348,7 +349,7 @@ impl<W: Write> Printer<W> {
     }
 
     /// Columns count bytes from 1. For a match over several lines, only the first line is printed.
-    fn vimgrep(&mut self, result: &FoundResult) -> io::Result<()> {
+    fn vimgrep(&mut self, result: &SearchResult) -> io::Result<()> {
         let path = result.outer_path();
         let path =
             self.local.find(result.outer_repository().as_bytes(), &path).map_or(path, Into::into);
@@ -386,7 +387,7 @@ impl<W: Write> Printer<W> {
     }
 
     /// Writes a definition that was requested without its lines.
-    fn symbol(&mut self, result: &FoundResult) -> io::Result<()> {
+    fn symbol(&mut self, result: &SearchResult) -> io::Result<()> {
         let Some(symbol) = &result.symbol else { return Ok(()) };
         let line = symbol.range.start.line.to_string();
         paint(&mut self.out, LINE, self.colors, line.as_bytes())?;
@@ -399,7 +400,7 @@ impl<W: Write> Printer<W> {
     }
 
     /// Writes a line, and after a tab the dependencies that it declares, whose versions may stand elsewhere.
-    fn text(&mut self, result: &FoundResult, line: &Line, cut: bool) -> io::Result<()> {
+    fn text(&mut self, result: &SearchResult, line: &Line, cut: bool) -> io::Result<()> {
         let mut at = 0;
         for (start, end) in &line.matched {
             self.escaped(&line.text[at..*start], false)?;
@@ -413,7 +414,7 @@ impl<W: Write> Printer<W> {
         // Scripts get the whole description.
         let seen: &[u8] = if self.safe { line.text } else { &[] };
         if let Some(found) =
-            result.dependencies_beside(line.number, seen).filter(|_| !self.lines.only_matching)
+            result.dependencies_in(line.number, seen).filter(|_| !self.lines.only_matching)
         {
             self.out.write_all(b"\t")?;
             paint(&mut self.out, SOURCE, self.colors, printable(found.as_bytes()).as_bytes())?;
@@ -429,9 +430,9 @@ impl<W: Write> Printer<W> {
 }
 
 /// Returns `owner/name`, followed by `#NUMBER` for a pull request, or `@COMMIT` for a result from the history.
-pub(crate) fn source(result: &FoundResult) -> String {
+pub(crate) fn source(result: &SearchResult) -> String {
     let name = result.outer_repository();
-    match (&result.origin.pull_request, &result.change) {
+    match (&result.pull_request, &result.change) {
         (Some(pull_request), _) => format!("{name}#{}", pull_request.number),
         (None, Some(_)) => format!("{name}@{}", short_commit(&result.commit)),
         (None, None) => name.to_owned(),
@@ -439,8 +440,8 @@ pub(crate) fn source(result: &FoundResult) -> String {
 }
 
 /// Describes a result's pull request or commit. It is escaped even in a pipe, because it is no part of a file.
-fn summary(result: &FoundResult) -> String {
-    let text = match (&result.origin.pull_request, &result.change) {
+fn summary(result: &SearchResult) -> String {
+    let text = match (&result.pull_request, &result.change) {
         (Some(pull_request), _) => pull_request.described(),
         (None, Some(change)) => change.summary(),
         (None, None) => String::new(),

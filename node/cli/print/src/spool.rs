@@ -4,9 +4,8 @@
 use std::fmt;
 use std::io::{self, BufReader, Read, Seek, Write};
 
-use aeterna_node_api::dependencies::Ecosystems;
+use aeterna_node_api::dependencies::{Dependency, Ecosystems};
 use aeterna_node_api::lines::{END, FILE, RESULT, read_header, split_file};
-use aeterna_node_api::origin::{FoundResult, Origin};
 use aeterna_node_api::report::Completeness;
 use aeterna_node_api::search::{SearchAnswer, SearchResult};
 use serde::de::{DeserializeOwned, DeserializeSeed, Error, MapAccess, SeqAccess, Visitor};
@@ -22,7 +21,7 @@ const BUFFER_BYTES: usize = 128 << 10;
 pub enum Entry<'a> {
     /// Repository, path and matching lines of a file.
     File([&'a [u8]; 3]),
-    Result(&'a FoundResult),
+    Result(&'a SearchResult),
 }
 
 /// A buffered search response whose results have not been parsed yet.
@@ -31,14 +30,9 @@ pub struct SpooledAnswer {
     body: SpooledTempFile,
     /// Whether the body is in the lines format, and not JSON.
     is_framed: bool,
-    /// Whether a body in JSON has results from pull requests or submodules, which take longer to parse.
-    has_origins: bool,
     pub(crate) ecosystems: Ecosystems,
     /// All fields except the results.
     pub rest: SearchAnswer,
-    /// The query that was run in place of the one that was sent.
-    pub query: Option<String>,
-    pub completeness: Completeness,
     pub results: u64,
     /// Whether any result is an [`Entry::File`].
     pub has_lines: bool,
@@ -47,15 +41,20 @@ pub struct SpooledAnswer {
 impl SpooledAnswer {
     /// Reads all fields except the results.
     pub fn read(mut body: SpooledTempFile) -> Result<Self, PrintError> {
-        let (mut results, mut has_origins, mut ecosystems) = (0, false, Ecosystems::default());
-        let count = |origin: Origin| {
-            has_origins |= origin != Origin::default();
-            ecosystems.add(&origin.dependencies);
+        #[derive(Deserialize)]
+        struct Listed {
+            #[serde(default)]
+            dependencies: Vec<Dependency>,
+        }
+        let mut results = 0;
+        let mut ecosystems = Ecosystems::default();
+        let count = |listed: Listed| {
+            ecosystems.add(&listed.dependencies);
             results += 1;
             Ok(())
         };
         let rest = parse(&mut body, count)?;
-        Ok(Self { has_origins, ecosystems, ..Self::new(body, &rest, results)? })
+        Ok(Self { ecosystems, ..Self::new(body, &rest, results)? })
     }
 
     /// Like [`read`](Self::read), for the lines format. It fails unless the answer is whole.
@@ -70,24 +69,15 @@ impl SpooledAnswer {
     }
 
     fn new(body: SpooledTempFile, json: &[u8], results: u64) -> Result<Self, PrintError> {
-        #[derive(Deserialize)]
-        struct Reported {
-            query: Option<String>,
-            completeness: Option<Completeness>,
+        let mut rest: SearchAnswer = serde_json::from_slice(json).map_err(unreadable)?;
+        if !rest.complete && rest.completeness == Completeness::Complete {
+            rest.completeness = Completeness::decode(false, &rest.skipped);
         }
-        let rest: SearchAnswer = serde_json::from_slice(json).map_err(unreadable)?;
-        let Reported { query, completeness } = serde_json::from_slice(json).map_err(unreadable)?;
-        let completeness = completeness
-            .filter(|value| rest.complete || *value != Completeness::Complete)
-            .unwrap_or_else(|| Completeness::decode(rest.complete, &rest.skipped));
         Ok(Self {
             body,
             is_framed: false,
-            has_origins: false,
             ecosystems: Ecosystems::default(),
             rest,
-            query,
-            completeness,
             results,
             has_lines: false,
         })
@@ -98,24 +88,19 @@ impl SpooledAnswer {
         &mut self,
         mut take: impl FnMut(Entry<'_>) -> Result<(), PrintError>,
     ) -> Result<(), PrintError> {
-        if self.has_origins {
-            let ecosystems = self.ecosystems.clone();
-            return self.each(|result: Value| {
-                let mut found =
-                    FoundResult::from_json(&aeterna_node_api::json(&result)).map_err(unreadable)?;
-                ecosystems.mark(&mut found.origin.dependencies);
-                take(Entry::Result(&found))
-            });
-        }
         if !self.is_framed {
-            return self.each(|result: SearchResult| take(Entry::Result(&result.into())));
+            let ecosystems = self.ecosystems.clone();
+            return self.each(|mut result: SearchResult| {
+                ecosystems.mark(&mut result.dependencies);
+                take(Entry::Result(&result))
+            });
         }
         let end = frames(&mut self.body, |kind, payload| match kind {
             FILE => {
                 let file = split_file(payload).ok_or_else(|| unreadable("a file has no path"))?;
                 take(Entry::File(file))
             }
-            RESULT => take(Entry::Result(&FoundResult::from_json(payload).map_err(unreadable)?)),
+            RESULT => take(Entry::Result(&serde_json::from_slice(payload).map_err(unreadable)?)),
             // Later releases may add kinds, which are no results.
             _ => Ok(()),
         });

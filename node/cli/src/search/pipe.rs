@@ -99,7 +99,7 @@ impl<'a> Pipe<'a> {
         let ask = |size| search.ask_in(order, query, size, cursor.clone());
         if self.may_grow && size > PAGE {
             match ask(Some(size)).await {
-                Ok(page) if page.completeness != Completeness::Truncated => return Ok(page),
+                Ok(page) if page.rest.completeness != Completeness::Truncated => return Ok(page),
                 // Limits apply to each page, so smaller ones may succeed. Any other failure is repeated below.
                 _ => self.may_grow = false,
             }
@@ -156,7 +156,7 @@ fn names_shards(answer: &SearchAnswer, reason: GapReason) -> bool {
 
 /// Returns the size of the page after this one. Each page plans the search again, so few pages are faster.
 fn size_after(page: &SpooledAnswer) -> u64 {
-    if !page.has_lines || page.completeness == Completeness::Truncated {
+    if !page.has_lines || page.rest.completeness == Completeness::Truncated {
         return PAGE;
     }
     let size = page.results as f64 * PAGE_MS / page.rest.stats.duration_ms;

@@ -80,7 +80,7 @@ impl Search<'_> {
     /// the exact search then reports any error.
     pub(super) async fn pasted(&self, typed: &Query) -> Result<Option<Exit>, CommandError> {
         let found = self.ask(typed, self.limit.map(|limit| limit.min(PAGE)), None).await;
-        let Ok(SpooledAnswer { rest: mut answer, completeness, .. }) = found else {
+        let Ok(SpooledAnswer { rest: mut answer, .. }) = found else {
             return Ok(None);
         };
         let Some(kind) = PastedKind::in_answer(&answer) else { return Ok(None) };
@@ -90,7 +90,7 @@ impl Search<'_> {
         if answer.stats.document_count.value > 0 {
             eprintln!("these are not matches; `--exact` shows the files with all of the words");
         }
-        Ok(Some(exit_status(true, completeness)))
+        Ok(Some(exit_status(true, answer.completeness)))
     }
 
     /// Prints the passages for a sentence that no file has. Returns `None` if there are none, or the server cannot answer
@@ -99,13 +99,13 @@ impl Search<'_> {
         let question = typed.as_question();
         let found = self.ask(&question, Some(self.limit.unwrap_or(TYPED_RESULTS)), None).await;
         let found = found.ok().filter(|found| !found.rest.related.is_empty());
-        let Some(SpooledAnswer { rest, completeness, .. }) = found else { return Ok(None) };
+        let Some(SpooledAnswer { rest, .. }) = found else { return Ok(None) };
         print_notices(&rest);
         self.passages("", typed, &rest.related)?;
         eprintln!(
             "these passages fit best; `--question` shows more, and `--exact` the files with all of the words"
         );
-        Ok(Some(exit_status(true, completeness)))
+        Ok(Some(exit_status(true, rest.completeness)))
     }
 
     /// Returns whether a pipe gets the matches of a log's text, although `--exact` did not ask for matches alone.

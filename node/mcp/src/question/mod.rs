@@ -7,7 +7,7 @@ mod rank;
 
 use std::collections::{BTreeSet, VecDeque};
 
-use aeterna_node_api::origin::FoundResult;
+use aeterna_node_api::search::SearchResult;
 use aeterna_query::Query;
 use tokio::task::spawn_blocking;
 
@@ -41,14 +41,14 @@ const LONG_LINE: usize = 2_000;
 pub async fn choose(
     api: &impl Api,
     query: &Query,
-    results: &mut VecDeque<FoundResult>,
+    results: &mut VecDeque<SearchResult>,
     is_whole: bool,
     answer: &mut Answer,
 ) -> Result<Vec<Vec<Row>>, Failure> {
     let Some(first) = results.front() else { return Ok(Vec::new()) };
     let (best, wants_primary) = (first.score, is_primary(&first.path));
-    let is_secondary = |result: &FoundResult| wants_primary && !is_primary(&result.path);
-    let fits = |result: &FoundResult| {
+    let is_secondary = |result: &SearchResult| wants_primary && !is_primary(&result.path);
+    let fits = |result: &SearchResult| {
         let share = if is_secondary(result) { WORTH_NAMING_SECONDARY } else { WORTH_NAMING };
         result.score >= share * best
     };

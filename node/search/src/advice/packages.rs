@@ -9,7 +9,7 @@ use std::time::Instant;
 use aeterna_index::search::{
     DependencyQuestion as Question, Gap, GapReason, Ranked, SearchFailure,
 };
-use aeterna_node_api::report::{Completeness, Report};
+use aeterna_node_api::report::Completeness;
 use aeterna_node_api::search::{SearchAnswer, SearchNotice, Skipped};
 use aeterna_node_api::similar::nearest;
 use aeterna_node_request::problem::Problem;
@@ -39,21 +39,25 @@ const UNCHECKED: &str =
     "the time ran out while the names of these packages were checked; raise `timeout:`";
 
 /// Runs the search for a first page, and checks its names.
-pub(crate) fn checked(search: Search<'_>, sink: &mut dyn Sink) -> Result<Report, Problem> {
+pub(crate) fn checked(search: Search<'_>, sink: &mut dyn Sink) -> Result<SearchAnswer, Problem> {
     let is_of_maven =
         |json: &Vec<u8>| str::from_utf8(json).is_ok_and(|text| text.contains(MAVEN_ENTRY));
     let mut has_maven = false;
     let mut inspect = |ranked: &mut Vec<Ranked>| {
         has_maven = has_maven || ranked.iter().flat_map(|one| &one.results).any(is_of_maven);
     };
-    let mut report = search.described(&mut Inspected(&mut *sink, &mut inspect))?;
-    check(search, has_maven, &mut report)?;
-    Ok(report)
+    let mut answer = search.described(&mut Inspected(&mut *sink, &mut inspect))?;
+    check(search, has_maven, &mut answer)?;
+    Ok(answer)
 }
 
 /// An empty answer is incomplete if a name that no file lists may mean a package with a matching version.
-fn check(search: Search<'_>, mut has_maven: bool, report: &mut Report) -> Result<(), Problem> {
-    let (typed, answer) = (search.request.query(), &mut report.answer);
+fn check(
+    search: Search<'_>,
+    mut has_maven: bool,
+    answer: &mut SearchAnswer,
+) -> Result<(), Problem> {
+    let typed = search.request.query();
     let (mut advisor, is_empty) = (Advisor::after(search), is_empty(answer));
     if is_empty {
         advisor.until = Instant::now() + search.time_left();
@@ -89,7 +93,7 @@ fn check(search: Search<'_>, mut has_maven: bool, report: &mut Report) -> Result
         }
         answer.complete = false;
         answer.skipped.extend(gaps.into_iter().map(Skipped::from));
-        report.completeness = report.completeness.max(Completeness::Uncertain);
+        answer.completeness = answer.completeness.max(Completeness::Uncertain);
     }
     if is_empty {
         answer.alerts.extend(advisor.offer_alternatives(&tokens));

@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 use aeterna_index::RepositoryId;
 use aeterna_index::search::{Gap, GapCause, GapReason, Progress, Ranked, SearchOutcome};
 use aeterna_node_api::counts::{CountProgress, add_skipped};
-use aeterna_node_api::origin::FoundResult;
 use aeterna_node_api::search::{
     FacetValue, ResultType, SearchAnswer, SearchNotice, SearchResult, Skipped, Span,
 };
@@ -315,10 +314,10 @@ impl Sink for Pages<'_> {
 
 /// Reads a result. A file of a submodule counts for the parent, to which `repo:` and `path:` apply.
 fn counted(json: &[u8]) -> Option<SearchResult> {
-    let read = FoundResult::from_json(json);
-    let FoundResult { origin, mut result } =
+    let read = serde_json::from_slice::<SearchResult>(json);
+    let mut result =
         read.inspect_err(|error| tracing::error!(%error, "a result cannot be read")).ok()?;
-    if let Some(parent) = origin.submodule {
+    if let Some(parent) = result.submodule.take() {
         result.path = format!("{}/{}", parent.path, result.path);
         result.repository = parent.repository;
     }

@@ -8,8 +8,7 @@ use std::ops::ControlFlow;
 use aeterna_index::search::Ranked;
 use aeterna_node_api::copies::{CopiedFile, Copies, LISTED_COPIES};
 use aeterna_node_api::json;
-use aeterna_node_api::origin::{FoundResult, Origin};
-use aeterna_node_api::search::{Count, Relation, ResultType};
+use aeterna_node_api::search::{Count, Relation, ResultType, SearchResult};
 use aeterna_node_request::search::position::{Fingerprint, fingerprint};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -21,7 +20,7 @@ struct Candidate {
     /// Hashes of the file's content and of its name.
     content: u64,
     name: u64,
-    found: OnceCell<Option<FoundResult>>,
+    found: OnceCell<Option<SearchResult>>,
 }
 
 impl Candidate {
@@ -44,12 +43,15 @@ impl Candidate {
     }
 
     /// Returns the result if it can have copies. One that cannot be read is passed on, and its reader reports it.
-    fn found(&self) -> Option<&FoundResult> {
+    fn found(&self) -> Option<&SearchResult> {
         let read = || {
             let [written] = self.ranked.results.as_slice() else { return None };
-            FoundResult::from_json(written).ok().filter(|found| {
+            serde_json::from_slice::<SearchResult>(written).ok().filter(|found| {
                 found.kind == ResultType::Content
-                    && found.origin == Origin::default()
+                    && found.pull_request.is_none()
+                    && found.submodule.is_none()
+                    && found.copies.is_none()
+                    && found.dependencies.is_empty()
                     && found.path_base64.is_none()
                     && !found.chunks.is_empty()
             })
@@ -62,12 +64,12 @@ struct Group {
     /// The best-ranked file, whose place the group has.
     first: Candidate,
     /// Set if that is not the original.
-    original: Option<FoundResult>,
+    original: Option<SearchResult>,
     copies: Vec<CopiedFile>,
 }
 
 impl Group {
-    fn shown(&self) -> Option<&FoundResult> {
+    fn shown(&self) -> Option<&SearchResult> {
         self.original.as_ref().or_else(|| self.first.found())
     }
 
@@ -119,7 +121,7 @@ impl<'a> Groups<'a> {
             {
                 let count = Count { value: group.copies.len() as u64, relation };
                 group.copies.truncate(LISTED_COPIES);
-                found.origin.copies = Some(Copies { count, files: group.copies });
+                found.copies = Some(Copies { count, files: group.copies });
                 group.first.ranked.results = vec![json(&found)];
             }
             group.first.ranked

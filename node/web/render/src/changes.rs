@@ -2,8 +2,8 @@
 
 use aeterna_node_api::change_lines::{name_of, short_commit};
 use aeterna_node_api::changes::{Change, LineChange};
-use aeterna_node_api::origin::{FoundResult, PullRequest};
-use aeterna_node_api::search::ResultType;
+use aeterna_node_api::origin::PullRequest;
+use aeterna_node_api::search::{ResultType, SearchResult};
 use aeterna_query::{Qualifier, all_of, quoted};
 
 use super::code::marked;
@@ -51,9 +51,9 @@ pub fn changing(repository: &str, text: &str) -> String {
 }
 
 /// Appends a result to the last entry if both have the same commit or pull request, or else starts a new one.
-pub fn add(commits: &mut Vec<CommitHit>, result: &FoundResult, change: &Change, room: &mut Room) {
+pub fn add(commits: &mut Vec<CommitHit>, result: &SearchResult, change: &Change, room: &mut Room) {
     let is_new = |id: &str| commits.last().is_none_or(|last| last.id != id);
-    let new = match &result.origin.pull_request {
+    let new = match &result.pull_request {
         Some(one) => is_new(&one.number.to_string()).then(|| pull_request(one)),
         None => is_new(&result.commit).then(|| commit(result, change, room)),
     };
@@ -76,7 +76,7 @@ fn pull_request(PullRequest { number, title, author, url, .. }: &PullRequest) ->
     }
 }
 
-fn commit(result: &FoundResult, change: &Change, room: &mut Room) -> CommitHit {
+fn commit(result: &SearchResult, change: &Change, room: &mut Room) -> CommitHit {
     let link = links::commit(&result.repository, &result.commit);
     let snippets = Snippets { page: &link, language: "", is_passage: false, is_brief: false };
     let (mut message, ..) = snippets.chosen(&result.chunks, room);
@@ -100,10 +100,10 @@ fn commit(result: &FoundResult, change: &Change, room: &mut Room) -> CommitHit {
     }
 }
 
-fn file(result: &FoundResult, change: &Change, room: &mut Room) -> ChangedFile {
+fn file(result: &SearchResult, change: &Change, room: &mut Room) -> ChangedFile {
     let path = links::bytes(&result.path, result.path_base64.as_deref());
     let old_path = change.old_path.as_ref().map_or(&*path, String::as_bytes);
-    let (before, after) = match &result.origin.pull_request {
+    let (before, after) = match &result.pull_request {
         // Only the forge shows the files at the merge base.
         Some(one) => (links::forge(&one.url), links::file_of(result)),
         None => (

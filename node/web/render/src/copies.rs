@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 
 use aeterna_node_api::copies::{CopiedFile, file_name};
-use aeterna_node_api::origin::FoundResult;
-use aeterna_node_api::search::Relation;
+use aeterna_node_api::search::{Relation, SearchResult};
 use aeterna_query::regex::escaped;
 use aeterna_query::{Qualifier, Query};
 
@@ -26,8 +25,8 @@ pub struct CopyList {
 
 impl CopyList {
     /// Lists as many copies as fit into `most` bytes of HTML.
-    pub fn new(result: &FoundResult, query: &Query, most: usize) -> Option<Self> {
-        let copies = result.origin.copies.as_ref()?;
+    pub fn new(result: &SearchResult, query: &Query, most: usize) -> Option<Self> {
+        let copies = result.copies.as_ref()?;
         let (mut files, mut bytes) = (Vec::new(), LIST_MARKUP);
         for file in &copies.files {
             let page = links::path("file", &file.repository, file.path.as_bytes(), &file.revision);

@@ -4,7 +4,7 @@ use aeterna_index::search::new_query;
 pub use aeterna_node_api::bytes_of as bytes;
 use aeterna_node_api::links::SEPARATOR;
 pub use aeterna_node_api::links::{api, api_path, commit, path, repository, value};
-use aeterna_node_api::origin::FoundResult;
+use aeterna_node_api::search::SearchResult;
 use aeterna_query::Query;
 use percent_encoding::percent_decode_str;
 
@@ -36,9 +36,9 @@ pub fn with_query(page: &str, query: &str) -> String {
 }
 
 /// Links to the page of a result's file, in the version that was found.
-pub fn file_of(result: &FoundResult) -> String {
+pub fn file_of(result: &SearchResult) -> String {
     let file = bytes(&result.path, result.path_base64.as_deref());
-    match &result.origin.pull_request {
+    match &result.pull_request {
         Some(one) => path(&format!("pull/{}", one.number), &result.repository, &file, ""),
         None => path("file", &result.repository, &file, result.revision()),
     }

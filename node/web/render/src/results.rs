@@ -2,8 +2,8 @@
 
 use aeterna_node_api::bytes_of;
 use aeterna_node_api::change_lines::short_commit;
-use aeterna_node_api::origin::{FoundResult, PullRequest};
-use aeterna_node_api::search::{Chunk, ForgePage, ResultType};
+use aeterna_node_api::origin::PullRequest;
+use aeterna_node_api::search::{Chunk, ForgePage, ResultType, SearchResult};
 use aeterna_node_api::worth::LineWorths;
 use aeterna_query::regex::escaped;
 use aeterna_query::{Qualifier, Query};
@@ -103,7 +103,7 @@ impl Listing {
     }
 
     /// Renders results in about `bytes` of HTML at most. The HTML is empty if there are none.
-    pub fn render(&self, results: Vec<FoundResult>, bytes: usize) -> askama::Result<Html> {
+    pub fn render(&self, results: Vec<SearchResult>, bytes: usize) -> askama::Result<Html> {
         let mut groups = self.groups(results, bytes);
         if let Some(line) = self.line {
             let hits = groups.iter_mut().flat_map(|group| &mut group.files);
@@ -116,14 +116,14 @@ impl Listing {
     }
 
     /// Groups consecutive results by repository, in their order.
-    fn groups(&self, results: Vec<FoundResult>, bytes: usize) -> Vec<Group> {
+    fn groups(&self, results: Vec<SearchResult>, bytes: usize) -> Vec<Group> {
         let query = &self.query;
         let mut groups: Vec<Group> = Vec::new();
         let narrowed = (results.len() > 1).then(|| query.grouped());
         let lines = (PAGE_LINES / results.len().max(1)).max(FILE_LINES);
         let in_links = 2 * links::value(self.carried()).len();
-        let heading = |result: &FoundResult| {
-            let origin = match (&result.origin.pull_request, &result.origin.submodule) {
+        let heading = |result: &SearchResult| {
+            let origin = match (&result.pull_request, &result.submodule) {
                 (Some(one), _) => ORIGIN_BYTES + one.title.len() + one.author.len() + one.url.len(),
                 (None, Some(one)) => ORIGIN_BYTES + 4 * one.repository.len() + 2 * one.path.len(),
                 (None, None) => 0,
@@ -131,7 +131,7 @@ impl Listing {
             HEADING_BYTES + in_links + origin + 6 * result.repository.len() + 4 * result.path.len()
         };
         let mut left = bytes.saturating_sub(results.iter().map(heading).sum());
-        let parts = |result: &FoundResult| self.parts(result).count().max(1);
+        let parts = |result: &SearchResult| self.parts(result).count().max(1);
         let mut parts_left: usize = results.iter().map(parts).sum();
         for result in results {
             let share = (left / parts_left * parts(&result)).max(FILE_BYTES.min(left));
@@ -159,7 +159,7 @@ impl Listing {
 
     /// Returns the groups of chunks that each get the room of one file. Places, such as the functions for a bug report,
     /// are already chosen and ordered.
-    fn parts<'r>(&self, result: &'r FoundResult) -> std::slice::Chunks<'r, Chunk> {
+    fn parts<'r>(&self, result: &'r SearchResult) -> std::slice::Chunks<'r, Chunk> {
         result.chunks.chunks(if self.kind == Kind::Places { 1 } else { usize::MAX })
     }
 
@@ -169,7 +169,7 @@ impl Listing {
     }
 }
 
-fn matching(query: &Query, result: &FoundResult) -> Option<(String, String)> {
+fn matching(query: &Query, result: &SearchResult) -> Option<(String, String)> {
     if result.kind != ResultType::Repository || result.match_count == 0 {
         return None;
     }
@@ -185,7 +185,7 @@ fn matching(query: &Query, result: &FoundResult) -> Option<(String, String)> {
 }
 
 /// Prepares a file with as many lines as fit. `narrowed` is given if the page also has other files.
-fn hit(result: &FoundResult, listing: &Listing, narrowed: Option<&Query>, room: &mut Room) -> Hit {
+fn hit(result: &SearchResult, listing: &Listing, narrowed: Option<&Query>, room: &mut Room) -> Hit {
     let (query, is_passage) = (&listing.query, listing.kind != Kind::Matches);
     let path = bytes_of(&result.path, result.path_base64.as_deref());
     let revision = result.revision();
@@ -219,16 +219,16 @@ fn hit(result: &FoundResult, listing: &Listing, narrowed: Option<&Query>, room: 
         chunks.extend(result.symbol.as_ref().map(|symbol| vec![definition(symbol, &page)]));
     }
     for line in chunks.iter_mut().flatten() {
-        line.defines = result.dependencies_in(line.number).or(line.defines.take());
+        line.defines = result.dependencies_in(line.number, b"").or(line.defines.take());
     }
     let first = best(&chunks);
-    let lacks_parent = is_pinned && result.origin.submodule.is_none();
+    let lacks_parent = is_pinned && result.submodule.is_none();
     let is_selectable = result.page.is_none() && result.path_base64.is_none() && !lacks_parent;
     let all = narrowed
         .filter(|_| is_cut && is_selectable && listing.kind != Kind::Places)
         .map(|narrowed| links::search(in_file(narrowed, result).text()));
     let has_last_change = result.page.is_none()
-        && result.origin.pull_request.is_none()
+        && result.pull_request.is_none()
         && (query.has(Qualifier::Updated) || query.has(Qualifier::Author));
     Hit {
         is_passage,
@@ -237,8 +237,8 @@ fn hit(result: &FoundResult, listing: &Listing, narrowed: Option<&Query>, room: 
         link: first.map_or_else(|| page.clone(), |line| line.link.clone()),
         path: name,
         about: about(result, listing),
-        pull_request: result.origin.pull_request.clone(),
-        submodule: result.origin.submodule.as_ref().map(|_| {
+        pull_request: result.pull_request.clone(),
+        submodule: result.submodule.as_ref().map(|_| {
             let name = format!("{}@{}", result.repository, short_commit(revision));
             (name, links::path("tree", &result.repository, b"", revision))
         }),
@@ -251,21 +251,21 @@ fn hit(result: &FoundResult, listing: &Listing, narrowed: Option<&Query>, room: 
 }
 
 /// Narrows a query to the file of one of its results.
-fn in_file(query: &Query, result: &FoundResult) -> Query {
+fn in_file(query: &Query, result: &SearchResult) -> Query {
     let path = format!("^{}$", escaped(&String::from_utf8_lossy(&result.outer_path())));
     let query = query
         .with_filter(&Qualifier::Repository.with(result.outer_repository()))
         .with_filter(&Qualifier::Path.matching(&path));
-    match &result.origin.pull_request {
+    match &result.pull_request {
         Some(one) => query.with_filter(&Qualifier::PullRequest.with(&one.number.to_string())),
         None => query,
     }
 }
 
 /// Returns the query with which the page of a submodule's file finds its matches through the parent.
-fn from_parent(query: &Query, result: &FoundResult) -> Query {
+fn from_parent(query: &Query, result: &SearchResult) -> Query {
     let query = query.with_option(Qualifier::Submodules, "yes");
-    match query.names_repositories() || result.origin.submodule.is_none() {
+    match query.names_repositories() || result.submodule.is_none() {
         true => query,
         false => query.with_filter(&Qualifier::Repository.with(result.outer_repository())),
     }
@@ -286,7 +286,7 @@ fn split_at_gaps(chunks: Vec<Vec<Line>>) -> Vec<Vec<Line>> {
     runs
 }
 
-fn about(result: &FoundResult, listing: &Listing) -> Vec<String> {
+fn about(result: &SearchResult, listing: &Listing) -> Vec<String> {
     if let Some(page) = &result.page {
         return about_page(page);
     }
@@ -295,7 +295,7 @@ fn about(result: &FoundResult, listing: &Listing) -> Vec<String> {
     {
         about.push(format!("{} matches", text::number(result.match_count)));
     }
-    if result.origin.pull_request.is_some() || result.origin.submodule.is_some() {
+    if result.pull_request.is_some() || result.submodule.is_some() {
         return about;
     }
     if listing.is_on_disk {
@@ -328,11 +328,11 @@ mod tests {
 
     use super::*;
 
-    fn groups(query: &Query, results: Vec<FoundResult>, bytes: usize) -> Vec<Group> {
+    fn groups(query: &Query, results: Vec<SearchResult>, bytes: usize) -> Vec<Group> {
         Listing::new(false, query.clone(), Kind::Matches).groups(results, bytes)
     }
 
-    fn result(repository: &str, changes: &serde_json::Value) -> FoundResult {
+    fn result(repository: &str, changes: &serde_json::Value) -> SearchResult {
         let mut result = json!({
             "type": "content", "repository": repository, "repositoryId": "", "commit": "c", "branches": ["main"],
             "path": "a/<b>.rs", "pathRanges": [{"start": 2, "end": 5}], "language": "Rust", "indexedAt": "",

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use aeterna_node_api::dependencies::Precision;
-use aeterna_node_api::origin::FoundResult;
+use aeterna_node_api::search::SearchResult;
 use askama::Template;
 
 use super::html::Html;
@@ -45,7 +45,7 @@ struct Version<'a> {
 }
 
 /// `is_all` says whether these are all results of the query. The HTML is empty if they have no dependencies.
-pub fn render(query: &str, results: &[FoundResult], is_all: bool) -> askama::Result<Html> {
+pub fn render(query: &str, results: &[SearchResult], is_all: bool) -> askama::Result<Html> {
     let mut rows = rows(results);
     if rows.is_empty() {
         return Ok(Html::default());
@@ -56,10 +56,10 @@ pub fn render(query: &str, results: &[FoundResult], is_all: bool) -> askama::Res
     Table { rows, other_rows, first_files, query: links::value(query) }.render().map(Html)
 }
 
-fn rows(results: &[FoundResult]) -> Vec<Row<'_>> {
+fn rows(results: &[SearchResult]) -> Vec<Row<'_>> {
     let mut all: BTreeMap<Version<'_>, BTreeMap<&str, String>> = BTreeMap::new();
     for result in results {
-        for one in &result.origin.dependencies {
+        for one in &result.dependencies {
             let numbers = one.version.split(|c: char| !c.is_ascii_digit());
             let version = Version {
                 package: &one.package,
@@ -92,7 +92,7 @@ mod tests {
 
     use super::*;
 
-    fn result(repository: &str, version: &str, precision: &str) -> FoundResult {
+    fn result(repository: &str, version: &str, precision: &str) -> SearchResult {
         let one = json!({"line": 3, "ecosystem": "npm", "package": "a", "version": version, "precision": precision});
         let result = json!({
             "type": "content", "repository": repository, "repositoryId": "", "commit": "c", "branches": ["main"],

@@ -7,6 +7,7 @@ use aeterna_node_api::pull_request_file;
 use aeterna_node_api::repos::File;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::Purpose;
+use aeterna_node_search::answer::read_results;
 use aeterna_query::Qualifier;
 use askama::Template;
 use axum::http::StatusCode;
@@ -17,7 +18,7 @@ use super::matches::{self, Matches};
 use super::scope;
 use crate::admin::repositories::nothing;
 use crate::frame::{Frame, Html};
-use crate::search::searches::{read_found, request, within_limits};
+use crate::search::searches::{request, within_limits};
 use crate::visitor::Visitor;
 use crate::{filters, links};
 
@@ -47,17 +48,17 @@ pub async fn read(
     let by_path = new_query(pull_request_file::query(name, number, scope::file(path)));
     let (found, skipped) = within_limits(visitor, request, move |search| {
         let mut ranked = Vec::<Ranked>::new();
-        let report = search.answer(&mut ranked)?;
+        let answer = search.answer(&mut ranked)?;
         if ranked.is_empty() {
             search.with(&search.request.with_query(by_path)).answer(&mut ranked)?;
         }
-        Ok((read_found(&ranked).pop(), report.answer.skipped))
+        Ok((read_results(&ranked).last(), answer.skipped))
     })
     .await?;
     if let Some(found) = found.filter(|found| found.repository.eq_ignore_ascii_case(name))
-        && let Some(pull_request) = found.origin.pull_request
+        && let Some(pull_request) = found.pull_request.clone()
     {
-        return Ok((pull_request, pull_request_file::file(&found.result)));
+        return Ok((pull_request, pull_request_file::file(&found)));
     }
     let detail = pull_request_file::missing(name, number, &String::from_utf8_lossy(path), &skipped);
     Err(Problem::new(StatusCode::NOT_FOUND, "not-found", detail))

@@ -5,18 +5,20 @@ use std::ops::ControlFlow;
 use aeterna_index::search::{Ranked, new_query};
 use aeterna_node_api::changes::{Change, LineChange};
 use aeterna_node_api::order::Order;
-use aeterna_node_api::origin::FoundResult;
 use aeterna_node_api::question::SearchMode;
-use aeterna_node_api::search::{Chunk, ResultType, SearchAnswer, SearchParameters, Skipped};
+use aeterna_node_api::search::{
+    Chunk, ResultType, SearchAnswer, SearchParameters, SearchResult, Skipped,
+};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::Purpose;
+use aeterna_node_search::answer::read_results;
 use aeterna_node_search::sink::Sink;
 use axum::http::{HeaderMap, Uri, header};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 
-use super::searches::{read_found, request, within_limits};
+use super::searches::{request, within_limits};
 use crate::links;
 use crate::sign_in::public_url;
 use crate::visitor::Visitor;
@@ -73,8 +75,8 @@ pub async fn csv(
     let rows = request.limits.documents.min(MAX_ROWS);
     let request = request.at_most(rows).with_page_size(rows).with_mode(SearchMode::Exact);
     within_limits(&visitor, request, move |search| {
-        let report = search.answer(&mut table)?;
-        Ok(table.end(&report.answer))
+        let answer = search.answer(&mut table)?;
+        Ok(table.end(&answer))
     })
     .await
 }
@@ -83,7 +85,7 @@ impl Sink for Table {
     fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
         // The search continues after the table is full, because only its final response reports what was skipped.
         if !self.is_full {
-            read_found(&ranked).iter().for_each(|result| self.add(result));
+            read_results(&ranked).for_each(|result| self.add(&result));
         }
         ControlFlow::Continue(())
     }
@@ -102,12 +104,12 @@ struct Table {
 }
 
 impl Table {
-    fn add(&mut self, result: &FoundResult) {
+    fn add(&mut self, result: &SearchResult) {
         self.cut_files += usize::from(result.ranges_cut);
         if let Some(change) = &result.change {
             return self.add_change(result, change);
         }
-        let branch = if result.origin.submodule.is_some() { "" } else { result.revision() };
+        let branch = if result.submodule.is_some() { "" } else { result.revision() };
         let path = String::from_utf8_lossy(&result.outer_path()).into_owned();
         let repository = result.outer_repository();
         let url = match (&result.page, result.kind) {
@@ -116,7 +118,7 @@ impl Table {
             (None, _) => self.url(&links::file_of(result)),
         };
         if self.lists_dependencies {
-            for one in &result.origin.dependencies {
+            for one in &result.dependencies {
                 let (line, notes) = (one.line.to_string(), one.notes().join(", "));
                 let url = format!("{url}#L{line}");
                 let cells = [&line, &one.ecosystem, &one.package, &one.version, &notes, &url];
@@ -125,7 +127,7 @@ impl Table {
                     &[&[repository, &path, branch][..], &cells.map(String::as_str)].concat(),
                 );
             }
-            if result.origin.dependencies.is_empty() {
+            if result.dependencies.is_empty() {
                 self.row(result, &[repository, &path, branch, "", "", "", "", "", &url]);
             }
             return;
@@ -148,8 +150,8 @@ impl Table {
     }
 
     /// Adds a row for each changed line with a match. Without such lines, adds one row for the file or commit.
-    fn add_change(&mut self, result: &FoundResult, change: &Change) {
-        let url = match &result.origin.pull_request {
+    fn add_change(&mut self, result: &SearchResult, change: &Change) {
+        let url = match &result.pull_request {
             Some(pull_request) => pull_request.url.clone(),
             None => self.url(&links::commit(&result.repository, &result.commit)),
         };
@@ -175,12 +177,12 @@ impl Table {
         format!("{}{link}", self.server)
     }
 
-    fn row(&mut self, result: &FoundResult, cells: &[&str]) {
+    fn row(&mut self, result: &SearchResult, cells: &[&str]) {
         self.is_full |= self.rows == MAX_ROWS || self.csv.text.len() >= MAX_BYTES;
         if !self.is_full {
             let number;
             let mut cells = cells.to_vec();
-            if let Some(one) = &result.origin.pull_request {
+            if let Some(one) = &result.pull_request {
                 number = one.number.to_string();
                 cells.extend([&number, &one.title, &one.author, &one.url].map(String::as_str));
             }
@@ -190,7 +192,7 @@ impl Table {
     }
 
     fn end(mut self, answer: &SearchAnswer) -> Response {
-        answer.related.iter().for_each(|passage| self.add(&passage.clone().into()));
+        answer.related.iter().for_each(|passage| self.add(passage));
         let mut reasons: Vec<String> = answer.skipped.iter().map(Skipped::sentence).collect();
         if self.is_full || answer.next_cursor.is_some() {
             let rows = self.rows;

@@ -13,12 +13,13 @@ use aeterna_node_api::search::{Count, Relation, SearchParameters};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::{Flag, Output, Purpose};
 use aeterna_node_search::Search;
+use aeterna_node_search::answer::read_results;
 use aeterna_query::{About, Qualifier, Query, TicketKind};
 use askama::Template;
 use axum::http::StatusCode;
 
 use super::phrase;
-use super::searches::{read_found, request, within_limits};
+use super::searches::{request, within_limits};
 use crate::frame::render_late;
 use crate::visitor::Visitor;
 use crate::{links, text};
@@ -200,9 +201,9 @@ fn count(search: Search<'_>, query: &Query, code: Option<&CountedCode>) -> Resul
         value = found.iter().map(|one| one.results.len() as u64).sum();
     }
     if let Some(files) = files {
-        let named = read_found(&found);
+        let named = Vec::from_iter(read_results(&found));
         is_whole &= files.documents.relation == Relation::Eq && named.len() as u64 >= value;
-        let mut all: HashSet<&String> = named.iter().map(|one| &one.result.repository).collect();
+        let mut all: HashSet<&String> = named.iter().map(|one| &one.repository).collect();
         all.extend(files.facets.repository.iter().take(MAX_COUNTED).map(|one| &one.value));
         value = all.len() as u64;
     }

@@ -10,11 +10,9 @@ use aeterna_index::search::{CountMethod, Intent, Ranked, new_query, reads_as_sen
 use aeterna_node_api::kinds;
 use aeterna_node_api::names::take_definitions;
 use aeterna_node_api::order::Order;
-use aeterna_node_api::origin::FoundResult;
 use aeterna_node_api::pasted::PastedKind;
 use aeterna_node_api::query::Counting;
 use aeterna_node_api::question::{SearchMode, remove_repeated};
-use aeterna_node_api::report::Report;
 use aeterna_node_api::search::{
     Corrected, Count, Relation, SearchAnswer, SearchNotice, SearchParameters, SearchResult,
 };
@@ -22,6 +20,7 @@ use aeterna_node_request::blocking;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::{Flag, Purpose};
+use aeterna_node_search::answer::read_results;
 use aeterna_query::{AlertCode, FilePlace, PatternType, Qualifier, Query, with_groups};
 use askama::Template;
 use axum::http::StatusCode;
@@ -34,7 +33,7 @@ use super::kinds::{CountedCode, Row};
 use super::notices::{Advice, Notices};
 use super::phrase::{self, Phrase};
 use super::search_box::{self, Toggle};
-use super::searches::{read_found, request, within_limits};
+use super::searches::{request, within_limits};
 use super::start::{self, Searched};
 use super::switches::{Switch, switches};
 use super::versions;
@@ -195,11 +194,11 @@ pub async fn search(
         return Ok(html(counted_kinds(&visitor, Row::new(&query), None).await));
     }
     let (status, results) = match found(&visitor, &query, cursor).await {
-        Ok((report, ..)) if let Some(kind) = PastedKind::in_answer(&report.answer) => {
-            (StatusCode::OK, pasted(&visitor, &query, report.answer, kind).await?)
+        Ok((answer, ..)) if let Some(kind) = PastedKind::in_answer(&answer) => {
+            (StatusCode::OK, pasted(&visitor, &query, answer, kind).await?)
         }
-        Ok((report, results, reading)) => {
-            (StatusCode::OK, shown(&visitor, &query, cursor, report, results, reading).await?)
+        Ok((answer, results, reading)) => {
+            (StatusCode::OK, shown(&visitor, &query, cursor, answer, results, reading).await?)
         }
         Err(problem) if problem.status().is_client_error() => {
             let related = problem.body().related.clone();
@@ -248,7 +247,7 @@ async fn found(
     visitor: &Visitor,
     query: &Query,
     cursor: Option<&str>,
-) -> Result<(Report, Vec<FoundResult>, Reading), Problem> {
+) -> Result<(SearchAnswer, Vec<SearchResult>, Reading), Problem> {
     let config = &visitor.state.config;
     let [most, largest] = [config.max_context_lines, config.max_page_size]
         .map(|limit| i64::try_from(limit).unwrap_or(i64::MAX));
@@ -261,26 +260,25 @@ async fn found(
     };
     let request = request(visitor, Purpose::Page, query, parameters)?.at_most(MAX_RESULTS);
     within_limits(visitor, request.with(Flag::FoldsCopies, true), |search| {
-        if let Some(report) = search.pasted() {
-            return Ok((report, Vec::new(), Reading::AsTyped));
+        if let Some(answer) = search.pasted() {
+            return Ok((answer, Vec::new(), Reading::AsTyped));
         }
         let (request, phrase) = (search.request, phrase::find(search));
         let (query, mut results) = (request.query(), Vec::<Ranked>::new());
         if phrase.is_none() && request.is_first_page() && reads_as_sentence(&query) {
             let question = request.clone().with_page_size(PASSAGES).with_mode(SearchMode::Question);
             // If this fails, the exact search reports why.
-            let report = search.with(&question).answer(&mut results).ok();
-            if let Some(mut report) = report.filter(|report| !report.answer.related.is_empty()) {
-                report.answer.next_cursor = None;
-                return Ok((report, Vec::new(), Reading::Question));
+            let answer = search.with(&question).answer(&mut results).ok();
+            if let Some(mut answer) = answer.filter(|answer| !answer.related.is_empty()) {
+                answer.next_cursor = None;
+                return Ok((answer, Vec::new(), Reading::Question));
             }
         }
         let request =
             request.with_query(phrase.as_ref().map_or(query, |phrase| phrase.together.clone()));
-        let mut report = search.with(&request).answer(&mut results)?;
-        // Corrected results have no field for copies.
-        if let Some(corrected) = report
-            .answer
+        let mut answer = search.with(&request).answer(&mut results)?;
+        // The copies of corrected results are not folded.
+        if let Some(corrected) = answer
             .corrected
             .as_mut()
             .filter(|one| one.results.len() > 1 && one.results[0].change.is_none())
@@ -289,8 +287,12 @@ async fn found(
             let meant = meant.with_purpose(Purpose::Correction);
             corrected.next_cursor = search.with(&meant).run(&mut results)?.next;
         }
-        report.query.get_or_insert_with(|| request.query.clone());
-        Ok((report, read_found(&results), phrase.map_or(Reading::AsTyped, Reading::Phrase)))
+        answer.query.get_or_insert_with(|| request.query.clone());
+        Ok((
+            answer,
+            read_results(&results).collect(),
+            phrase.map_or(Reading::AsTyped, Reading::Phrase),
+        ))
     })
     .await
 }
@@ -313,7 +315,7 @@ async fn pasted(
         kinds: Row::new(typed),
         filters: linked(typed),
         total: format!("{places} in {:.0} ms", stats.duration_ms.ceil()),
-        groups: listed(listing, without_origins(related), PAGE_BYTES).await?,
+        groups: listed(listing, related, PAGE_BYTES).await?,
         pasted: Some(kind.heading()),
         exactly: has_words.then(|| links::search(exact.text())),
         ..Results::default()
@@ -324,13 +326,13 @@ async fn shown(
     visitor: &Visitor,
     typed: &Query,
     cursor: Option<&str>,
-    Report { mut answer, query, .. }: Report,
-    mut results: Vec<FoundResult>,
+    mut answer: SearchAnswer,
+    mut results: Vec<SearchResult>,
     reading: Reading,
 ) -> Result<Results, Problem> {
     let exactly = matches!(reading, Reading::Question)
         .then(|| links::search(typed.with_pattern_type(PatternType::Literal).text()));
-    let mut query = typed.for_text(query.as_deref().unwrap_or(typed.text()));
+    let mut query = typed.for_text(answer.query.as_deref().unwrap_or(typed.text()));
     // All of a malformed query has matched as text, so no part of it may become a filter.
     if query.is_literal() && !results.is_empty() && !query.grouped().choices().is_empty() {
         query = query.for_text(&with_groups(query.text(), &query.parse_options()));
@@ -353,7 +355,7 @@ async fn shown(
         corrected = Some((links::search(&meant), meant));
         remove_repeated(&mut answer.related, &others);
         if results.is_empty() {
-            results = without_origins(others);
+            results = others;
         }
         answer = SearchAnswer { stats, next_cursor, ..answer };
         // The corrected results are already on the page, so a link to them is unnecessary.
@@ -387,8 +389,8 @@ async fn shown(
     let is_half_typed =
         |alert: &SearchNotice| HALF_TYPED.iter().any(|code| code.as_str() == alert.code);
     let is_doubtful = !has_results && files == 0 || answer.alerts.iter().any(is_half_typed);
-    let has_submodules = query.submodules() == Some(true)
-        || results.iter().any(|one| one.origin.submodule.is_some());
+    let has_submodules =
+        query.submodules() == Some(true) || results.iter().any(|one| one.submodule.is_some());
     let counted = has_matches.then(|| query.clone());
     let export = has_matches.then(|| links::in_order(links::export(query.text()), &query));
     let bytes = if has_matches && (files > 0 || !definitions.is_empty()) {
@@ -416,7 +418,7 @@ async fn shown(
         notices: Notices::new(typed, answer.alerts, answer.skipped, !is_empty),
         filters: linked(filtered),
         switches: switches(filtered),
-        definitions: listed(places, without_origins(definitions), bytes).await?,
+        definitions: listed(places, definitions, bytes).await?,
         total: format!("{documents} in {:.0} ms", stats.duration_ms.ceil()),
         versions,
         groups,
@@ -437,14 +439,10 @@ async fn shown(
     })
 }
 
-fn without_origins(results: Vec<SearchResult>) -> Vec<FoundResult> {
-    results.into_iter().map(FoundResult::from).collect()
-}
-
 /// Highlighting takes a while, and must not block other requests.
 async fn listed(
     listing: Listing,
-    results: Vec<FoundResult>,
+    results: Vec<SearchResult>,
     bytes: usize,
 ) -> Result<Html, Problem> {
     if results.is_empty() {
@@ -511,7 +509,7 @@ impl Related {
         let question = if is_question { query.clone() } else { query.as_question() };
         let more = (!is_question).then(|| links::search(question.text()));
         let listing = Listing::new(visitor.is_local, question, Kind::Passages);
-        let groups = listed(listing, without_origins(results), bytes).await?;
+        let groups = listed(listing, results, bytes).await?;
         Ok(Some(Self { groups, more }))
     }
 }

@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use aeterna_index::search::Ranked;
-use aeterna_node_api::origin::FoundResult;
 use aeterna_node_api::search::SearchParameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::{Purpose, Request};
@@ -30,16 +28,4 @@ pub async fn within_limits<T: Send + 'static>(
 ) -> Result<T, Problem> {
     let _counted = visitor.state.access.begin(&visitor.caller)?;
     Search::spawn(&visitor.state, Arc::clone(&visitor.caller), request, work)?.finish().await
-}
-
-/// Parses results, with their pull requests and submodules.
-pub fn read_found(ranked: &[Ranked]) -> Vec<FoundResult> {
-    let mut all = Vec::new();
-    for written in ranked.iter().flat_map(|one| &one.results) {
-        match FoundResult::from_json(written) {
-            Ok(found) => all.push(found),
-            Err(error) => tracing::error!(%error, "a result cannot be read"),
-        }
-    }
-    all
 }

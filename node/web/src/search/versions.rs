@@ -3,15 +3,15 @@
 use std::time::Duration;
 
 use aeterna_index::search::Ranked;
-use aeterna_node_api::origin::FoundResult;
 use aeterna_node_api::report::Completeness;
-use aeterna_node_api::search::SearchParameters;
+use aeterna_node_api::search::{SearchParameters, SearchResult};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::Purpose;
+use aeterna_node_search::answer::read_results;
 use aeterna_node_web_render::versions::render;
 use aeterna_query::Query;
 
-use super::searches::{read_found, request, within_limits};
+use super::searches::{request, within_limits};
 use crate::frame::{Html, unrendered};
 use crate::visitor::Visitor;
 
@@ -22,10 +22,10 @@ const DEADLINE: Duration = Duration::from_secs(2);
 pub async fn table(
     visitor: &Visitor,
     query: &Query,
-    page: &[FoundResult],
+    page: &[SearchResult],
     has_more: bool,
 ) -> Result<Html, Problem> {
-    if has_more && page.iter().any(|result| !result.origin.dependencies.is_empty()) {
+    if has_more && page.iter().any(|result| !result.dependencies.is_empty()) {
         match all_pages(visitor, query).await {
             Ok((results, is_all)) if results.len() >= page.len() => {
                 return render(query.text(), &results, is_all).map_err(unrendered);
@@ -37,7 +37,7 @@ pub async fn table(
     render(query.text(), page, !has_more).map_err(unrendered)
 }
 
-async fn all_pages(visitor: &Visitor, query: &Query) -> Result<(Vec<FoundResult>, bool), Problem> {
+async fn all_pages(visitor: &Visitor, query: &Query) -> Result<(Vec<SearchResult>, bool), Problem> {
     let request = request(visitor, Purpose::Probe, query, SearchParameters::default())?;
     let request = request.probe(query.clone(), MAX_FILES).with_chunks(false).within(DEADLINE);
     within_limits(visitor, request, |search| {
@@ -46,7 +46,7 @@ async fn all_pages(visitor: &Visitor, query: &Query) -> Result<(Vec<FoundResult>
         let is_all = ranked.len() < MAX_FILES
             && outcome.next.is_none()
             && Completeness::from(&outcome) != Completeness::Truncated;
-        Ok((read_found(&ranked), is_all))
+        Ok((read_results(&ranked).collect(), is_all))
     })
     .await
 }

@@ -3,8 +3,7 @@
 use std::io::{self, Write};
 
 use aeterna_node_api::bytes_of;
-use aeterna_node_api::origin::FoundResult;
-use aeterna_node_api::search::Chunk;
+use aeterna_node_api::search::{Chunk, SearchResult};
 
 use super::{DIM, Line, Printer, lines};
 use crate::text::paint;
@@ -14,7 +13,7 @@ const BEST_LINES: usize = 6;
 
 impl<W: Write> Printer<W> {
     /// Returns the number of matches that were printed.
-    pub(super) fn best_lines(&mut self, result: &FoundResult) -> io::Result<u64> {
+    pub(super) fn best_lines(&mut self, result: &SearchResult) -> io::Result<u64> {
         let worths = self.worths(result);
         let Some(best) = worths.ranked().first().copied() else { return Ok(0) };
         let shown = self.lines.is_short.then(|| worths.best(BEST_LINES));

@@ -3,8 +3,7 @@
 use std::io::{self, Write};
 
 use aeterna_node_api::changes::{Change, LineChange};
-use aeterna_node_api::origin::FoundResult;
-use aeterna_node_api::search::ResultType;
+use aeterna_node_api::search::{ResultType, SearchResult};
 use anstyle::{AnsiColor, Style};
 
 use super::{DIM, Lines, PATH, Printer, lines, separator, summary};
@@ -19,7 +18,7 @@ impl<W: Write> Printer<W> {
     /// Writes a heading for each commit, and below it the lines of its message or of each file.
     pub(super) fn grouped_change(
         &mut self,
-        result: &FoundResult,
+        result: &SearchResult,
         change: &Change,
     ) -> io::Result<()> {
         self.heading(result)?;
@@ -45,7 +44,7 @@ impl<W: Write> Printer<W> {
     }
 
     /// Writes `owner/name@COMMIT:path:-LINE:text` for each changed line, or one line for a commit.
-    pub(super) fn plain_change(&mut self, title: &[u8], result: &FoundResult) -> io::Result<()> {
+    pub(super) fn plain_change(&mut self, title: &[u8], result: &SearchResult) -> io::Result<()> {
         if result.hunks.is_empty() {
             let summary = format!(": {}", summary(result));
             return self.end_line(title, summary.as_bytes());
@@ -55,7 +54,7 @@ impl<W: Write> Printer<W> {
 
     fn changed_lines(
         &mut self,
-        result: &FoundResult,
+        result: &SearchResult,
         title: Option<&[u8]>,
         context: usize,
     ) -> io::Result<()> {

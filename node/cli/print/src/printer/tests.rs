@@ -1,4 +1,4 @@
-use aeterna_node_api::search::{Position, Range, ResultType, SearchResult, Symbol};
+use aeterna_node_api::search::{Position, Range, ResultType, Symbol};
 use serde_json::{Value, json};
 
 use super::*;
@@ -9,6 +9,10 @@ fn position(offset: u64, line: u32) -> Position {
 
 fn result(path: &str, content: &str, start: (u64, u32), ranges: &[(u64, u64)]) -> SearchResult {
     SearchResult {
+        pull_request: None,
+        submodule: None,
+        copies: None,
+        dependencies: Vec::new(),
         kind: ResultType::Content,
         repository: "o/r".into(),
         repository_id: String::new(),
@@ -56,7 +60,7 @@ fn printed_lines(
 ) -> String {
     let mut printer = Printer::new(Vec::new(), form, colors, terminal);
     for result in results {
-        printer.result(&result.clone().into()).unwrap();
+        printer.result(result).unwrap();
     }
     String::from_utf8(printer.finish().unwrap()).unwrap()
 }
@@ -193,10 +197,11 @@ fn a_file_with_very_many_matches_is_shortened_for_people() {
 fn printed_from(form: Form, origins: &[Value]) -> String {
     let mut printer = Printer::new(Vec::new(), (form, Lines::default()), false, false);
     for origin in origins {
-        let mut found = FoundResult::from(result("a.rs", "two", (0, 1), &[(0, 3)]));
+        let mut found = result("a.rs", "two", (0, 1), &[(0, 3)]);
         found.chunks[0].ranges[0].start.line = 1;
-        found.origin = serde_json::from_value(origin.clone()).unwrap();
-        printer.result(&found).unwrap();
+        let mut fields = json!(found);
+        fields.as_object_mut().unwrap().extend(origin.as_object().unwrap().clone());
+        printer.result(&serde_json::from_value(fields).unwrap()).unwrap();
     }
     String::from_utf8(printer.finish().unwrap()).unwrap()
 }
