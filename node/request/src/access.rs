@@ -26,7 +26,7 @@ use crate::Server;
 use crate::client::or_visitor;
 use crate::limits::counted;
 use crate::problem::Problem;
-use crate::{compat, objects, proxy};
+use crate::{objects, proxy};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Requirement {
@@ -211,8 +211,7 @@ impl SignedInActor {
     }
 
     pub fn find(extensions: &Extensions) -> Option<Arc<Actor>> {
-        let own = || extensions.get::<Self>().map(|found| Arc::clone(&found.0));
-        compat::signed_in(extensions).or_else(own)
+        extensions.get::<Self>().map(|found| Arc::clone(&found.0))
     }
 }
 
@@ -226,8 +225,7 @@ impl ForwardedActor {
     }
 
     pub fn find(extensions: &Extensions) -> Option<Arc<Actor>> {
-        let own = || extensions.get::<Self>().map(|found| Arc::clone(&found.0));
-        compat::forwarded(extensions).or_else(own)
+        extensions.get::<Self>().map(|found| Arc::clone(&found.0))
     }
 }
 

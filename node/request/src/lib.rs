@@ -16,7 +16,6 @@ pub mod blocking;
 pub mod body;
 pub mod checked;
 pub mod client;
-pub mod compat;
 pub mod cookies;
 pub mod extract;
 pub mod in_process;

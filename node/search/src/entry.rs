@@ -15,7 +15,6 @@ use aeterna_query::Query;
 
 use crate::advice::{advise, explain_question, omitted, packages};
 use crate::answer::Collected;
-pub use crate::compat::entry::*;
 use crate::pasted::{Pasted, recognise, shortened, shortened_alert};
 use crate::pull_requests::{SEARCHED_AS_TEXT, as_text};
 use crate::related::{alert, mark_uncounted};

@@ -9,14 +9,10 @@ use aeterna_node_admission::{Entry, Permit};
 use aeterna_node_api::visitors::{NOT_SIGNED_IN, SIGN_IN_HINT};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::Request;
-// rustdoc 1.95 panics if it inlines the nested `impl Trait` of `number_of`.
-#[doc(no_inline)]
-pub use aeterna_node_request::search::{check_query, number_of, within};
 use aeterna_node_service::telemetry::request::{current, for_request};
 use aeterna_node_service::telemetry::{Metrics, traces};
 use tokio::task::{JoinError, JoinHandle, spawn_blocking};
 
-pub use crate::compat::execute::*;
 use crate::related::engine_alert;
 use crate::restricted::{Restricted, finds_everything, hide_statistics};
 use crate::run::{Next, Outcome, Search};
@@ -24,9 +20,6 @@ use crate::sink::Sink;
 use crate::slots;
 use crate::state::ServerState;
 use crate::submodules::name_unsearched;
-
-/// Maximum number of waiting searches. As many parts of other nodes' searches may wait besides.
-pub const MAX_WAITING: usize = aeterna_node_admission::MAX_WAITING;
 
 /// A search on a blocking thread. Dropping it, as a closed connection does, cancels the search.
 pub struct RunningSearch<T> {

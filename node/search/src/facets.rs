@@ -11,7 +11,6 @@ use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::{Output, Purpose, Request};
 use aeterna_query::Query;
 
-pub use crate::compat::facets::*;
 use crate::restricted::finds_everything;
 use crate::run::Search;
 use crate::state::ServerState;

@@ -49,7 +49,6 @@
 mod advice;
 pub mod answer;
 pub mod body;
-mod compat;
 mod copies;
 mod counts;
 pub mod entry;
@@ -66,7 +65,6 @@ mod missing;
 mod mixed;
 mod named;
 mod paging;
-pub mod parsed;
 mod pasted;
 pub mod predicates;
 mod pull_requests;
@@ -83,6 +81,5 @@ pub mod state;
 mod stream;
 mod submodules;
 
-pub use self::compat::request;
 pub use self::routes::routes;
 pub use self::run::Search;

@@ -6,7 +6,6 @@ use aeterna_index::search::Ranked;
 use aeterna_node_api::json;
 use aeterna_node_api::lines::{END, FILE, LINES_TYPE, RESULT, header};
 use aeterna_node_api::search::SearchAnswer;
-pub use aeterna_node_request::search::max_page_size;
 use axum::http::HeaderMap;
 use axum::http::header::ACCEPT;
 

@@ -5,7 +5,6 @@ use std::ops::ControlFlow;
 
 use aeterna_index::search::{Gap, GapReason, Ranked, SearchOutcome, new_query};
 use aeterna_node_request::problem::{INCOMPLETE, Problem};
-pub use aeterna_query::file_conditions;
 use aeterna_query::tree::{Filter, Node};
 use aeterna_query::{
     About, ErrorCode, MAX_LIST_BYTES, Predicate, Query, RepositoryNames, simplify,

@@ -9,7 +9,6 @@ use aeterna_node_api::definitions::{Candidates, Definitions};
 use aeterna_node_api::names::{Name, RELATED_DEFINITION};
 use aeterna_node_api::search::{SearchAnswer, Skipped};
 use aeterna_node_request::problem::Problem;
-use aeterna_node_request::search::Flag;
 use aeterna_query::Query;
 use futures_util::FutureExt;
 
@@ -23,9 +22,11 @@ const MAX_SHOWN: usize = 3;
 
 impl Search<'_> {
     pub(crate) fn add_definitions(&self, answer: &mut SearchAnswer) {
-        let is_wanted = !self.request.has(Flag::WithoutDefinitions) && answer.related.is_empty();
+        if !answer.related.is_empty() {
+            return;
+        }
         let query = self.request.query();
-        let Some((name, position)) = is_wanted.then(|| Name::in_query(&query)).flatten() else {
+        let Some((name, position)) = Name::in_query(&query) else {
             return;
         };
         // A call such as `settle()` is mostly typed for its matches.

@@ -24,7 +24,6 @@ use serde::Deserialize;
 use tokio::runtime::Handle;
 use uuid::Uuid;
 
-pub use crate::compat::related::*;
 use crate::pasted::Pasted;
 use crate::run::Search;
 use crate::sink::{Inspected, Sink};

@@ -9,7 +9,6 @@ use std::ops::ControlFlow;
 use aeterna_access::Actor;
 use aeterna_index::search::{Explain, Progress, Ranked};
 
-pub use crate::compat::restricted::*;
 use crate::sink::Sink;
 use crate::state::ServerState;
 

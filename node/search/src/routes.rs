@@ -55,7 +55,7 @@ async fn get_search(
     headers: HeaderMap,
     Parameters(asked): Parameters<SearchParameters>,
 ) -> Result<Response, Problem> {
-    answer(&state, caller, &headers, asked, &[]).await
+    answer(&state, caller, &headers, asked, false).await
 }
 
 /// Searches with the parameters in a body, which suits long queries.
@@ -75,11 +75,7 @@ async fn post_search(
     headers: HeaderMap,
     JsonBody(asked): JsonBody<SearchParameters>,
 ) -> Result<Response, Problem> {
-    let flags = [
-        (Flag::Everywhere, everywhere.is_some()),
-        (Flag::WithoutDefinitions, crate::compat::may_be_earlier_agent(&headers, &asked)),
-    ];
-    answer(&state, caller, &headers, asked, &flags).await
+    answer(&state, caller, &headers, asked, everywhere.is_some()).await
 }
 
 /// Refuses an order that would have no effect. An invalid query gets its own error later.
@@ -98,12 +94,12 @@ async fn answer(
     caller: Arc<Actor>,
     headers: &HeaderMap,
     asked: SearchParameters,
-    flags: &[(Flag, bool)],
+    ignores_default_set: bool,
 ) -> Result<Response, Problem> {
     let is_framed = lines::is_preferred(headers);
     let purpose = if is_framed { Purpose::Pipe } else { Purpose::Page };
     let request = state.request(&caller, purpose, ordered_query(&asked)?, asked)?;
-    let request = flags.iter().fold(request, |request, &(flag, is_set)| request.with(flag, is_set));
+    let request = request.with(Flag::Everywhere, ignores_default_set);
     let request = request.with(Flag::FoldsCopies, file_order::prefers(headers, FOLD_COPIES));
     let request = file_order::if_preferred(headers, request);
     let (sender, body) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));

@@ -13,9 +13,7 @@ use aeterna_node_service::stop::Stop;
 use aeterna_node_service::telemetry::Metrics;
 use aeterna_repo::RepoManager;
 use aeterna_repo_send_sync::SendSync;
-use tokio::sync::Semaphore;
 
-use crate::execute::MAX_WAITING;
 use crate::first_pages::FirstPages;
 use crate::gather::{NameLookups, Routes};
 use crate::missing::RepositoryLists;
@@ -37,18 +35,6 @@ pub struct ServerState {
     pub address: SocketAddr,
     /// URL of this server for links in messages, without a trailing slash.
     pub url: String,
-    /// One permit for each search that may run.
-    #[deprecated(note = "the server takes no permits from it")]
-    pub searches: Arc<Semaphore>,
-    /// One permit for each search, or part of one, that may wait for a slot.
-    #[deprecated(note = "the server takes no permits from it")]
-    pub waiting: Semaphore,
-    /// One permit for each search that this node may run for another node.
-    #[deprecated(note = "the server takes no permits from it")]
-    pub parts: Arc<Semaphore>,
-    /// One permit for each repository operation that may be forwarded from or to this node.
-    #[deprecated(note = "the server takes no permits from it")]
-    pub forwards: Arc<Semaphore>,
     pub(crate) search_slots: Admission,
     /// For the parts of other nodes' searches. With shared slots, two full nodes would wait for each other.
     pub(crate) part_slots: Admission,
@@ -64,7 +50,6 @@ pub struct ServerState {
 }
 
 impl ServerState {
-    #[allow(deprecated, reason = "it fills the released semaphores")]
     pub fn new(
         access: Arc<Access>,
         pages: FirstPages,
@@ -74,13 +59,6 @@ impl ServerState {
         address: SocketAddr,
         stop: Stop,
     ) -> Self {
-        let permits = |most: u64| {
-            let most = usize::try_from(most).unwrap_or(usize::MAX);
-            Arc::new(Semaphore::new(most.min(Semaphore::MAX_PERMITS)))
-        };
-        let searches = permits(config.concurrent_searches);
-        let parts = permits(config.concurrent_parts);
-        let forwards = permits(config.concurrent_forwards);
         let started = Instant::now();
         let manager = Arc::clone(pages.manager());
         let url = match &config.public_url.0 {
@@ -102,10 +80,6 @@ impl ServerState {
             config,
             metrics,
             address,
-            searches,
-            waiting: Semaphore::new(MAX_WAITING),
-            parts,
-            forwards,
             default_sets: DefaultSets::new(tokio::runtime::Handle::current()),
             repository_lists: RepositoryLists::new(tokio::runtime::Handle::current()),
             name_lookups: NameLookups::default(),

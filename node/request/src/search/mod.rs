@@ -93,16 +93,14 @@ pub enum Flag {
     CanRestart = 4,
     /// This part of a search leaves copies that are behind to their owners.
     MayDecline = 8,
-    /// A qualified name does not get its definition as a related result.
-    WithoutDefinitions = 16,
     /// The visible repositories are those with the files of pull requests.
-    SeesPullRequests = 32,
+    SeesPullRequests = 16,
     /// `sym:NAME` matches the names that `NAME` may be a typo of, except in cold storage.
-    SimilarNames = 64,
+    SimilarNames = 32,
     /// The copies of a file become one result.
-    FoldsCopies = 128,
+    FoldsCopies = 64,
     /// The repositories that are found do not count as used, since the search only serves advice or a page's details.
-    Incidental = 256,
+    Incidental = 128,
 }
 
 impl Request {

@@ -6,6 +6,7 @@ use aeterna_index::languages::{Language, further_languages};
 use aeterna_node_api::counts::{CountParameters, CountedValue, Counts, lowers_counts};
 use aeterna_node_api::search::{FacetValue, ResultType, SearchNotice, SearchResult};
 use aeterna_node_request::problem::Problem;
+use aeterna_node_request::search::within;
 use aeterna_query::regex::escaped;
 use aeterna_query::{About, Qualifier, all_of, negated};
 
@@ -13,7 +14,6 @@ use super::SEVERAL_BRANCHES;
 use super::tally::{
     Counter, MAX_VALUES, NO_VALUES, Sum, Tally, add_alerts, add_gaps, matches_of, notice,
 };
-use crate::execute::within;
 use crate::run::unsupported;
 
 const DEFAULT_LIMIT: i64 = 100;

@@ -9,7 +9,6 @@ mod page;
 mod recorder;
 mod search;
 
-use std::borrow::Cow;
 use std::sync::Arc;
 
 use aeterna_index::search::{CatalogFacts, SearchEvent, SearchFailure, SearchOutcome};
@@ -17,9 +16,7 @@ use aeterna_node_request::search::Request;
 use aeterna_node_service::cache::Cache;
 use aeterna_repo::RepoManager;
 
-pub(crate) use self::search::LocalRun;
-pub use self::search::Reader;
-pub use crate::compat::first_pages::*;
+pub(crate) use self::search::{LocalRun, Reader};
 use crate::sink::Sink;
 
 pub struct FirstPages {
@@ -45,7 +42,7 @@ impl FirstPages {
         sink: &mut dyn Sink,
     ) -> Result<SearchOutcome, SearchFailure> {
         let reader = if sink.is_live() { Reader::LiveClient } else { Reader::Client };
-        let mut search = LocalRun::start(self, Cow::Borrowed(request), facts, reader);
+        let mut search = LocalRun::start(self, request, facts, reader);
         for event in &mut search {
             match event? {
                 SearchEvent::Results(ranked) => {

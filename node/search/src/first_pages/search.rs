@@ -1,6 +1,5 @@
 //! A search of this node's shards, whose events come from the cache or from the index.
 
-use std::borrow::Cow;
 use std::collections::{HashMap, VecDeque};
 use std::mem;
 use std::time::Instant;
@@ -34,7 +33,7 @@ pub enum Reader {
 /// Yields events like [`SearchRun`]. Dropping it records a search in the usage statistics of each repository with results.
 pub struct LocalRun<'a> {
     pages: &'a FirstPages,
-    request: Cow<'a, Request>,
+    request: &'a Request,
     facts: CatalogFacts,
     reader: Reader,
     /// `None` if all events come from a cached page. After a page that has paused, it is idle until the search resumes.
@@ -64,7 +63,7 @@ impl<'a> LocalRun<'a> {
     /// Blocks while an identical search fills the cache.
     pub fn start(
         pages: &'a FirstPages,
-        request: Cow<'a, Request>,
+        request: &'a Request,
         facts: CatalogFacts,
         reader: Reader,
     ) -> Self {
@@ -86,10 +85,9 @@ impl<'a> LocalRun<'a> {
         let FirstPages { manager, cache, .. } = pages;
         if cache.is_on()
             && reader != Reader::LiveClient
-            && let Some((key, states)) = key_of(&cache.sets, manager, &this.request)
+            && let Some((key, states)) = key_of(&cache.sets, manager, request)
             && let Some(key) = with_facts(&cache.sets, key, &this.facts)
         {
-            let request = &this.request;
             let is_wanted = || !request.cancel.is_cancelled();
             let found = cache.look_up::<Page>(key, started + request.limits.deadline, &is_wanted);
             match found {
@@ -103,7 +101,7 @@ impl<'a> LocalRun<'a> {
                 }
             }
         }
-        this.search = Some(this.search_index(&this.request));
+        this.search = Some(this.search_index(request));
         this
     }
 
@@ -122,7 +120,7 @@ impl<'a> LocalRun<'a> {
         let response = ending.into_response(started.elapsed());
         if has_paused {
             // A search holds its shards, so it can resume after the node has released one of them.
-            let again = Request::clone(&self.request).after(Some(response.pinned.clone()));
+            let again = self.request.clone().after(Some(response.pinned.clone()));
             let rest = self.search_index(&again.pausing_at(Some(2 * ranked.len().max(1))));
             // A shard may have been released during the lookup.
             if states.iter().any(|(shard, _)| self.pages.manager.index().shard(*shard).is_none()) {
@@ -352,7 +350,7 @@ mod tests {
             let request = request.with_shards(Some(vec![shard])).pausing_at(Some(2));
             let start = || {
                 let facts = CatalogFacts::default();
-                LocalRun::start(&pages, Cow::Borrowed(&request), facts, Reader::Merger)
+                LocalRun::start(&pages, &request, facts, Reader::Merger)
             };
             // The search that fills the cache must not resume, or the cached page would grow.
             assert!(until_pause(&mut start()).len() < usize::from(FILES));

@@ -7,7 +7,6 @@
 //! selects are not missed: `Gathering::confirm` decides that for all kinds of searches.
 
 mod calls;
-mod compat;
 mod cover;
 mod error;
 mod inbox;
@@ -39,22 +38,14 @@ use aeterna_node_service::cluster::Cluster;
 use tokio::runtime::Handle;
 
 use self::calls::Call;
-#[allow(deprecated)]
-pub use self::compat::{
-    GatherError, INCOMPLETE, Message, PartFailure, PartSlot, encoded, run_part, search, start_part,
-};
 use self::cover::Holders;
 pub(crate) use self::cover::Routes;
 pub(crate) use self::error::GatherFailure;
-pub use self::part::{PartStream, ShardEpochs};
+use self::part::ShardEpochs;
 use self::plan::Plan;
 pub(crate) use self::scope::{NameLookups, shards_of};
 pub use self::serve::PartService;
 use self::shards::UnservedShard;
-pub use self::wire::{
-    AFTER_METADATA, COUNT_METADATA, LINE_BYTES_METADATA, LINES_METADATA, RANGES_METADATA,
-    WITHOUT_ACCESS, refusal_status,
-};
 use crate::first_pages::FirstPages;
 use crate::missing::RepositoryLists;
 use crate::sink::Sink;

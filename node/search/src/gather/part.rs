@@ -1,6 +1,5 @@
 //! This node's own part of a search: the engine's results, sent through a bounded channel.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::mem;
@@ -98,12 +97,6 @@ impl PartStream {
 #[derive(Debug)]
 pub struct CancelOnDrop(Cancel);
 
-impl CancelOnDrop {
-    pub fn new(cancel: Cancel) -> Self {
-        Self(cancel)
-    }
-}
-
 impl Drop for CancelOnDrop {
     fn drop(&mut self) {
         self.0.cancel();
@@ -156,9 +149,7 @@ pub(super) fn start(
         };
         let answer = match is_refused {
             true => Err(SearchFailure::Incomplete(outbox.skipped.clone())),
-            false => {
-                outbox.run(LocalRun::start(&pages, Cow::Owned(request), facts, Reader::Merger))
-            }
+            false => outbox.run(LocalRun::start(&pages, &request, facts, Reader::Merger)),
         };
         outbox.end(match answer {
             Ok(response) => {

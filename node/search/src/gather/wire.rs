@@ -26,20 +26,20 @@ use super::shards::UnservedShard;
 use super::{Begin, GatherFailure, NodeFailure, NodeMessage, ShardEpochs};
 
 /// Error text for a node that would ignore the caller's permissions.
-pub const WITHOUT_ACCESS: &str =
+const WITHOUT_ACCESS: &str =
     "it has no access control; upgrade it, or give it the settings of this node";
 /// Metadata of a search call with the maximum number of matches per result. Earlier releases return at most 1,000, and
 /// mark the results that have more.
-pub const RANGES_METADATA: &str = "aeterna-ranges-per-file";
+const RANGES_METADATA: &str = "aeterna-ranges-per-file";
 /// Metadata of a search call with the maximum length of a line that is returned whole. Earlier releases cut lines of
 /// more than 2,048 bytes, and mark their chunks.
-pub const LINE_BYTES_METADATA: &str = "aeterna-line-bytes";
+const LINE_BYTES_METADATA: &str = "aeterna-line-bytes";
 /// Metadata of a search call whose results may be frames of the lines format. Earlier releases send JSON regardless.
-pub const LINES_METADATA: &str = "aeterna-lines";
+const LINES_METADATA: &str = "aeterna-lines";
 /// Metadata of a search call that only counts, with the name of the method. Earlier releases count exactly, but not by folder.
-pub const COUNT_METADATA: &str = "aeterna-count";
+const COUNT_METADATA: &str = "aeterna-count";
 /// Metadata of a search call in file order, with the encoded position. Earlier releases answer in rank order.
-pub const AFTER_METADATA: &str = "aeterna-after-bin";
+const AFTER_METADATA: &str = "aeterna-after-bin";
 /// Metadata of a search call in which a replica leaves the copies that are behind to their owners. Earlier releases ignore it.
 const DECLINE_METADATA: &str = "aeterna-may-decline";
 /// Metadata of a search call with [`SubmoduleStep::Detect`]. Earlier releases search as usual.

@@ -20,7 +20,6 @@ use aeterna_repo::catalog::{Catalog, without_waiting};
 use axum::http::StatusCode;
 use time::OffsetDateTime;
 
-pub use crate::compat::items::*;
 use crate::state::ServerState;
 
 /// Maximum number of people and groups that an item is shared with.

@@ -9,4 +9,3 @@ pub use self::defaults::DefaultSets;
 pub use self::policies::{missing_set_error, policy_warnings, repository_warnings};
 pub use self::queries::resolve_sets;
 pub(crate) use self::queries::{replace_sets, unknown_set};
-pub use crate::compat::saved::*;
