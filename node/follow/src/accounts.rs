@@ -19,7 +19,7 @@ use time::{Duration, OffsetDateTime};
 use tokio::runtime::Handle;
 use uuid::Uuid;
 
-use super::compat::DocumentAddress;
+use super::document_address::DocumentAddress;
 use super::issues::{AT_ONCE, MAX_READ_TIME, digest, failure, forge_failure};
 use super::{Forges, caller_of, filter_of, from_stored, to_stored};
 

@@ -11,8 +11,8 @@ use aeterna_node_api::connections::{ConnectionChange, Permissions};
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::Connection;
 
-use super::compat::CONFIGURATION;
 use super::connect::is_at;
+use super::creator::CONFIGURATION;
 use super::rights::Rights;
 use super::widening::ChangedBy;
 use super::{Forges, caller_of, filter_of, to_stored};

@@ -16,7 +16,7 @@ use aeterna_repo::{ForgeFacts, ISSUE_BRANCHES, ManagerError};
 use uuid::Uuid;
 
 use self::apply::{Applied, Applier};
-use super::compat::DocumentAddress;
+use super::document_address::DocumentAddress;
 use super::{Forges, caller_of, from_stored};
 
 /// Interval at which the catalog is checked for changes.

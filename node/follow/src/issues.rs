@@ -31,7 +31,7 @@ use self::comments::Comments;
 use self::inventory::Inventory;
 use super::accounts::Accounts;
 use super::client::fetch_error;
-use super::compat::DocumentAddress;
+use super::document_address::DocumentAddress;
 use super::names::Renamed;
 use super::{Forges, from_stored, to_stored};
 

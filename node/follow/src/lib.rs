@@ -51,10 +51,11 @@
 mod accounts;
 mod budget;
 mod client;
-mod compat;
 mod configured;
 mod connect;
+mod creator;
 mod detect;
+mod document_address;
 mod feeds;
 mod filter;
 mod follow;

@@ -10,7 +10,7 @@ use aeterna_repo::catalog::{Connection, TokenFilter};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::compat::creator;
+use super::creator::creator;
 use super::rights::Rights;
 use super::{Forges, to_stored};
 

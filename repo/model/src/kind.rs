@@ -4,7 +4,8 @@
 
 use aeterna_index::RepositoryInfo;
 
-use crate::compat::{StoredUrl, is_of_documents, is_of_issues, is_of_pull_requests};
+use crate::StoredUrl;
+use crate::collection::{is_of_documents, is_of_issues, is_of_pull_requests};
 use crate::repository::Repository;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -24,7 +24,6 @@
 //! ```
 
 pub mod collection;
-mod compat;
 mod database_url;
 mod disk_full;
 mod failpoint;
@@ -34,8 +33,9 @@ pub mod repository;
 mod secrets;
 pub mod spans;
 pub mod stage;
+mod stored_url;
 
-pub use compat::StoredUrl;
 pub use database_url::DatabaseUrl;
 pub use disk_full::is_disk_full;
 pub use secrets::mask_password;
+pub use stored_url::StoredUrl;

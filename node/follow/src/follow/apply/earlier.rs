@@ -10,7 +10,7 @@ use aeterna_repo::{ManagerError, Repository};
 
 use super::{Applied, Applier};
 use crate::Forges;
-use crate::compat::DocumentAddress;
+use crate::document_address::DocumentAddress;
 
 impl Applier {
     /// A connection may always undo a hiding for which it needed no permission.

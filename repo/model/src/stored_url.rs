@@ -1,51 +1,10 @@
-//! The meanings that released versions store inside a repository's tenant and URL. They must stay readable by those
-//! versions, so only this module writes and reads them.
+//! The format of the URLs that the catalog stores for repositories. All releases read it, so it must not change.
 
-use aeterna_index::RepositoryId;
-
-use crate::collection::{ISSUES, PULL_REQUESTS};
-
-/// Separates the tenant from the collection. Names cannot contain this character.
-const SEPARATOR: char = '\u{1f}';
 const FOLDER: &str = "folder://";
 const WORKING_FOLDERS: &str = "working-folders:///";
 /// Ends the name of working folders whose objects have SHA-256 ids.
 const SHA256: &str = "-sha256";
 const MAX_PROJECT_BYTES: usize = 100;
-
-/// Returns the tenant under which a collection is stored, so that code searches do not see it.
-pub fn collection(tenant: &str, name: &str) -> String {
-    format!("{tenant}{SEPARATOR}{name}")
-}
-
-/// Strips the collection. Credentials and policies are looked up by the plain tenant.
-pub fn tenant_of(tenant: &str) -> &str {
-    tenant.split_once(SEPARATOR).map_or(tenant, |(tenant, _)| tenant)
-}
-
-pub fn is_of_issues(tenant: &str) -> bool {
-    tenant.split_once(SEPARATOR).is_some_and(|(_, name)| name == ISSUES)
-}
-
-pub fn is_of_pull_requests(tenant: &str) -> bool {
-    tenant.split_once(SEPARATOR).is_some_and(|(_, name)| name == PULL_REQUESTS)
-}
-
-pub fn is_of_documents(tenant: &str) -> bool {
-    tenant.contains(SEPARATOR)
-}
-
-/// Returns the URL of the repository that holds the open pull requests of `code`. Releases up to 0.3.0 find no source for
-/// it, and remove that repository.
-pub fn pull_requests_url(code: RepositoryId) -> String {
-    StoredUrl::Documents { address: &format!("{PULL_REQUESTS}/{}", code.0) }.to_string()
-}
-
-/// Reverses [`pull_requests_url`].
-pub fn code_of_pull_requests(url: &str) -> Option<RepositoryId> {
-    let StoredUrl::Documents { address } = StoredUrl::read(url) else { return None };
-    address.strip_prefix(PULL_REQUESTS)?.strip_prefix('/')?.parse().ok().map(RepositoryId)
-}
 
 /// Where the files of a repository come from. It is displayed as the repository's URL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]

@@ -1,19 +1,9 @@
-//! The meanings that released versions store in texts.
+//! The format of the addresses in the stored URLs of documents. All releases read it, so it must not change.
 
 use aeterna_repo::StoredUrl;
-use aeterna_repo::catalog::Connection;
 use uuid::Uuid;
 
-/// Name that is recorded as the creator of connections from the configuration.
-pub(crate) const CONFIGURATION: &str = "configuration";
-/// Creators that are no person: the configuration file, a server without access control, and the administrator token.
-const SERVER_NAMES: [&str; 3] = [CONFIGURATION, "local", "administrator"];
 const ACCOUNTS: &str = "accounts";
-
-/// Returns the person who made a connection for which no owner is stored, or `None` if the server made it.
-pub(crate) fn creator(connection: &Connection) -> Option<&String> {
-    Some(&connection.created_by).filter(|name| !SERVER_NAMES.contains(&name.as_str()))
-}
 
 /// What a repository of documents holds. It is displayed as the address in the repository's URL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
