@@ -22,7 +22,7 @@ use aeterna_node_alerts::delivery as alerts;
 use aeterna_node_follow::Issues;
 use aeterna_node_http::approvals;
 use aeterna_node_http::grpc::NodeService;
-use aeterna_node_http::tls::{Tls, TlsError};
+use aeterna_node_http_listener::tls::{Tls, TlsError};
 use aeterna_node_local::{Claim, LocalServer};
 use aeterna_node_search::first_pages::FirstPages;
 use aeterna_node_search::state::ServerState;

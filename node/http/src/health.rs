@@ -5,6 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use aeterna_node_http_listener::guard::is_proxied;
+use aeterna_node_http_listener::listener::Peer;
+use aeterna_node_http_listener::local_users::LocalClient;
 use aeterna_node_request::Server;
 use aeterna_node_request::access::isolated;
 use aeterna_node_request::extract::Parameters;
@@ -20,10 +23,6 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-
-use super::guard::is_proxied;
-use super::listener::Peer;
-use super::local_users::LocalClient;
 
 const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 

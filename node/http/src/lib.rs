@@ -1,11 +1,11 @@
-//! The REST and gRPC handlers, the listener, and the layers that every request passes. The routes of searches, of
+//! The REST and gRPC handlers, within the layers of [`aeterna_node_http_listener`]. The routes of searches, of
 //! navigation and of other tools' APIs are in crates of their own; the program joins them with [`routes()`].
 //!
 //! # How a request runs
 //!
-//! 1. [`listener::serve`] accepts the connection, with [`tls`] if that is configured. Until the node has started,
+//! 1. `listener::serve` accepts the connection, with TLS if that is configured. Until the node has started,
 //!    [`starting::router`] answers.
-//! 2. The layers of [`layered`] give the request an id, a span and limits, and apply the [`guard`].
+//! 2. The layers of [`layered`] give the request an id, a span and limits, and apply the listener's `guard`.
 //! 3. The layer of [`api`] identifies the caller, and checks the permission that the route needs.
 //! 4. In a cluster, a repository operation is forwarded to the owner of its shard, where [`grpc::NodeService`] receives
 //!    it. A read goes to a replica if the owner does not answer.
@@ -14,7 +14,8 @@
 //! # Example
 //!
 //! ```
-//! use aeterna_node_http::{guard::Guard, starting};
+//! use aeterna_node_http::starting;
+//! use aeterna_node_http_listener::guard::Guard;
 //! use aeterna_node_service::{starting::Starting, stop::Stop};
 //! use axum::{body::Body, http::Request};
 //! use tower::ServiceExt;
@@ -78,7 +79,6 @@ use aeterna_node_alerts::delivery::Alerts;
 use aeterna_node_api::navigation::MAX_UPLOAD_BYTES;
 use aeterna_node_follow::Forges;
 use aeterna_node_http_listener::{context, layers};
-pub use aeterna_node_http_listener::{guard, listener, local_users, tls};
 use aeterna_node_search::state::ServerState;
 use aeterna_repo_send_sync::SendSync;
 use axum::Router;

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use aeterna_node_http_listener::guard::{Guard, guard};
+use aeterna_node_http_listener::listener::Peer;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_service::starting::Starting;
 use axum::extract::{Extension, State};
@@ -12,9 +14,7 @@ use axum::routing::{any, get, post};
 use axum::{Json, Router};
 
 use super::context;
-use super::guard::{Guard, guard};
 use super::health::{Alive, stop_by};
-use super::listener::Peer;
 
 /// Serves the liveness probe, and refuses everything else with 503.
 pub fn router(starting: Arc<Starting>, guarded: Guard) -> Router {

@@ -6,7 +6,7 @@ use aeterna_node_api::repos::{SubmoduleEntry, SubmoduleList};
 use aeterna_node_api::{bytes_of, links};
 use aeterna_repo::ManagerError;
 use aeterna_repo::git::DeclaredSubmodule;
-pub use aeterna_repo::manager::ResolvedSubmodule;
+use aeterna_repo::manager::ResolvedSubmodule;
 use axum::http::{Method, StatusCode};
 
 use crate::Server;
