@@ -10,7 +10,7 @@ use aeterna_node_api::problem::ProblemBody;
 use aeterna_node_api::search::SearchParameters;
 use aeterna_node_mcp::Tools;
 use aeterna_node_mcp::api::{Api, Call, Failure, HistoryCall};
-use aeterna_node_request::access::{authenticate, refused_at};
+use aeterna_node_request::access::{authenticate, refused};
 use aeterna_node_request::client::or_visitor;
 use aeterna_node_request::in_process::InProcess;
 use aeterna_node_request::problem::Problem;
@@ -120,7 +120,7 @@ async fn answer(
     {
         Ok(caller) => caller,
         Err(failure) => {
-            return with_challenge(refused_at(&state.access, &failure), &state.config, &request);
+            return with_challenge(refused(&state.access, &failure), &state.config, &request);
         }
     };
     let api = CallerApi { api: InProcess::new(api, caller), ids: current(), span: Span::current() };

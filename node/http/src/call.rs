@@ -6,7 +6,7 @@ use aeterna_access::audit::Object;
 use aeterna_access::policy::Resource;
 use aeterna_access::{Action, Actor, SignInMethod};
 use aeterna_node_follow::Forges;
-use aeterna_node_request::access::{Authorized, forbidden_for};
+use aeterna_node_request::access::{Authorized, forbidden};
 use aeterna_node_request::checked::CheckedRepository;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
@@ -97,7 +97,7 @@ impl Call {
     /// Records a refusal in the audit log, and fails with it.
     pub async fn refuse<T>(&self, action: Action, object: &Object) -> Result<T, Problem> {
         self.record(action, object, false).await?;
-        Err(forbidden_for(&self.state.access, &self.caller, action))
+        Err(forbidden(&self.state.access, &self.caller, action))
     }
 
     pub fn count_usage(&self, kind: &'static str) {

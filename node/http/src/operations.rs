@@ -40,11 +40,7 @@ pub fn starting_router(node: Arc<Starting>) -> Router {
     layered(routes.with_state(node))
 }
 
-pub fn router(state: Arc<ServerState>) -> Router {
-    router_with(state, false)
-}
-
-pub fn router_with(state: Arc<ServerState>, names_tenants: bool) -> Router {
+pub fn router(state: Arc<ServerState>, names_tenants: bool) -> Router {
     let routes = Router::new()
         .route("/livez", get(health::live))
         .route("/readyz", get(health::ready_for_anyone))

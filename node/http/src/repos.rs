@@ -15,7 +15,7 @@ use aeterna_node_request::checked::CheckedRepository;
 use aeterna_node_request::extract::{JsonBody, Parameters};
 use aeterna_node_request::problem::{ForwardingErrors, Problem};
 use aeterna_node_request::search::within;
-use aeterna_node_request::visible::visible_repositories_in;
+use aeterna_node_request::visible::visible_repositories;
 use aeterna_node_search::restricted::finds_everything;
 use aeterna_node_search::state::ServerState;
 use aeterna_query::About;
@@ -115,7 +115,7 @@ pub async fn list(
         after,
         limit: limit + 1,
     };
-    let mut found = visible_repositories_in(&call.state, &call.caller, filter, stage).await?;
+    let mut found = visible_repositories(&call.state, &call.caller, filter, stage).await?;
     let more = found.len() > limit as usize;
     found.truncate(limit as usize);
     let next_cursor = found.last().filter(|_| more).map(|last| encode_cursor(last.name.as_bytes()));

@@ -270,7 +270,7 @@ impl Authorized {
         if !is_allowed || !self.is_recorded.swap(true, Ordering::Relaxed) {
             self.record(access, action, object, is_allowed).await?;
         }
-        if is_allowed { Ok(()) } else { Err(forbidden_for(access, &self.caller, action)) }
+        if is_allowed { Ok(()) } else { Err(forbidden(access, &self.caller, action)) }
     }
 
     /// Records in the audit log a decision that the handler made itself.
@@ -349,7 +349,7 @@ async fn check_and_run(
             };
             let caller = match or_visitor(signed_in, state.access(), headers, extensions) {
                 Ok(caller) => caller,
-                Err(failure) => return refused_at(state.access(), &failure),
+                Err(failure) => return refused(state.access(), &failure),
             };
             let is_counted = request.extensions().get::<Uncounted>().is_none();
             match if is_counted { state.access().begin(&caller) } else { Ok(None) } {
@@ -359,7 +359,7 @@ async fn check_and_run(
         }
     };
     if caller.is_visitor() && !admits_visitors(request.method(), route.as_str()) {
-        return refused_at(state.access(), &SignInFailure::Missing);
+        return refused(state.access(), &SignInFailure::Missing);
     }
     // Searches may use POST, but change nothing.
     is_recorded |= action.is_none();
@@ -481,16 +481,9 @@ pub fn check_scope(caller: &Actor, scope: Scope) -> Result<(), Problem> {
     Err(Problem::new(StatusCode::FORBIDDEN, "not-permitted", detail))
 }
 
-pub fn forbidden(action: Action) -> Problem {
-    not_permitted(action, None)
-}
-
-/// Like [`forbidden`], and names the role or scope that the caller lacks.
-pub fn forbidden_for(access: &Access, caller: &Actor, action: Action) -> Problem {
-    not_permitted(action, access.missing_role(caller, action))
-}
-
-fn not_permitted(action: Action, missing: Option<String>) -> Problem {
+/// Returns the refusal of an action, which names the role or scope that the caller lacks.
+pub fn forbidden(access: &Access, caller: &Actor, action: Action) -> Problem {
+    let missing = access.missing_role(caller, action);
     let missing = missing.map(|clause| format!(", as {clause}")).unwrap_or_default();
     let instead = match action {
         Action::AddRepository => "request the repository with `aeterna request create`",
@@ -509,21 +502,15 @@ pub fn isolated() -> Problem {
     Problem::unavailable("node-isolated", detail)
 }
 
-pub fn refused(failure: &SignInFailure) -> Response {
-    if let SignInFailure::Unavailable = failure {
-        return Problem::unavailable("sign-in-unavailable", failure.to_string()).into_response();
-    }
-    not_signed_in(failure.to_string())
-}
-
-/// Like [`refused`], with the way to sign in that works at this server.
-pub fn refused_at(access: &Access, failure: &SignInFailure) -> Response {
+/// Returns the response to a failed sign-in, with the way to sign in that works at this server.
+pub fn refused(access: &Access, failure: &SignInFailure) -> Response {
     match failure {
         SignInFailure::Missing => {
             not_signed_in(format!("sign in first: {}", access.sign_in_advice()))
         }
-        SignInFailure::Invalid | SignInFailure::Paused | SignInFailure::Unavailable => {
-            refused(failure)
+        SignInFailure::Invalid | SignInFailure::Paused => not_signed_in(failure.to_string()),
+        SignInFailure::Unavailable => {
+            Problem::unavailable("sign-in-unavailable", failure.to_string()).into_response()
         }
     }
 }

@@ -64,7 +64,7 @@ impl TriedRepository {
                 after: all.last().map(|last| last.name.clone()),
                 limit: PAGE_SIZE,
             };
-            let page = visible_repositories(state, caller, filter).await?;
+            let page = visible_repositories(state, caller, filter, None).await?;
             has_more = page.len() == PAGE_SIZE as usize;
             all.extend(page.into_iter().map(Self::found));
         }

@@ -10,14 +10,6 @@ use crate::problem::Problem;
 pub async fn visible_repositories(
     state: &dyn Server,
     caller: &Actor,
-    filter: ListFilter,
-) -> Result<Vec<aeterna_repo::Repository>, Problem> {
-    visible_repositories_in(state, caller, filter, None).await
-}
-
-pub async fn visible_repositories_in(
-    state: &dyn Server,
-    caller: &Actor,
     mut filter: ListFilter,
     stage: Option<Stage>,
 ) -> Result<Vec<aeterna_repo::Repository>, Problem> {

@@ -62,7 +62,7 @@ impl Search<'_> {
         let (span, ids) = (tracing::Span::current(), current());
         let is_queued = matches!(entry, Entry::Queued(_));
         let work = move |permit: Permit| {
-            let _slot = slots::hold(Box::new(permit));
+            let _slot = slots::hold(permit);
             shared.metrics.usage(&caller.tenant, "search");
             let _running = shared.metrics.search_running();
             let _entered = span.enter();

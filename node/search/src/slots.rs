@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::pin::pin;
 use std::time::Duration;
 
+use aeterna_node_admission::Permit;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
@@ -22,7 +23,7 @@ thread_local! {
 
 enum Slot {
     Held {
-        _permit: Box<dyn Send>,
+        _permit: Permit,
     },
     /// The search does not get its slot back, as it mostly waits for its client from then on.
     Released {
@@ -32,7 +33,7 @@ enum Slot {
 
 /// Gives this thread a slot until the guard is dropped.
 #[must_use]
-pub fn hold(permit: Box<dyn Send>) -> impl Drop {
+pub fn hold(permit: Permit) -> impl Drop {
     SLOT.set(Some(Slot::Held { _permit: permit }));
     scopeguard::guard((), |()| SLOT.set(None))
 }
@@ -67,7 +68,7 @@ mod tests {
         let permit = slots.try_admit(1).unwrap();
         let (client, answer) = oneshot::channel();
         let search = spawn_blocking(move || {
-            let _slot = hold(Box::new(permit));
+            let _slot = hold(permit);
             wait(&Handle::current(), answer).unwrap();
         });
         let _other = slots.admit(1).await.unwrap();
@@ -80,7 +81,7 @@ mod tests {
     fn a_search_with_a_quick_client_keeps_its_slot_until_it_ends() {
         let (slots, runtime) =
             (Admission::without_queue(1), tokio::runtime::Runtime::new().unwrap());
-        let slot = hold(Box::new(slots.try_admit(1)));
+        let slot = hold(slots.try_admit(1).unwrap());
         wait(runtime.handle(), async {});
         assert_eq!(slots.running(), 1);
         drop(slot);

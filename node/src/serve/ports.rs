@@ -133,7 +133,7 @@ impl Ports {
     /// Replaces the startup routes with the routes of the opened node.
     pub fn serve(&self, router: Router, state: &Arc<ServerState>) {
         self.api.send_modify(|served| *served = router);
-        let probes = operations::router_with(Arc::clone(state), self.names_tenants);
+        let probes = operations::router(Arc::clone(state), self.names_tenants);
         self.operations.send_modify(|served| *served = probes);
     }
 

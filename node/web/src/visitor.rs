@@ -10,7 +10,7 @@ use aeterna_node_api::json;
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::requests::RepositoryRequest;
 use aeterna_node_request::Server;
-use aeterna_node_request::access::{SignedInActor, forbidden_for, isolated};
+use aeterna_node_request::access::{SignedInActor, forbidden, isolated};
 use aeterna_node_request::client;
 use aeterna_node_request::in_process::InProcess;
 use aeterna_node_request::problem::Problem;
@@ -199,7 +199,7 @@ impl Visitor {
     }
 
     pub fn forbidden(&self, action: Action) -> Problem {
-        forbidden_for(&self.state.access, &self.caller, action)
+        forbidden(&self.state.access, &self.caller, action)
     }
 
     /// Decides on an operation for which a page calls no route, and records the decision in the audit log.

@@ -9,7 +9,7 @@ use aeterna_access::audit::Object;
 use aeterna_access::{Action, Scope};
 use aeterna_node_alerts::evaluation::check_query;
 use aeterna_node_api::alerts::{AlertList, SavedAlert};
-use aeterna_node_request::access::{check_scope, forbidden_for};
+use aeterna_node_request::access::{check_scope, forbidden};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_repo::catalog::alerts as stored;
@@ -141,7 +141,7 @@ pub async fn list(
     let Call { state, caller, .. } = &call;
     let owner = match parameters.all {
         Some(true) if call.is_administrator() => None,
-        Some(true) => return Err(forbidden_for(&state.access, caller, Action::ManageTokens)),
+        Some(true) => return Err(forbidden(&state.access, caller, Action::ManageTokens)),
         _ => check_scope(caller, Scope::Search).map(|()| Some(&*caller.principal))?,
     };
     let catalog = call.catalog();

@@ -12,6 +12,7 @@ use aeterna_access::Actor;
 use aeterna_index::search::{
     Cancel, Gap, Ranked, SearchEvent, SearchFailure, SearchOutcome, SourceEnd,
 };
+use aeterna_node_admission::Permit;
 use aeterna_node_request::search::{Flag, Request};
 use aeterna_node_service::access::Access;
 use aeterna_node_service::cluster::Cluster;
@@ -40,7 +41,7 @@ pub const KEEPALIVE_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A running part of another node's search, which occupies a slot.
 pub(super) struct AdmittedPart {
-    pub permit: Box<dyn Send>,
+    pub permit: Permit,
     pub counted: PartRunning,
 }
 

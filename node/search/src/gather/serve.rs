@@ -91,10 +91,7 @@ impl PartService {
                 state.config.concurrent_parts
             )))
         })?;
-        let running = AdmittedPart {
-            permit: Box::new(permit),
-            counted: self.cluster.metrics().part_running(),
-        };
+        let running = AdmittedPart { permit, counted: self.cluster.metrics().part_running() };
         let pauses = request.first.is_some();
         let local = (&*self.cluster, &state.access, &state.pages);
         let mut parts = span.in_scope(|| part::start(local, &by, request, &wanted, Some(running)));

@@ -11,7 +11,7 @@ use aeterna_index::search::Alert;
 use aeterna_node_api::saved::DEFAULT_SET;
 use aeterna_node_api::search::Span;
 use aeterna_node_request::problem::Problem;
-use aeterna_node_request::search::{Flag, Request};
+use aeterna_node_request::search::Flag;
 use aeterna_node_service::sets::definition::filter_of;
 use aeterna_query::{EVERYTHING, GLOBAL_SET, Qualifier, Query, is_global_set};
 use aeterna_repo::catalog::saved::{SavedItem, SavedKind};
@@ -143,20 +143,17 @@ impl Search<'_> {
             None => state.default_sets.runtime.block_on(resolve_sets(state, caller, &typed))?,
         }))
     }
-
-    /// Runs a search for the [query in its sets](Self::query_in_sets).
-    pub(crate) fn in_sets(&self, search: impl FnOnce(&Request) -> Outcome) -> Outcome {
-        let Some(query) = self.query_in_sets()? else { return search(self.request) };
-        // The alert about a default set suggests a query that begins so.
-        if !self.request.query().starts_with_global_set() {
-            self.state.metrics.usage(&self.caller.tenant, "set_search");
-        }
-        search_resolved(&self.request.query(), || search(&self.request.resolved(query)))
-    }
 }
 
+/// Runs the search for the [query in its sets](Search::query_in_sets).
 pub(crate) fn replace_sets(search: Search<'_>, sink: &mut dyn Sink, next: Next<'_>) -> Outcome {
-    search.in_sets(|request| next.run(request, sink))
+    let Search { state, caller, request, .. } = search;
+    let Some(query) = search.query_in_sets()? else { return next.run(request, sink) };
+    // The alert about a default set suggests a query that begins so.
+    if !request.query().starts_with_global_set() {
+        state.metrics.usage(&caller.tenant, "set_search");
+    }
+    search_resolved(&request.query(), || next.run(&request.resolved(query), sink))
 }
 
 #[cfg(test)]

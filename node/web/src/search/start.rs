@@ -46,7 +46,7 @@ impl Searched {
             limit: LISTED_REPOSITORIES + 1,
         };
         let mut repositories =
-            visible_repositories(&visitor.state, &visitor.caller, filter).await?;
+            visible_repositories(&visitor.state, &visitor.caller, filter, None).await?;
         let has_more = repositories.len() > LISTED_REPOSITORIES as usize;
         repositories.truncate(LISTED_REPOSITORIES as usize);
         Ok(Self {
