@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use aeterna_repo::git::{CommitSummary, LineOrigins, PathCommit, PathLog};
+use aeterna_repo::git::{Blame, CommitSummary, FileLog, PathCommit};
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use utoipa::ToSchema;
@@ -80,8 +80,8 @@ pub struct FileHistory {
     pub cut_off: bool,
 }
 
-impl From<PathLog> for FileHistory {
-    fn from(log: PathLog) -> Self {
+impl From<FileLog> for FileHistory {
+    fn from(log: FileLog) -> Self {
         Self {
             next_cursor: (!log.next.is_empty()).then(|| log.next.join(".")),
             cut_off: log.is_cut_off,
@@ -139,14 +139,14 @@ pub struct BlameReport {
     pub unfinished: bool,
 }
 
-impl From<LineOrigins> for BlameReport {
-    fn from(blame: LineOrigins) -> Self {
+impl From<Blame> for BlameReport {
+    fn from(blame: Blame) -> Self {
         Self { unfinished: blame.is_unfinished, blame: blame.into() }
     }
 }
 
-impl From<LineOrigins> for FileBlame {
-    fn from(blame: LineOrigins) -> Self {
+impl From<Blame> for FileBlame {
+    fn from(blame: Blame) -> Self {
         let lines = blame.lines.into_iter().map(|range| {
             let origin = range.origin.and_then(|at| blame.origins.get(at));
             let previous = origin.and_then(|origin| origin.previous.clone());

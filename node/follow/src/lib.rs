@@ -213,15 +213,6 @@ impl Forges {
         &self,
         connection: Uuid,
         message: Message,
-    ) -> Result<(), ManagerError> {
-        self.handle_message(connection, message, None).await
-    }
-
-    /// Like [`Self::handle_webhook`], with what the message says about permissions.
-    pub async fn handle_message(
-        &self,
-        connection: Uuid,
-        message: Message,
         change: Option<AccessChange>,
     ) -> Result<(), ManagerError> {
         let Message { event, repository, ticket } = message;

@@ -86,7 +86,7 @@ pub async fn history(
     let limit = limit_of(parameters.limit)?;
     let _permit = histories.take(&call.caller).await?;
     let (revision, file) = (parameters.rev.as_deref(), (&*path, parameters.follow == Some(true)));
-    let log = repository.path_log(revision, file, parameters.cursor, limit);
+    let log = repository.file_log(revision, file, parameters.cursor, limit);
     Ok(Json(log.await?.into()))
 }
 
@@ -107,5 +107,5 @@ pub async fn blame(
     let repository = call.repository().await?;
     let (path, revision) = parameters.file()?;
     let _permit = histories.take(&call.caller).await?;
-    Ok(Json(repository.line_origins(revision.as_deref(), &path).await?.into()))
+    Ok(Json(repository.blame(revision.as_deref(), &path).await?.into()))
 }

@@ -177,7 +177,7 @@ fn read(
     secrets: &[Secret],
     delivery: &str,
 ) -> Result<(Message, Option<AccessChange>, Option<String>), RequestError> {
-    let (message, change) = request.read_all(kind, secrets)?;
+    let (message, change) = request.read(kind, secrets)?;
     if delivery.is_empty() {
         return Ok((message, change, None));
     }
@@ -217,7 +217,7 @@ async fn handle(
     change: Option<AccessChange>,
     delivery: Option<String>,
 ) -> Result<(), ManagerError> {
-    let handled = forges.handle_message(connection, message, change).await;
+    let handled = forges.handle_webhook(connection, message, change).await;
     if let Err(error) = &handled {
         tracing::warn!(%connection, %error, "cannot apply a webhook message");
     }

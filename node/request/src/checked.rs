@@ -11,7 +11,7 @@ use aeterna_index::OmittedChange;
 use aeterna_repo::catalog::Transition;
 use aeterna_repo::catalog::naming::RepositoryChanges;
 use aeterna_repo::catalog::scip::Upload;
-use aeterna_repo::git::{CommitDetails, CommitLog, DeclaredSubmodule, LineOrigins, PathLog};
+use aeterna_repo::git::{Blame, CommitDetails, CommitLog, DeclaredSubmodule, FileLog};
 use aeterna_repo::manager::{CommitFiles, Comparison, Diff, ExcludedFile};
 use aeterna_repo::{
     Event, ExclusionError, FileContent, ManagerError, NotIndexed, Operations, Repository, TreeEntry,
@@ -111,9 +111,9 @@ impl CheckedRepository {
         fn file(revision: Option<&str>, path: &[u8]) -> FileContent;
         fn tree(revision: Option<&str>, path: &[u8]) -> Vec<TreeEntry>;
         fn submodules(revision: Option<&str>, limit: usize) -> Vec<(DeclaredSubmodule, String)>;
-        fn path_log(revision: Option<&str>, file: (&[u8], bool), cursor: Option<String>, limit: usize)
-            -> PathLog;
-        fn line_origins(revision: Option<&str>, path: &[u8]) -> LineOrigins;
+        fn file_log(revision: Option<&str>, file: (&[u8], bool), cursor: Option<String>, limit: usize)
+            -> FileLog;
+        fn blame(revision: Option<&str>, path: &[u8]) -> Blame;
         fn commit(revision: Option<&str>) -> CommitDetails;
         fn commit_log(wanted: Comparison) -> CommitLog;
         fn diff(wanted: Comparison, with_patches: bool) -> Diff;

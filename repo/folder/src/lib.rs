@@ -39,7 +39,7 @@ mod unreported;
 
 pub use folder::{Folder, FolderError, Options, Unlisted};
 pub use mounts::{View, mount_table};
-pub use rules::{ignored_in, ignored_without_git_in, project_of};
+pub use rules::{ignored_without_git_in, project_of};
 pub use skipped::SERVER_MARK;
 pub use stamp::Stamp;
 pub use system::open_file;

@@ -30,20 +30,13 @@ pub(crate) fn matcher(root: &Path) -> Option<IncrementalIgnore> {
     builder.build_matchers().pop()
 }
 
-/// Returns a test for the paths that a listing of the folder would skip as hidden or ignored. They need not exist.
-pub fn ignored_in(root: &Path) -> impl FnMut(&[u8]) -> bool + use<> {
-    as_test(matcher(root))
-}
-
-/// Like [`ignored_in`], with only the rules in `.ignore` and `.rgignore`. These apply to committed files too.
+/// Returns a test for the paths that `.ignore` and `.rgignore` exclude. These rules apply to committed files too. The paths
+/// need not exist.
 pub fn ignored_without_git_in(root: &Path) -> impl FnMut(&[u8]) -> bool + use<> {
     let mut builder = WalkBuilder::new(root);
     builder.hidden(false).git_ignore(false).git_global(false).git_exclude(false);
     builder.current_dir(root).add_custom_ignore_filename(".rgignore");
-    as_test(builder.build_matchers().pop())
-}
-
-fn as_test(mut rules: Option<IncrementalIgnore>) -> impl FnMut(&[u8]) -> bool {
+    let mut rules = builder.build_matchers().pop();
     move |path: &[u8]| {
         let path = Path::new(OsStr::from_bytes(path));
         rules.as_mut().is_some_and(|rules| rules.matched(path, false).is_ignore())

@@ -51,11 +51,6 @@ impl Kind {
         }
     }
 
-    /// Returns whether a server at an unknown host may be of this kind, so that detection has to try it.
-    pub fn is_self_hosted(self) -> bool {
-        Self::DETECTED.contains(&self)
-    }
-
     /// Returns the kind of a well-known host.
     pub fn of_host(host: &str) -> Option<Self> {
         Some(match host {

@@ -176,7 +176,7 @@ impl Forge for BitbucketDc {
 #[cfg(test)]
 mod tests {
     use super::super::testing::FakeForge;
-    use super::super::{Kind, Visibility};
+    use super::super::{ForgeError, Kind, Visibility};
 
     #[tokio::test]
     async fn pages_and_readers_are_followed_to_their_end() {
@@ -200,7 +200,7 @@ mod tests {
         assert_eq!(Vec::from_iter(forge.readers(&app).await.unwrap().code), ["ann"]);
         let web = forge.repository("2").await.unwrap().unwrap();
         assert_eq!((web.shown_to, web.fork, web.archived), (Visibility::Everyone, true, true));
-        assert!(forge.readers(&web).await.unwrap_err().is_about_repository());
+        assert!(matches!(forge.readers(&web).await, Err(ForgeError::Repository { .. })));
         assert!(server.asked.lock().unwrap()[0].ends_with(" bearer"));
     }
 }

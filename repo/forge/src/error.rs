@@ -51,11 +51,6 @@ impl ForgeError {
         }
     }
 
-    /// Returns whether the error affects only one repository, so that the forge's other repositories can still be read.
-    pub fn is_about_repository(&self) -> bool {
-        matches!(self, Self::Repository { .. })
-    }
-
     /// Replaces the request's URL, which may name a private repository, with the forge's URL.
     pub fn of_forge(mut self, forge: &str) -> Self {
         match &mut self {

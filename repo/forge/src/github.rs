@@ -495,7 +495,7 @@ mod tests {
         let forge = server.client(Kind::Github, "octo-org");
         let repository = forge.repository("1").await.unwrap().unwrap();
         let refused = forge.readers(&repository).await.unwrap_err();
-        assert!(refused.is_about_repository(), "{refused}");
+        assert!(matches!(refused, ForgeError::Repository { .. }), "{refused}");
         assert!(refused.to_string().contains("Must have push access"), "{refused}");
         *server.answers.lock().unwrap() = &[
             ("/api/v3/repositories/2", 451, BLOCKED),
@@ -508,10 +508,14 @@ mod tests {
             ),
         ];
         let hidden = forge.readers(&repository).await.unwrap_err();
-        assert!(hidden.is_about_repository(), "{hidden}");
+        assert!(matches!(hidden, ForgeError::Repository { .. }), "{hidden}");
         for (id, is_about_repository) in [("2", true), ("3", true), ("4", false), ("5", false)] {
             let error = forge.repository(id).await.unwrap_err();
-            assert_eq!(error.is_about_repository(), is_about_repository, "{error}");
+            assert_eq!(
+                matches!(error, ForgeError::Repository { .. }),
+                is_about_repository,
+                "{error}"
+            );
         }
     }
 }

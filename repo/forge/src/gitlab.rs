@@ -468,6 +468,6 @@ mod tests {
         assert!(without_code.empty);
         assert_eq!(forge.repository("4").await.unwrap(), None);
         let hidden = forge.readers(&without_code).await.unwrap_err();
-        assert!(hidden.is_about_repository(), "{hidden}");
+        assert!(matches!(hidden, ForgeError::Repository { .. }), "{hidden}");
     }
 }

@@ -37,7 +37,6 @@ mod bitbucket_dc;
 mod budget;
 mod cache;
 mod changes;
-mod compat;
 mod detect;
 mod error;
 mod gerrit;
@@ -84,8 +83,6 @@ pub use repository::{
 };
 pub use tickets::{Comment, CommentCounts, EditedComment, Names, Ticket, TicketPage, Tickets};
 
-pub use crate::compat::root::*;
-
 #[async_trait]
 pub trait Forge: Send + Sync {
     /// Returns a page of the repositories at the address. Their order is stable, so that none is skipped when others
@@ -95,7 +92,7 @@ pub trait Forge: Send + Sync {
     /// Returns the repository with an id, even after it was renamed or transferred; `None` if the forge has none.
     ///
     /// # Errors
-    /// If the error [is about the repository](ForgeError::is_about_repository), others can still be read.
+    /// After [`ForgeError::Repository`], other repositories can still be read.
     async fn repository(&self, id: &str) -> Result<Option<ListedRepository>, ForgeError>;
 
     /// Like [`Forge::page`], with all clone URLs.

@@ -16,7 +16,6 @@ use super::address::Kind;
 use super::gitlab_tickets::merge_request;
 
 pub use self::access::AccessChange;
-pub use crate::compat::webhook::*;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
@@ -90,13 +89,8 @@ pub enum RequestError {
 }
 
 impl Request<'_> {
-    /// Verifies the signature with any of the secrets and parses the message.
-    pub fn read(&self, kind: Kind, secrets: &[Secret]) -> Result<Message, RequestError> {
-        Ok(self.read_all(kind, secrets)?.0)
-    }
-
-    /// Like [`Self::read`], with what the message says about permissions.
-    pub fn read_all(
+    /// Verifies the signature with any of the secrets and parses the message, with what it says about permissions.
+    pub fn read(
         &self,
         kind: Kind,
         secrets: &[Secret],
@@ -384,7 +378,8 @@ mod tests {
                 let request =
                     Request { event: "push", proof: &proof, content_type, body: body.as_bytes() };
                 let secrets = [Secret::new("other"), Secret::new("hush")];
-                assert_eq!(request.read(kind, &secrets), expected, "{kind} {content_type} {body}");
+                let message = request.read(kind, &secrets).map(|(message, _)| message);
+                assert_eq!(message, expected, "{kind} {content_type} {body}");
             }
         }
     }

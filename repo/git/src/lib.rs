@@ -6,7 +6,7 @@
 //! - [`fetch()`] brings the selected branches and tags of a [`RemoteUrl`] into a [`Mirror`].
 //! - [`RefSnapshot`] holds the refs of a mirror, and selects the revisions to index.
 //! - [`ObjectDb`] opens its packs; each thread reads them through an [`ObjectReader`].
-//! - [`Trees`] lists and compares the files of commits. [`blame()`], [`file_log()`] and [`last_changes`] walk the
+//! - [`Trees`] lists and compares the files of commits. [`BlameWalk`], [`file_log()`] and [`last_changes`] walk the
 //!   history.
 //!
 //! A sync fetches, selects revisions, and compares their trees with the indexed ones. The index then reads the new
@@ -26,7 +26,6 @@
 //! ```
 
 mod commits;
-mod compat;
 mod error;
 mod fetching;
 mod imports;
@@ -35,12 +34,12 @@ mod trees;
 
 pub use aeterna_repo_model::git::{GitError, RemoteUrl, SshUrl};
 
-pub use commits::blame::{Blame, BlamedRange, LineOrigins, MAX_BLAMED_BYTES, Origin, blame};
+pub use commits::blame::{Blame, BlamedRange, MAX_BLAMED_BYTES, Origin};
 pub use commits::commit::{CommitDetails, CommitSummary};
 pub use commits::commit_log::{CommitLog, Divergence};
-pub use commits::file_log::{FileLog, PathCommit, PathLog, file_log};
+pub use commits::file_log::{FileLog, PathCommit, file_log};
 pub use commits::history::{File, LastChanges, LastChangesQuery, last_changes};
-pub use fetching::fetch::{FetchContext, Fetched, MirrorPaths, fetch, fetch_except, fetch_from};
+pub use fetching::fetch::{FetchContext, Fetched, MirrorPaths, fetch};
 pub use fetching::login::Remote;
 pub use fetching::own_files::OwnFiles;
 pub use fetching::remote::MAX_LISTED_TAGS;
@@ -50,7 +49,6 @@ pub use store::objects::{ObjectDb, ObjectReader};
 pub use store::refs::{DETACHED_HEAD, RefSnapshot, SelectedRevision, Selector, check_glob};
 pub use trees::patch::{Patch, PatchHunk};
 pub use trees::source::MirrorSource;
-pub use trees::submodules::submodule_urls;
 pub use trees::tree::{Difference, Listing, Trees};
 pub use trees::versions::file_versions;
 
@@ -63,11 +61,11 @@ pub use self::{
     commits::commit_diffs::read_commit,
     commits::commit_graph::{CommitGraph, ancestor_keys, is_recent_ancestor},
     commits::commit_log::commit_log,
-    commits::file_log::{parse_cursor, path_log},
+    commits::file_log::parse_cursor,
     commits::history::new_changes,
     commits::ignored_commits::ignored_commits,
     commits::lineage::Lineage,
-    fetching::fetch::{WantedRefs, check, fetch_wanted, has_changed, remove_folder, usable},
+    fetching::fetch::{WantedRefs, check, has_changed, remove_folder, usable},
     fetching::local::LocalSource,
     fetching::pinned::drop_excluded_pins,
     fetching::publicity::{ask_for_head, origins},
@@ -89,5 +87,3 @@ pub use self::{
     trees::renames::find_renames,
     trees::submodules::{DeclaredSubmodule, cloned_from, declared_submodules},
 };
-
-pub use self::compat::*;

@@ -47,7 +47,6 @@ mod buffers;
 mod calls;
 mod checksums;
 mod claim;
-mod compat;
 mod conditional_writes;
 mod config;
 mod counters;
@@ -113,8 +112,6 @@ pub use self::{
     sparse_restore::SparseRestore,
     upload::LocalFile,
 };
-
-pub use self::compat::*;
 
 /// Receives the finished and the total number of bytes.
 pub type ColdProgress = Arc<dyn Fn(u64, u64) + Send + Sync>;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashSet};
 use std::time::{Duration, Instant};
 
-use aeterna_repo::git::{Blame, BlameWalk, Trees, blame, file_log};
+use aeterna_repo::git::{Blame, BlameWalk, Trees, file_log};
 use aeterna_testkit::Random;
 use gix::hash::ObjectId;
 
@@ -22,6 +22,21 @@ fn with_trees<T>(origin: &Origin, read: impl FnOnce(&mut Trees<'_, '_>, ObjectId
     read(&mut trees, ObjectId::from_hex(origin.head().as_bytes()).unwrap())
 }
 
+fn blame(trees: &mut Trees<'_, '_>, head: ObjectId, until: Instant) -> Blame {
+    let walk = BlameWalk::new(trees, TEXT.as_bytes(), head).unwrap();
+    walk.advance(trees, &HashSet::new(), until).unwrap().origins()
+}
+
+/// Returns the id of each line's commit.
+fn commits(blame: &Blame) -> Vec<Option<String>> {
+    let mut lines = Vec::new();
+    for range in &blame.lines {
+        let id = range.origin.map(|at| blame.origins[at].commit.id.clone());
+        lines.extend(range.lines.clone().map(|_| id.clone()));
+    }
+    lines
+}
+
 fn soon() -> Instant {
     Instant::now() + Duration::from_secs(60)
 }
@@ -35,9 +50,10 @@ fn the_commits_that_changed_a_file_are_those_of_git_log() {
                 let mut found = Vec::new();
                 let mut from = vec![head];
                 while !from.is_empty() {
-                    let page = file_log(trees, path.as_bytes(), &from, 3, soon()).unwrap();
+                    let start = from.iter().map(|id| (*id, path.as_bytes().into())).collect();
+                    let page = file_log(trees, (path.as_bytes(), false), start, 3, soon()).unwrap();
                     assert!(!page.is_cut_off);
-                    found.extend(page.commits.into_iter().map(|commit| commit.id));
+                    found.extend(page.commits.into_iter().map(|one| one.commit.id));
                     let next = page.next.iter().map(|id| ObjectId::from_hex(id.as_bytes()));
                     from = next.map(Result::unwrap).collect();
                 }
@@ -87,13 +103,8 @@ fn random_texts(seed: u64, commits: usize) -> Origin {
 fn each_line_is_from_the_commit_that_git_blame_names() {
     for seed in 0..12 {
         let origin = random_texts(seed, 40);
-        let found =
-            with_trees(&origin, |trees, head| blame(trees, TEXT.as_bytes(), head, soon()).unwrap());
-        let mut lines = Vec::new();
-        for (range, commit) in found.lines {
-            let id = &found.commits[commit.unwrap()].id;
-            lines.extend(range.map(|_| id.clone()));
-        }
+        let found = with_trees(&origin, |trees, head| blame(trees, head, soon()));
+        let lines: Vec<String> = commits(&found).into_iter().map(Option::unwrap).collect();
         let expected = origin.git(&["blame", "-s", "-l", "--root", "HEAD", "--", TEXT]);
         let expected: Vec<&str> = expected.lines().map(|line| &line[..40]).collect();
         assert_eq!(lines, expected, "seed {seed}");
@@ -126,9 +137,10 @@ fn results_are_partial_after_the_deadline() {
     let origin = random_texts(1, 5);
     with_trees(&origin, |trees, head| {
         let late = Instant::now();
-        let found = blame(trees, TEXT.as_bytes(), head, late).unwrap();
-        assert!(matches!(found.lines.as_slice(), [(_, None)]), "{found:?}");
-        let log = file_log(trees, TEXT.as_bytes(), &[head], 10, late).unwrap();
+        let found = blame(trees, head, late);
+        assert!(matches!(found.lines.as_slice(), [range] if range.origin.is_none()), "{found:?}");
+        let start = vec![(head, TEXT.as_bytes().into())];
+        let log = file_log(trees, (TEXT.as_bytes(), false), start, 10, late).unwrap();
         assert_eq!((log.commits.len(), log.next), (0, vec![head.to_string()]));
     });
 }
@@ -137,11 +149,7 @@ fn results_are_partial_after_the_deadline() {
 fn a_continued_blame_keeps_its_origins_and_finds_the_others() {
     let origin = random_texts(2, 40);
     with_trees(&origin, |trees, head| {
-        let commits = |found: Blame| -> Vec<Option<String>> {
-            let lines = found.lines.iter().flat_map(|(lines, at)| lines.clone().map(move |_| *at));
-            lines.map(|at| at.map(|at| found.commits[at].id.clone())).collect()
-        };
-        let expected = commits(blame(trees, TEXT.as_bytes(), head, soon()).unwrap());
+        let expected = commits(&blame(trees, head, soon()));
         let newest = head.to_string();
         for microseconds in [0, 500, 2_000, 8_000, 32_000] {
             let walk = BlameWalk::new(trees, TEXT.as_bytes(), head).unwrap();
@@ -153,7 +161,7 @@ fn a_continued_blame_keeps_its_origins_and_finds_the_others() {
             // A walk gives up the lines of its first commit if that alone takes all the time.
             let is_given_up = whole.origins.first().is_none_or(|one| one.commit.id != newest);
             if microseconds == 0 || !is_given_up {
-                assert_eq!(commits(whole.into()), expected, "stopped after {microseconds} µs");
+                assert_eq!(commits(&whole), expected, "stopped after {microseconds} µs");
             }
         }
     });

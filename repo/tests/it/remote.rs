@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 
 use aeterna_repo::GitConfig;
 use aeterna_repo::git::{
-    FetchContext, GitError, Mirror, MirrorPaths, OwnFiles, Remote, RemoteUrl, WantedRefs,
-    fetch_wanted, has_changed,
+    self, FetchContext, GitError, Mirror, MirrorPaths, OwnFiles, Remote, RemoteUrl, WantedRefs,
+    has_changed,
 };
 use aeterna_testkit::git_backend;
 use aeterna_testkit::server::{Request, Response, serve};
@@ -324,7 +324,10 @@ fn a_fetch_is_cancelled() {
         started: Instant::now(),
     };
     let where_to = MirrorPaths { home: &home, temporary: &temporary };
-    let error = aeterna_repo::git::fetch(&url, where_to, &[], false, &context).unwrap_err();
+    let wanted = WantedRefs { globs: &[], pinned: &[] };
+    let error =
+        git::fetch(&OwnFiles::default(), &Remote::new(&url), where_to, wanted, false, &context)
+            .unwrap_err();
     assert!(matches!(error, GitError::Cancelled), "{error}");
 }
 
@@ -350,7 +353,7 @@ fn a_poll_notices_that_a_pinned_commit_was_overwritten() {
     let paths = MirrorPaths { home: &home, temporary: &home.with_file_name("tmp") };
     let wanted = WantedRefs { globs: &[], pinned: &[pinned] };
     let fetch =
-        || fetch_wanted(&OwnFiles::default(), &remote, paths, wanted, false, &context).unwrap();
+        || git::fetch(&OwnFiles::default(), &remote, paths, wanted, false, &context).unwrap();
 
     let first = fetch();
     assert_eq!(first.refs.pinned_commits(), [pinned]);

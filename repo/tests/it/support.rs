@@ -7,7 +7,10 @@ use std::time::{Duration, Instant};
 
 use aeterna_index::{ContentId, RepositoryId};
 use aeterna_repo::cold_storage::ColdStorageConfig;
-use aeterna_repo::git::{FetchContext, Fetched, GitError, MirrorPaths, RemoteUrl, Trees};
+use aeterna_repo::git::{
+    FetchContext, Fetched, GitError, MirrorPaths, OwnFiles, Remote, RemoteUrl, Trees, WantedRefs,
+    fetch,
+};
 use aeterna_repo::{
     AddRepository, DEFAULT_TENANT, GitConfig, ManagerConfig, RepoManager, Repository, RetryConfig,
     State,
@@ -128,7 +131,8 @@ impl MirrorFolder {
         };
         let temporary = self.folder.path().join("tmp-mirror");
         let place = MirrorPaths { home: &self.home(), temporary: &temporary };
-        aeterna_repo::git::fetch(&url, place, &globs, false, &context)
+        let wanted = WantedRefs { globs: &globs, pinned: &[] };
+        fetch(&OwnFiles::default(), &Remote::new(&url), place, wanted, false, &context)
     }
 }
 

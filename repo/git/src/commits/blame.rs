@@ -21,16 +21,9 @@ use crate::trees::tree::Trees;
 const MAX_CACHED_TEXTS: usize = 4;
 pub const MAX_BLAMED_BYTES: u64 = 16 << 20;
 
+/// The last change of each line, and the location of the line before that change.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Blame {
-    pub commits: Vec<CommitSummary>,
-    /// Ranges of lines, counted from 0, with the index of their commit; `None` if the commit was not found.
-    pub lines: Vec<(Range<u32>, Option<usize>)>,
-}
-
-/// A [`Blame`] that also has the location of each line before its last change.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct LineOrigins {
     pub origins: Vec<Origin>,
     pub lines: Vec<BlamedRange>,
     /// Whether the deadline has left lines without an origin that a further attempt may find.
@@ -48,19 +41,10 @@ pub struct Origin {
 pub struct BlamedRange {
     /// Counted from 0.
     pub lines: Range<u32>,
-    /// Index into [`LineOrigins::origins`]; `None` if the commit was not found.
+    /// Index into [`Blame::origins`]; `None` if the commit was not found.
     pub origin: Option<usize>,
     /// Line of the previous version at which the change was made, counted from 0.
     pub previous_line: u32,
-}
-
-impl From<LineOrigins> for Blame {
-    fn from(LineOrigins { origins, lines, .. }: LineOrigins) -> Self {
-        Self {
-            commits: origins.into_iter().map(|origin| origin.commit).collect(),
-            lines: lines.into_iter().map(|range| (range.lines, range.origin)).collect(),
-        }
-    }
 }
 
 #[derive(Clone, Copy)]
@@ -71,16 +55,6 @@ struct Line {
     here: u32,
     /// Number of the line that this line replaced, in the first parent that has the file.
     replaced: Option<u32>,
-}
-
-pub fn blame(
-    trees: &mut Trees<'_, '_>,
-    path: &[u8],
-    commit: ObjectId,
-    until: Instant,
-) -> Result<Blame, GitError> {
-    let walk = BlameWalk::new(trees, path, commit)?.advance(trees, &HashSet::new(), until)?;
-    Ok(walk.origins().into())
 }
 
 /// The state of a blame between two deadlines.
@@ -180,7 +154,7 @@ impl BlameWalk {
     }
 
     /// Returns the origins that have been found so far.
-    pub fn origins(&self) -> LineOrigins {
+    pub fn origins(&self) -> Blame {
         let mut lines: Vec<BlamedRange> = Vec::new();
         for (line, (origin, previous_line)) in (0_u32..).zip(self.found.iter().copied()) {
             match lines.last_mut() {
@@ -188,7 +162,7 @@ impl BlameWalk {
                 _ => lines.push(BlamedRange { lines: line..line + 1, origin, previous_line }),
             }
         }
-        LineOrigins { origins: self.origins.clone(), lines, is_unfinished: !self.open.is_empty() }
+        Blame { origins: self.origins.clone(), lines, is_unfinished: !self.open.is_empty() }
     }
 }
 

@@ -13,19 +13,9 @@ use crate::GitError;
 use crate::trees::renames::renamed_from;
 use crate::trees::tree::Trees;
 
+/// The commits that changed a file, with the file's path in each.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FileLog {
-    /// Newest first.
-    pub commits: Vec<CommitSummary>,
-    /// Commits at which the next page starts; empty on the last page.
-    pub next: Vec<String>,
-    /// Whether the mirror lacks older commits, as in a shallow clone.
-    pub is_cut_off: bool,
-}
-
-/// A [`FileLog`] with the file's path in each commit.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct PathLog {
     /// Newest first.
     pub commits: Vec<PathCommit>,
     /// Parts of the next page's cursor, to be joined by dots; empty after the last page.
@@ -41,12 +31,6 @@ pub struct PathCommit {
     pub renamed_from: Option<Vec<u8>>,
     pub is_deleted: bool,
     pub is_folder: bool,
-}
-
-impl From<PathLog> for FileLog {
-    fn from(PathLog { commits, next, is_cut_off }: PathLog) -> Self {
-        Self { commits: commits.into_iter().map(|one| one.commit).collect(), next, is_cut_off }
-    }
 }
 
 pub(crate) type Position = (ObjectId, Rc<[u8]>);
@@ -150,23 +134,11 @@ impl<'t, 'r, 'a> Versions<'t, 'r, 'a> {
 /// one of its parents, the merge and its other parents are skipped, as in git's history simplification.
 pub fn file_log(
     trees: &mut Trees<'_, '_>,
-    path: &[u8],
-    from: &[ObjectId],
-    most: usize,
-    until: Instant,
-) -> Result<FileLog, GitError> {
-    let from = from.iter().map(|id| (*id, path.into())).collect();
-    path_log(trees, (path, false), from, most, until).map(FileLog::from)
-}
-
-/// Like [`file_log`], but can follow a file to its former paths.
-pub fn path_log(
-    trees: &mut Trees<'_, '_>,
     (path, follows_renames): (&[u8], bool),
     from: Vec<(ObjectId, Rc<[u8]>)>,
     most: usize,
     until: Instant,
-) -> Result<PathLog, GitError> {
+) -> Result<FileLog, GitError> {
     let mut versions = Versions::new(trees, follows_renames);
     let (mut queue, mut seen) = (BinaryHeap::new(), HashSet::new());
     for position in from {
@@ -174,7 +146,7 @@ pub fn path_log(
             queue.extend(versions.read(position)?);
         }
     }
-    let mut log = PathLog::default();
+    let mut log = FileLog::default();
     while log.commits.len() < most
         && Instant::now() < until
         && let Some(version) = queue.pop()

@@ -5,9 +5,10 @@ use std::path::Path;
 use gix::hash::ObjectId;
 
 use super::commit;
-use crate::fetching::fetch::{FetchContext, MirrorPaths, fetch_from, remove_folder};
+use crate::fetching::fetch::{FetchContext, MirrorPaths, WantedRefs, fetch, remove_folder};
 use crate::fetching::local::LocalSource;
 use crate::fetching::login::Remote;
+use crate::fetching::own_files::OwnFiles;
 use crate::store::mirror::Mirror;
 use crate::store::objects::ObjectDb;
 use crate::trees::tree::Trees;
@@ -52,7 +53,8 @@ impl Lineage {
         if let RemoteUrl::Local(path) = remote.url {
             return Self::of_local(path, context.stop);
         }
-        let read = fetch_from(remote, place, &[], true, context)
+        let wanted = WantedRefs { globs: &[], pinned: &[] };
+        let read = fetch(&OwnFiles::default(), remote, place, wanted, true, context)
             .and_then(|fetched| Self::of_mirror(&fetched.mirror, context.stop));
         remove_folder(place.temporary)?;
         remove_folder(place.home)?;

@@ -97,42 +97,11 @@ pub struct WantedRefs<'a> {
 }
 
 /// Updates the mirror from its remote. With `from_scratch`, everything is fetched again into a new mirror.
+/// A local repository that leads to the server's `own` files is refused.
 ///
 /// # Errors
 /// After an error, the mirror has its former refs, and possibly more objects.
 pub fn fetch(
-    url: &RemoteUrl,
-    place: MirrorPaths<'_>,
-    globs: &[String],
-    from_scratch: bool,
-    context: &FetchContext<'_>,
-) -> Result<Fetched, GitError> {
-    fetch_from(&Remote::new(url), place, globs, from_scratch, context)
-}
-
-pub fn fetch_from(
-    remote: &Remote<'_>,
-    place: MirrorPaths<'_>,
-    globs: &[String],
-    from_scratch: bool,
-    context: &FetchContext<'_>,
-) -> Result<Fetched, GitError> {
-    fetch_except(&OwnFiles::default(), remote, place, globs, from_scratch, context)
-}
-
-/// Like [`fetch_from`], but refuses a local repository that leads to the server's own files.
-pub fn fetch_except(
-    own: &OwnFiles,
-    remote: &Remote<'_>,
-    place: MirrorPaths<'_>,
-    globs: &[String],
-    from_scratch: bool,
-    context: &FetchContext<'_>,
-) -> Result<Fetched, GitError> {
-    fetch_wanted(own, remote, place, WantedRefs { globs, pinned: &[] }, from_scratch, context)
-}
-
-pub fn fetch_wanted(
     own: &OwnFiles,
     remote: &Remote<'_>,
     place: MirrorPaths<'_>,

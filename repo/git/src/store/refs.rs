@@ -145,10 +145,6 @@ impl<'g> Selector<'g> {
         self.globs.is_empty() || self.decide(|glob| glob == "HEAD")
     }
 
-    pub fn wants_branch(&self, name: &BStr) -> bool {
-        self.selects_branch(name, false)
-    }
-
     fn selects_branch(&self, name: &BStr, is_default: bool) -> bool {
         self.decide(|glob| is_default && glob == "HEAD" || matches_branch(glob, name))
     }

@@ -43,11 +43,6 @@ pub fn declared_submodules(gitmodules: &[u8]) -> Vec<DeclaredSubmodule> {
     file.names().filter_map(entry).collect()
 }
 
-/// Returns the path and the URL of each submodule; nothing if the text is malformed.
-pub fn submodule_urls(gitmodules: &[u8]) -> Vec<(Vec<u8>, String)> {
-    declared_submodules(gitmodules).into_iter().map(|one| (one.path, one.url)).collect()
-}
-
 /// Returns the remote `origin` of a local repository, or else its first remote. Blocks.
 pub fn cloned_from(path: &Path) -> Option<Location> {
     let repository = open_isolated(path).ok()?;

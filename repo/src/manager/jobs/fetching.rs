@@ -182,7 +182,7 @@ async fn fetch_git(
             Checked::Failed(error) => Err(error),
             Checked::Recorded | Checked::Redirected | Checked::RedirectEnded => {
                 let wanted = git::WantedRefs { globs: &globs, pinned: &pinned };
-                git::fetch_wanted(own, &remote, place, wanted, from_scratch, &context)
+                git::fetch(own, &remote, place, wanted, from_scratch, &context)
             }
         };
         let stamp = inner.stamp_of(&url);

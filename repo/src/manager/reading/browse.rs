@@ -10,8 +10,8 @@ use gix::objs::tree::EntryKind;
 
 use super::revisions::{Resolved, Revisions, indexed, unknown};
 use crate::git::{
-    BlameWalk, GitError, LineOrigins, MAX_BLAMED_BYTES, Mirror, PathLog, Trees, ignored_commits,
-    parse_cursor, path_log,
+    Blame, BlameWalk, FileLog, GitError, MAX_BLAMED_BYTES, Mirror, Trees, file_log,
+    ignored_commits, parse_cursor,
 };
 use crate::manager::model::types::{FileContent, TreeEntry, TreeKind};
 use crate::manager::model::validation::{check_path, shortened};
@@ -184,7 +184,7 @@ impl ReadRequest {
         follows_renames: bool,
         cursor: Option<&str>,
         limit: usize,
-    ) -> Result<PathLog, ManagerError> {
+    ) -> Result<FileLog, ManagerError> {
         self.with_trees(HISTORY_CACHE_BYTES, |trees, revisions, at| {
             let from = match cursor {
                 Some(cursor) => {
@@ -203,14 +203,14 @@ impl ReadRequest {
                 }
             };
             let until = Instant::now() + HISTORY_DEADLINE;
-            let mut log = path_log(trees, (&self.path, follows_renames), from, limit, until)?;
+            let mut log = file_log(trees, (&self.path, follows_renames), from, limit, until)?;
             revisions
                 .apply_mailmap(trees, log.commits.iter_mut().map(|one| &mut one.commit.author))?;
             Ok(log)
         })
     }
 
-    pub(crate) fn blame(&self) -> Result<LineOrigins, ManagerError> {
+    pub(crate) fn blame(&self) -> Result<Blame, ManagerError> {
         self.with_trees(HISTORY_CACHE_BYTES, |trees, revisions, at| {
             let (_, id) = self.file_entry(trees, &at)?;
             if let Some(size) = trees.size(&id).filter(|size| *size > MAX_BLAMED_BYTES) {

@@ -5,7 +5,7 @@ use aeterna_repo_boxed::boxed;
 
 use super::browse::{ReadRequest, read_file};
 use super::copies;
-use crate::git::{Blame, FileLog, LineOrigins, PathLog};
+use crate::git::{Blame, FileLog};
 use crate::manager::model::types::{FileContent, NotIndexed, TreeEntry};
 use crate::manager::requests::operations::Operations;
 use crate::repository::{Revision, State};
@@ -91,22 +91,10 @@ impl Operations<'_> {
         &self,
         id: RepositoryId,
         revision: Option<&str>,
-        path: &[u8],
-        cursor: Option<String>,
-        limit: usize,
-    ) -> Result<FileLog, ManagerError> {
-        self.path_log(id, revision, (path, false), cursor, limit).await.map(FileLog::from)
-    }
-
-    /// Like [`Self::file_log`], but can follow a file to its former paths.
-    pub async fn path_log(
-        &self,
-        id: RepositoryId,
-        revision: Option<&str>,
         (path, follows_renames): (&[u8], bool),
         cursor: Option<String>,
         limit: usize,
-    ) -> Result<PathLog, ManagerError> {
+    ) -> Result<FileLog, ManagerError> {
         let reading = self.prepare_read(id, revision, path).await?;
         blocking::run("history", move || reading.log(follows_renames, cursor.as_deref(), limit))
             .await
@@ -120,16 +108,6 @@ impl Operations<'_> {
         revision: Option<&str>,
         path: &[u8],
     ) -> Result<Blame, ManagerError> {
-        self.line_origins(id, revision, path).await.map(Blame::from)
-    }
-
-    /// Like [`Self::blame`], but also returns the file's version before each change.
-    pub async fn line_origins(
-        &self,
-        id: RepositoryId,
-        revision: Option<&str>,
-        path: &[u8],
-    ) -> Result<LineOrigins, ManagerError> {
         let reading = self.prepare_read(id, revision, path).await?;
         blocking::run("blame", move || reading.blame()).await
     }

@@ -84,7 +84,8 @@ impl WikiMirror<'_> {
         let place = MirrorPaths { home: &home, temporary: &temporary };
         let remotes = &self.inner.remotes;
         let fetched = remotes.caller(self.tenant, &url).call(stop, |remote, context| {
-            git::fetch_except(&remotes.access.own_files, remote, place, &[], false, context)
+            let wanted = git::WantedRefs { globs: &[], pinned: &[] };
+            git::fetch(&remotes.access.own_files, remote, place, wanted, false, context)
         });
         git::remove_folder(&temporary)?;
         let fetched = allow_missing_wiki(fetched, !self.commit().is_empty())?;
