@@ -10,8 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use aeterna_index::languages;
-use aeterna_index::symbols::{Extractor, Limits, Symbol};
+use aeterna_syntax::{Extractor, Limits, Symbol, languages};
 
 /// How many of the slowest files are reported.
 const SLOWEST: usize = 10;

@@ -10,11 +10,12 @@
 
 use std::ops::Range;
 
+use aeterna_syntax::languages;
+use aeterna_syntax::languages::Language;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::document::{ContentId, OmitReason};
-use crate::languages::{self, Language};
 use crate::segment::build::{BlobLocation, KnownEncoding, StoredFacts};
 use crate::segment::tables::flag;
 

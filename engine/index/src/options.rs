@@ -17,7 +17,7 @@ pub struct ShardOptions {
     pub nice: i32,
     /// Limit on the work of finding the symbols of one file: 500 is the usual limit, 1000 allows twice as much. It
     /// counts steps instead of time, so that the symbols of a file do not depend on the machine's load; see
-    /// [`crate::symbols::Limits::time`].
+    /// [`aeterna_syntax::Limits::time`].
     pub symbol_timeout_ms: u64,
 }
 

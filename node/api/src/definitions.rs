@@ -7,11 +7,10 @@
 use std::cmp::Reverse;
 use std::collections::HashSet;
 
-use aeterna_index::languages::{is_build_output, is_example, is_test, is_vendored};
-use aeterna_index::symbols::SymbolKind;
-use aeterna_index::symbols::package::components;
 use aeterna_query::regex::escaped;
-use aeterna_query::{Qualifier, all_of, any_of};
+use aeterna_query::{Qualifier, SymbolKind, all_of, any_of};
+use aeterna_syntax::languages::{is_build_output, is_example, is_test, is_vendored};
+use aeterna_syntax::package::components;
 
 use crate::names::Name;
 use crate::search::{SearchResult, Skipped, Symbol};

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use aeterna_index::search::{DependencyEntry, DependencyVersion};
+use aeterna_dependencies::{Entry as DependencyEntry, Version as DependencyVersion};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -3,9 +3,9 @@
 use std::ops::Range;
 
 use aeterna_index::search::new_query;
-use aeterna_index::symbols::package::components;
 use aeterna_query::tree::{Matcher, Node, Pattern, Scope};
 use aeterna_query::{Qualifier, Query, simplify};
+use aeterna_syntax::package::components;
 
 use crate::search::{SearchAnswer, SearchResult};
 

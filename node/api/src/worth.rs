@@ -6,9 +6,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Range;
 
 use aeterna_index::search::{LineWorth, is_definition_keyword};
-use aeterna_index::symbols::SymbolKind;
 use aeterna_query::tree::{Matcher, Node, Pattern, Scope};
-use aeterna_query::{About, Query};
+use aeterna_query::{About, Query, SymbolKind};
 
 use super::bytes_of;
 use super::search::{self, Chunk, Symbol};

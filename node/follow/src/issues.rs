@@ -17,7 +17,8 @@ use aeterna_forge::{
     Comment, Forge, ForgeError, Kind, ListedRepository, Names, Priority, Ticket as ForgeTicket,
     Tickets,
 };
-use aeterna_index::{Ticket, TicketKind};
+use aeterna_index::Ticket;
+use aeterna_query::TicketKind;
 use aeterna_repo::git::{Document, DocumentText, GitError};
 use aeterna_repo::{DocumentSink, DocumentSource, Documents, ManagerError, OpenPullRequests, Wiki};
 use futures_util::{StreamExt, stream};

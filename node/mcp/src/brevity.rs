@@ -1,8 +1,8 @@
 //! Shortens the first answer to a broad search. An agent seldom reads on in such an answer: it opens one of the first
 //! files, or narrows the query. Cursors lead to everything that is left out.
 
-use aeterna_index::languages::{is_documentation, is_example, is_test, is_vendored};
 use aeterna_node_api::worth::several_words;
+use aeterna_syntax::languages::{is_documentation, is_example, is_test, is_vendored};
 
 use super::query::lists_files;
 use super::results::Results;

@@ -3,11 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use aeterna_index::symbols::SymbolKind;
 use aeterna_node_api::definitions::{Definitions, all_symbols};
 use aeterna_node_api::names::Name;
 use aeterna_node_api::search::{SearchResult, Symbol};
-use aeterna_query::any_of;
+use aeterna_query::{SymbolKind, any_of};
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Failure};

@@ -3,8 +3,9 @@
 use std::collections::HashSet;
 use std::iter::successors;
 
-use aeterna_index::languages::detect;
-use aeterna_index::symbols::{Extractor, SymbolKind};
+use aeterna_query::SymbolKind;
+use aeterna_syntax::Extractor;
+use aeterna_syntax::languages::detect;
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Failure, Location};

@@ -1,13 +1,13 @@
 //! The tools `definitions` and `references` for the name at a position, and the implementations of a name.
 
-use aeterna_index::languages::is_test;
-use aeterna_index::symbols::SymbolKind;
 use aeterna_node_api::account_links::NOT_LINKED;
 use aeterna_node_api::names::Name;
 use aeterna_node_api::navigation::{
     Confidence, DEFAULT_FILES, Lookup, Navigation, Place, PositionParameters,
 };
 use aeterna_node_api::visitors::NOT_SIGNED_IN;
+use aeterna_query::SymbolKind;
+use aeterna_syntax::languages::is_test;
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Call, Failure, ask};

@@ -4,12 +4,11 @@
 //! the qualifier written before each use, and with the imports and package of that use's file.
 
 use aeterna_index::search::GapReason;
-use aeterna_index::symbols::SymbolKind;
 use aeterna_node_api::definitions::{all_symbols, owner};
 use aeterna_node_api::names::Name;
 use aeterna_node_api::report::total;
 use aeterna_node_api::search::{Chunk, Range, SearchResult, Skipped, Symbol};
-use aeterna_query::{Qualifier, Query, any_of};
+use aeterna_query::{Qualifier, Query, SymbolKind, any_of};
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Failure};

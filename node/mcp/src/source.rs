@@ -4,10 +4,11 @@ use std::collections::HashSet;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use aeterna_index::languages::Language;
-use aeterna_index::symbols::{Extractor, Limits, SymbolKind};
 use aeterna_node_api::navigation::Place;
 use aeterna_node_api::search::SearchResult;
+use aeterna_query::SymbolKind;
+use aeterna_syntax::languages::Language;
+use aeterna_syntax::{Extractor, Limits};
 use tokio::task::spawn_blocking;
 
 use super::answer::Answer;

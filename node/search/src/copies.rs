@@ -6,9 +6,9 @@
 use std::cell::RefCell;
 use std::collections::HashMap;
 
-use aeterna_index::languages::is_vendored;
 use aeterna_node_api::copies::{CopiedFile, file_name};
 use aeterna_node_api::search::SearchResult;
+use aeterna_syntax::languages::is_vendored;
 
 use crate::run::Search;
 

@@ -6,12 +6,12 @@
 use std::cmp::Reverse;
 use std::ops::Range;
 
-use aeterna_index::languages::{is_example, is_test, is_vendored};
 use aeterna_node_api::names::Name;
 use aeterna_node_api::search::{Chunk, SearchResult, Skipped};
 use aeterna_node_request::problem::Problem;
 use aeterna_query::regex::escaped;
 use aeterna_query::{Qualifier, all_of, any_of};
+use aeterna_syntax::languages::{is_example, is_test, is_vendored};
 
 use crate::run::Search;
 

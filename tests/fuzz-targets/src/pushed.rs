@@ -1,9 +1,9 @@
 //! The readers of other files from repositories do not panic, and keep within their caps.
 
-use aeterna_index::fuzzing;
-use aeterna_index::languages::{Attributes, Language};
+use aeterna_index::{Attributes, fuzzing};
 use aeterna_node_navigation::scip::build::build_with;
 use aeterna_node_web::fuzzing as previews;
+use aeterna_syntax::languages::Language;
 use aeterna_syntax::navigation::ParsedFile;
 
 use crate::cost::{capped, expanded};

@@ -6,6 +6,8 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
+use aeterna_syntax::languages;
+use aeterna_syntax::languages::Language;
 use parking_lot::Mutex;
 
 use super::block::{Block, BlockOutput, Codec};
@@ -18,7 +20,6 @@ use super::write::{Described, OpenSegment, number_of};
 use crate::IndexError;
 use crate::document::{FileEntry, FileKind, OmitReason, ReadError, RepositoryId};
 use crate::encoding::{Encoding, has_notebook_name, is_plain};
-use crate::languages::{self, Language};
 use crate::options::{ProgressSink, ShardOptions, yield_to_searches};
 use crate::sort::SharedSort;
 

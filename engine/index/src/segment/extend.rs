@@ -6,6 +6,8 @@
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 
+use aeterna_syntax::languages::Language;
+
 use super::build::{Builder, NewDocument};
 use super::derived::Tables;
 use super::file::SectionWriter;
@@ -16,7 +18,6 @@ use super::tables::{CONTENT_LISTS, Meta, section};
 use super::write::{DocumentRow, document_tables, number_of};
 use super::{View, file_name};
 use crate::IndexError;
-use crate::languages::Language;
 use crate::sort::SharedSort;
 
 /// The large sections that do not refer to documents.

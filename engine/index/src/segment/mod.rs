@@ -47,6 +47,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, LazyLock, OnceLock};
 
+use aeterna_syntax::languages::Language;
 use parking_lot::Mutex;
 use smallvec::SmallVec;
 
@@ -66,7 +67,6 @@ use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::{ContentId, RepositoryId};
 use crate::encoding::Encoding;
-use crate::languages::Language;
 use crate::owners::CodeOwners;
 use crate::trigram::FOLD_VERSION;
 

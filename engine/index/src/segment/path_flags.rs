@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use aeterna_syntax::languages::{is_build_output, is_vendored};
+
 use super::View;
 use super::build::{states_generated, states_vendored};
 use super::codec::{encoded_set, union};
@@ -12,7 +14,6 @@ use super::tables::{Document, Layout, flag};
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::commit::file_path;
-use crate::languages::{is_build_output, is_vendored};
 
 /// Version of the rules. Up to 0.4.0, which wrote none, they were those of linguist's `vendor.yml`.
 pub(super) const PATH_RULES: u32 = 1;

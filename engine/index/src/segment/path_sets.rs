@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use aeterna_syntax::languages::{Language, further_languages, is_test};
+
 use super::View;
 use super::build::states_language;
 use super::codec::{Decoder, Encoder, union};
@@ -10,7 +12,6 @@ use super::tables::Layout;
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::commit::file_path;
-use crate::languages::{Language, further_languages, is_test};
 
 pub(crate) struct PathSets {
     /// The flags of documents cannot replace this set: the history has none for tests, and earlier releases set them

@@ -6,6 +6,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use aeterna_syntax::languages::Language;
+use aeterna_syntax::{Extractor, Limits};
 use parking_lot::Mutex;
 
 use super::grams::Collector;
@@ -14,10 +16,8 @@ use super::{LastUnit, TextId, View};
 use crate::IndexError;
 use crate::document::OmitReason;
 use crate::encoding::notebook_code;
-use crate::languages::Language;
 use crate::options::{ShardOptions, yield_to_searches};
 use crate::parallel::map_in_order;
-use crate::symbols::{Extractor, Limits};
 
 /// Limits on the blobs that a thread takes at a time. Their symbols wait in memory until they are written.
 const BATCH_BLOBS: usize = 64;

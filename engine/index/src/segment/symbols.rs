@@ -21,6 +21,9 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use aeterna_query::SymbolKind;
+use aeterna_syntax::Extractor;
+
 use self::name_grams::GramLists;
 use self::name_list::{BlobNames, NameList};
 use self::names::TableWriter;
@@ -34,7 +37,6 @@ use crate::IndexError;
 use crate::document::OmitReason;
 use crate::plan::GramExpr;
 use crate::rounds::{self, fetch};
-use crate::symbols::{Extractor, SymbolKind};
 use crate::trigram::fold_text;
 
 const STARTS: u32 = 1;

@@ -4,6 +4,8 @@ use std::ops::Range;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, LazyLock, OnceLock};
 
+use aeterna_syntax::languages::Language;
+
 use super::build::KnownEncoding;
 use super::codec::{Decoder, runs, union};
 use super::commits::Commits;
@@ -19,7 +21,6 @@ use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::{ContentId, OmitReason, RepositoryId};
 use crate::encoding::{Encoding, has_notebook_name, is_plain};
-use crate::languages::Language;
 use crate::rounds::complete;
 use crate::sort::SharedSort;
 

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use aeterna_syntax::languages::Language;
+
 use super::block::BlockOutput;
 use super::build::{Build, Builder, Built, NewDocument, Stored};
 use super::cuts::Cut;
@@ -19,7 +21,6 @@ use super::tables::{
 use crate::IndexError;
 use crate::commit::file_path;
 use crate::document::{ContentId, RepositoryId};
-use crate::languages::Language;
 use crate::sort::SharedSort;
 use crate::trigram::FOLD_VERSION;
 

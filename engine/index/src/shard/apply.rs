@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
 
+use aeterna_syntax::languages::Language;
 use roaring::RoaringBitmap;
 
 use super::live::Live;
@@ -10,7 +11,6 @@ use super::snapshot::{Loaded, Snapshot};
 use crate::IndexError;
 use crate::document::{ContentId, FileEntry, FileKind, OmitReason, RepositoryId, RevisionChange};
 use crate::encoding::Encoding;
-use crate::languages::Language;
 use crate::segment::View;
 use crate::segment::build::{attribute_code, named_encoding};
 use crate::segment::tables::Blob;

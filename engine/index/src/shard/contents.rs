@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use aeterna_syntax::languages;
 use roaring::{MultiOps, RoaringBitmap};
 
 use super::Shard;
@@ -9,7 +10,6 @@ use super::apply::may_be_readable;
 use super::snapshot::Loaded;
 use crate::IndexError;
 use crate::document::{ContentId, OmitReason, Part, RepositoryId, RepositoryInfo, RevisionName};
-use crate::languages;
 use crate::segment::has_binary_name;
 use crate::sort::SharedSort;
 

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use aeterna_syntax::languages::Language;
+
 use super::Shard;
 use super::apply::omitted_kind;
 use super::live::Live;
@@ -11,7 +13,6 @@ use super::renumbering::{Location, Renumbering};
 use super::snapshot::Loaded;
 use crate::IndexError;
 use crate::document::{FileEntry, OmitReason, PathAttributes};
-use crate::languages::Language;
 use crate::options::ProgressSink;
 use crate::segment::build::{BlobLocation, Builder, Built, NewDocument, StoredFacts};
 use crate::segment::file::SectionFile;

@@ -1,8 +1,8 @@
 //! Generates random repositories, changes to them, and queries about them.
 
 use aeterna_index::encoding::Encoding;
-use aeterna_index::languages::Language;
 use aeterna_index::{FileEntry, FileKind, ForgeTexts, RepositoryUpdate, RevisionChange};
+use aeterna_syntax::languages::Language;
 use aeterna_testkit::Random;
 
 use crate::support::{file, info, repository_id};

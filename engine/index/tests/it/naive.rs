@@ -2,12 +2,12 @@
 
 use std::cell::RefCell;
 
-use aeterna_index::languages::Language;
 use aeterna_query::tree::{
     Case, Filter, Inclusion, Matcher, Node, Pattern, QueryOptions, ResultType, Scope, Select,
     Visibility,
 };
 use aeterna_query::{LanguageNames, NameMatcher, ParseOptions, QueryError, parse, simplify};
+use aeterna_syntax::languages::Language;
 use regex::bytes::{Regex, RegexBuilder};
 
 use crate::world::Doc;
@@ -216,7 +216,7 @@ fn passes(naive: &Naive, filter: &Filter, doc: &Doc) -> bool {
         Filter::Language(name) => doc
             .language
             .is_some_and(|language| Language::from_name(name).unwrap().includes(language)),
-        Filter::Test => aeterna_index::languages::is_test(&doc.path),
+        Filter::Test => aeterna_syntax::languages::is_test(&doc.path),
         Filter::Archived(inclusion) => including(inclusion, doc.info.archived),
         Filter::Fork(inclusion) => including(inclusion, doc.info.fork),
         Filter::Vendored => doc.vendored,

@@ -3,9 +3,8 @@
 use std::sync::Arc;
 
 use aeterna_index::search::{EVERY_ACCOUNT, SearchRequest, Visible, new_query};
-use aeterna_index::{
-    NoProgress, RepositoryId, RepositoryUpdate, RevisionChange, ShardSet, Ticket, TicketKind,
-};
+use aeterna_index::{NoProgress, RepositoryId, RepositoryUpdate, RevisionChange, ShardSet, Ticket};
+use aeterna_query::TicketKind;
 use tempfile::TempDir;
 
 use crate::support::{Memory, all, file, index, info, open, request, settle};

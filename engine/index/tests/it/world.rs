@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use aeterna_index::encoding::{self, Encoding};
-use aeterna_index::languages::{self, Language};
 use aeterna_index::{
     ContentId, FileEntry, FileKind, ForgeTexts, NoProgress, RepositoryId, RepositoryInfo,
     RepositoryUpdate, RevisionChange, ShardSet,
 };
+use aeterna_syntax::languages;
+use aeterna_syntax::languages::Language;
 
 use crate::support::{Memory, file, info};
 

@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use aeterna_index::TicketKind;
+use aeterna_query::TicketKind;
 use aeterna_repo::git::Document;
 use aeterna_repo::{DocumentSink, ManagerError};
 use serde::{Deserialize, Serialize};

@@ -1,8 +1,8 @@
 //! Parses Zoekt's query language, like `query/parse.go` in sourcegraph/zoekt.
 
-use aeterna_index::languages::Language;
 use aeterna_query::NameMatch;
 use aeterna_query::tree::{Filter, Inclusion, Scope, Visibility};
+use aeterna_syntax::languages::Language;
 
 use super::query::{
     Case, Pattern, Query, all_of, any_of, filter, not, repositories_like, revision,

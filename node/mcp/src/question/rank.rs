@@ -4,9 +4,9 @@ use std::cmp::Reverse;
 use std::ops::RangeInclusive;
 
 use aeterna_index::search::{is_stop_word, stemmed_parts};
-use aeterna_index::symbols::SymbolKind;
 use aeterna_node_api::search::SearchResult;
 use aeterna_node_scoring::{Bm25, Counts, comments, rarities};
+use aeterna_query::SymbolKind;
 
 use crate::query::is_word_character;
 use crate::source::{Definition, Source};

@@ -5,12 +5,12 @@ use std::cmp::Reverse;
 use std::ops::Range;
 use std::time::Duration;
 
-use aeterna_index::languages::{Language, LanguageType, is_example, is_test, is_vendored};
 use aeterna_node_api::notes::{FLAG_DEFINED_IN, FLAG_DEFINITION};
 use aeterna_node_api::search::{SearchAnswer, SearchNotice, SearchResult};
 use aeterna_node_scoring::is_comment;
 use aeterna_query::regex::escaped;
 use aeterna_query::{About, Qualifier, Query, TokenKind, any_of, quoted};
+use aeterna_syntax::languages::{Language, LanguageType, is_example, is_test, is_vendored};
 
 use super::Advisor;
 use crate::related::alert;

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use aeterna_index::languages::{is_generated, is_vendored};
 use aeterna_index::search::{Gap, OmittedKind};
 use aeterna_node_api::indexing::grouped;
 use aeterna_node_api::notes::CHANGES_OMITTED;
 use aeterna_node_api::search::SearchNotice;
 use aeterna_query::regex::escaped;
 use aeterna_query::{ConditionOn, Qualifier, Query};
+use aeterna_syntax::languages::{is_generated, is_vendored};
 
 use crate::related::alert;
 

@@ -6,9 +6,8 @@
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-use aeterna_index::search::{
-    DependencyQuestion as Question, Gap, GapReason, Ranked, SearchFailure,
-};
+use aeterna_dependencies::Question;
+use aeterna_index::search::{Gap, GapReason, Ranked, SearchFailure};
 use aeterna_node_api::report::Completeness;
 use aeterna_node_api::search::{SearchAnswer, SearchNotice, Skipped};
 use aeterna_node_api::similar::nearest;

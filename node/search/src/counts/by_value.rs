@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use aeterna_index::languages::{Language, further_languages};
 use aeterna_node_api::counts::{CountParameters, CountedValue, Counts, lowers_counts};
 use aeterna_node_api::search::{FacetValue, ResultType, SearchNotice, SearchResult};
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::within;
 use aeterna_query::regex::escaped;
 use aeterna_query::{About, Qualifier, all_of, negated};
+use aeterna_syntax::languages::{Language, further_languages};
 
 use super::SEVERAL_BRANCHES;
 use super::tally::{

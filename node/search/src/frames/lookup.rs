@@ -3,10 +3,10 @@
 use std::collections::{HashMap, HashSet};
 use std::rc::Rc;
 
-use aeterna_index::languages::is_test;
 use aeterna_node_api::frames::Frame;
 use aeterna_node_api::search::{SearchResult, Symbol};
 use aeterna_query::{Qualifier, all_of, any_of};
+use aeterna_syntax::languages::is_test;
 
 use super::MAX_CANDIDATES;
 use super::paths::{PrintedPath, pattern};

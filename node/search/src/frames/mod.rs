@@ -14,10 +14,10 @@ pub(crate) mod source;
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 
-use aeterna_index::languages::is_vendored;
 use aeterna_node_api::frames::{FRAME_MOVED, FRAMES_LEFT_OUT, Frame, frames};
 use aeterna_node_api::question::RELATED_INCOMPLETE;
 use aeterna_node_api::search::{SearchNotice, SearchResult};
+use aeterna_syntax::languages::is_vendored;
 
 use self::lookup::Lookup;
 use self::paths::{Fit, PrintedPath, Trust};

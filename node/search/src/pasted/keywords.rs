@@ -3,9 +3,9 @@
 
 use std::collections::{HashMap, HashSet};
 
-use aeterna_index::languages::{LanguageType, detect};
 use aeterna_index::search::is_stop_word;
 use aeterna_node_api::pasted::is_unspaced;
+use aeterna_syntax::languages::{LanguageType, detect};
 
 const MAX_WORDS: usize = 24;
 const MAX_NAMES: usize = 5;

@@ -3,12 +3,12 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use aeterna_index::languages::Language;
 use aeterna_index::search::FACET_VALUES;
 use aeterna_node_api::facets::FacetCounts;
 use aeterna_node_api::query::Counting;
 use aeterna_node_api::search::{Count, FacetValue, Relation};
 use aeterna_query::{About, Choice, HistoryKind, Qualifier, Query, TicketKind};
+use aeterna_syntax::languages::Language;
 use askama::Template;
 
 use super::amount::Amount;

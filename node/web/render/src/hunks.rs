@@ -4,10 +4,10 @@ use std::fmt::Write;
 use std::ops::Range;
 use std::sync::atomic::AtomicUsize;
 
-use aeterna_index::languages::detect;
 use aeterna_node_api::commits::{ChangedFile, Hunk};
 use aeterna_node_api::repos::TreeEntry;
 use aeterna_syntax::highlight::{Styles, colours};
+use aeterna_syntax::languages::detect;
 
 use super::code::{Code, Mark, escape};
 use super::html::Html;

@@ -1,7 +1,8 @@
 //! The outline of a file: a list of links to its definitions.
 
-use aeterna_index::languages::Language;
-use aeterna_index::symbols::{Extractor, Limits, SymbolKind};
+use aeterna_query::SymbolKind;
+use aeterna_syntax::languages::Language;
+use aeterna_syntax::{Extractor, Limits};
 
 const MAX_LISTED: usize = 2_000;
 /// Maximum size of a file that gets an outline.

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use aeterna_index::languages::{Language, detect};
 use aeterna_index::search::new_query;
 use aeterna_node_api::repos::{File, Repository, RepositoryReport, Tree};
 use aeterna_node_request::blocking;
@@ -13,6 +12,7 @@ use aeterna_node_request::problem::Problem;
 use aeterna_node_request::submodules::Located;
 use aeterna_query::Qualifier;
 use aeterna_syntax::highlight::colours;
+use aeterna_syntax::languages::{Language, detect};
 use askama::Template;
 use axum::http::{HeaderValue, Uri, header};
 use axum::response::{IntoResponse, Response};

@@ -3,7 +3,6 @@
 
 use std::cmp::Reverse;
 
-use aeterna_index::languages::{detect, is_test};
 use aeterna_index::search::new_query;
 use aeterna_node_api::definitions::{Candidates, Definitions, all_symbols};
 use aeterna_node_api::names::Name;
@@ -17,6 +16,7 @@ use aeterna_node_api::search::{SearchResult, Skipped};
 use aeterna_node_navigation::{family, symbol, word};
 use aeterna_node_request::problem::Problem;
 use aeterna_query::{Qualifier, Query, any_of};
+use aeterna_syntax::languages::{detect, is_test};
 use axum::response::Response;
 
 use super::files::{FileParameters, tool};

@@ -4,7 +4,6 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use aeterna_index::languages::{Language, LanguageType};
 use aeterna_index::search::{GapReason, new_query};
 use aeterna_node_api::repos::Repository;
 use aeterna_node_api::search::{SearchParameters, SearchResult, Symbol};
@@ -12,6 +11,7 @@ use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::{Flag, Purpose};
 use aeterna_node_search::Search;
 use aeterna_query::{Qualifier, Query, RepositoryNames, in_slashes};
+use aeterna_syntax::languages::{Language, LanguageType};
 use axum::http::StatusCode;
 
 use crate::search::searches::{request, within_limits};

@@ -1,8 +1,8 @@
 //! Renders the definitions and uses of a name.
 
-use aeterna_index::languages::is_test;
 use aeterna_node_api::navigation::{Confidence, Navigation, Place};
 use aeterna_node_api::search::{Count, Relation};
+use aeterna_syntax::languages::is_test;
 use askama::Template;
 
 use super::signature;

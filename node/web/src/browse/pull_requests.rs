@@ -1,6 +1,5 @@
 //! The page of a file in an open pull request.
 
-use aeterna_index::languages::detect;
 use aeterna_index::search::{Ranked, new_query};
 use aeterna_node_api::origin::PullRequest;
 use aeterna_node_api::pull_request_file;
@@ -9,6 +8,7 @@ use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::Purpose;
 use aeterna_node_search::answer::read_results;
 use aeterna_query::Qualifier;
+use aeterna_syntax::languages::detect;
 use askama::Template;
 use axum::http::StatusCode;
 use axum::response::Response;

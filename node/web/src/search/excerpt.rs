@@ -2,12 +2,12 @@
 
 use std::ops::RangeInclusive;
 
-use aeterna_index::languages::{Language, detect};
 use aeterna_node_api::repos::File;
 use aeterna_node_api::search::{Chunk, Position};
 use aeterna_node_request::blocking;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
+use aeterna_syntax::languages::{Language, detect};
 use axum::http::Uri;
 use axum::response::Response;
 use serde::Deserialize;

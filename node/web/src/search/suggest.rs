@@ -6,18 +6,17 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use aeterna_index::languages::Language;
 use aeterna_index::search::{CountMethod, new_query};
-use aeterna_index::symbols::SymbolKind;
 use aeterna_node_api::repos::{Repository, RepositoryList};
 use aeterna_node_api::search::{Relation, SearchAnswer, SearchParameters, SearchResult, Symbol};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::Purpose;
 use aeterna_query::{
-    About, ConditionOn, Field, FilePlace, GLOBAL_SET, PartialTerm, Qualifier, Query, all_of,
-    quoted, term,
+    About, ConditionOn, Field, FilePlace, GLOBAL_SET, PartialTerm, Qualifier, Query, SymbolKind,
+    all_of, quoted, term,
 };
+use aeterna_syntax::languages::Language;
 use axum::Json;
 use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;

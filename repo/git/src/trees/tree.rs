@@ -2,8 +2,7 @@
 
 use std::collections::HashMap;
 
-use aeterna_index::languages::Attributes;
-use aeterna_index::{ContentId, FileEntry, FileKind, PathAttributes, ReadError};
+use aeterna_index::{Attributes, ContentId, FileEntry, FileKind, PathAttributes, ReadError};
 use gix::hash::{ObjectId, oid};
 use gix::objs::tree::{EntryKind, EntryRef};
 use gix::objs::{CommitRefIter, Kind, TagRefIter, TreeRefIter};

@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 
-use aeterna_index::TicketKind;
+use aeterna_query::TicketKind;
 
 use crate::ManagerError;
 use crate::git::Document;

@@ -4,7 +4,8 @@ use std::collections::HashSet;
 use std::fs;
 use std::path::PathBuf;
 
-use aeterna_index::{Ticket, TicketKind};
+use aeterna_index::Ticket;
+use aeterna_query::TicketKind;
 
 use super::importer::Importer;
 use crate::ManagerError;

@@ -4,12 +4,12 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use aeterna_query::tree::Filter;
+use aeterna_syntax::languages::Language;
 
 use super::finder::Finder;
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::RepositoryId;
-use crate::languages::Language;
 use crate::search::compile::query::{Compiled, CompiledFilter};
 use crate::search::results::repositories::info_passes;
 use crate::search::results::response::{SearchFailure, Visible};

@@ -6,6 +6,7 @@ use std::ops::Range;
 
 use aeterna_query::Field;
 use aeterna_query::tree::{Filter, Scope};
+use aeterna_syntax::languages::Language;
 use regex_syntax::hir::Hir;
 
 use super::deferred::is_common;
@@ -13,7 +14,6 @@ use super::units::{AtomUnits, blocks_of_paths, units_of, units_of_text};
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::OmitReason;
-use crate::languages::Language;
 use crate::plan::plan_syntax;
 use crate::rounds::{self, Pause};
 use crate::search::compile::query::{Atom, Compiled, CompiledFilter, Expr};

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::OnceLock;
 
+use aeterna_syntax::languages::Language;
 use aeterna_syntax::structure::Unparsed;
 use parking_lot::Mutex;
 
@@ -13,7 +14,6 @@ use super::units::{AtomUnits, units_of_text, visible_units};
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::{ContentId, OmitReason, RepositoryId};
-use crate::languages::Language;
 use crate::plan::{Cost, Plan, RowExpr, RunSet};
 use crate::rounds;
 use crate::search::compile::query::Compiled;

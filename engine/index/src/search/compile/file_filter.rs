@@ -2,11 +2,10 @@
 
 use aeterna_query::ValueOf;
 use aeterna_query::tree::Filter;
-use aeterna_syntax::languages::name_allows;
+use aeterna_syntax::languages::{Language, is_vendored, name_allows};
 
 use super::query::{Atom, Compiled, CompiledFilter, Expr};
 use crate::document::FileEntry;
-use crate::languages::{Language, is_vendored};
 use crate::search::gaps::unindexed::decided_by;
 use crate::search::results::response::SearchRequest;
 use crate::search::running::budget::Budget;

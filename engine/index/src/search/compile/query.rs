@@ -5,18 +5,17 @@ use aeterna_query::tree::{
     Case, Filter, Matcher, Node, Pattern, QueryOptions, ResultType, Scope, Select,
 };
 use aeterna_query::{
-    About, Field, HistoryKind, LanguageNames, NameMatch, NameMatcher, Query, QueryError, ValueOf,
-    simplify,
+    About, Field, HistoryKind, LanguageNames, NameMatch, NameMatcher, Query, QueryError,
+    SymbolKind, ValueOf, simplify,
 };
+use aeterna_syntax::languages::Language;
+use aeterna_syntax::package::components;
 use aeterna_syntax::structure::Shape;
 use memchr::memmem::Finder;
 use regex_syntax::hir::Hir;
 
-use crate::languages::Language;
 use crate::plan::{Barriers, Cost, Edge, Fragments, GramExpr, Plan, RowExpr, Runs, plan_with_rows};
 use crate::segment::symbols::SimilarNames;
-use crate::symbols::SymbolKind;
-use crate::symbols::package::components;
 use crate::ticket::Test;
 use crate::trigram::fold;
 

@@ -3,12 +3,11 @@
 
 use aeterna_query::regex::{escaped, syntax};
 use aeterna_query::tree::{Case, Matcher, Pattern, Scope};
-use aeterna_query::{About, Query, typed_phrase};
+use aeterna_query::{About, Query, SymbolKind, typed_phrase};
 
 use super::query::{Atom, Expr};
 use crate::plan::{Plan, RowExpr, plan_with_rows};
 use crate::sort::SharedSort;
-use crate::symbols::SymbolKind;
 
 /// Maximum number of words in a query whose relations are examined.
 const MAX_WORDS: usize = 32;

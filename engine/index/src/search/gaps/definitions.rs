@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use crate::languages::{Language, LanguageType};
+use aeterna_syntax::Extractor;
+use aeterna_syntax::languages::{Language, LanguageType};
+
 use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::compile::query::Compiled;
 use crate::search::results::response::{Alert, SKIPPED_ITEMS};
-use crate::symbols::Extractor;
 
 const NO_DEFINITIONS: &str = "no-definitions";
 

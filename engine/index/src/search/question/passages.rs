@@ -2,11 +2,11 @@
 
 use std::ops::Range;
 
+use aeterna_query::SymbolKind;
 use memchr::{memchr, memrchr, memrchr_iter};
 
 use super::read::Role;
 use super::weights;
-use crate::symbols::SymbolKind;
 
 /// Definitions that no blank line separates form one passage up to this length, in bytes.
 const SHORTEST: usize = 200;

@@ -2,10 +2,11 @@
 
 use std::ops::Range;
 
+use aeterna_syntax::languages::is_example;
+
 use super::scan::{Occurrence, is_boundary, scan, singular};
 use super::terms::{MAX_TERMS, Question};
 use super::weights::Signals;
-use crate::languages::is_example;
 
 /// Names of files that stand for their folder.
 const FOLDER_FILES: [&[u8]; 5] = [b"mod", b"index", b"__init__", b"init", b"lib"];

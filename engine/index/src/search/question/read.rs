@@ -2,6 +2,8 @@
 
 use std::ops::Range;
 
+use aeterna_query::SymbolKind;
+
 use super::passages;
 use super::scan::{Occurrence, scan};
 use super::shortlist::SetWeights;
@@ -14,7 +16,6 @@ use crate::search::verify::verifier::{Interrupted, Verifier};
 use crate::segment::symbols::StoredSymbol;
 use crate::segment::tables::Piece;
 use crate::sort::SharedSort;
-use crate::symbols::SymbolKind;
 
 /// Only this many pieces of a large document are read, so that it does not use up the budget.
 pub(super) const MAX_PIECES: usize = 6;

@@ -2,12 +2,13 @@
 
 use std::ops::Range;
 
+use aeterna_syntax::languages::LanguageType;
+
 use super::paths;
 use super::read::{Passage, Reading, Role};
 use super::scan::{Occurrence, scan};
 use super::terms::{MAX_TERMS, Question, TermSet, members};
 use super::weights::{self, Signals};
-use crate::languages::LanguageType;
 use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::verify::verifier::{Hit, Verified};
 use crate::segment::tables::flag;

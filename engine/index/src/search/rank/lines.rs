@@ -5,12 +5,13 @@ use std::cmp::Reverse;
 use std::mem;
 use std::ops::Range;
 
+use aeterna_query::SymbolKind;
+
 use super::score::{kind_factor, symbol_at};
 use super::words::rarity;
 use crate::search::compile::query::Compiled;
 use crate::search::verify::verifier::Hit;
 use crate::segment::symbols::StoredSymbol;
-use crate::symbols::SymbolKind;
 
 /// Worth of each distinct term.
 const TERM: u32 = 20;
@@ -35,7 +36,7 @@ const BEST_LINE_HITS: usize = 8;
 ///
 /// ```
 /// use aeterna_index::search::LineWorth;
-/// use aeterna_index::symbols::SymbolKind;
+/// use aeterna_query::SymbolKind;
 ///
 /// let mut comment = LineWorth::default();
 /// comment.add_match(7..12, 0, true);

@@ -2,20 +2,19 @@
 //! together. Each of several words counts for its path, but only the best definition and the [best lines](super::words)
 //! count for all of them. `benches/relevance/README.md` says how the weights were tuned.
 
-use aeterna_query::About;
 use aeterna_query::tree::Matcher;
+use aeterna_query::{About, SymbolKind};
+use aeterna_syntax::languages::is_example;
 
 use super::standing::{Declaration, nesting};
 use super::weights::{EXACT_SYMBOL, PACKAGE, SPELLED_TYPE, TEST_OR_EXAMPLE, Weights};
 use super::words::Coverage;
-use crate::languages::is_example;
 use crate::search::compile::query::Atom;
 use crate::search::compile::wording::Joined;
 use crate::search::verify::verifier::{AtomMatches, Hit, Interrupted, Verified, Verifier};
 use crate::segment::symbols::StoredSymbol;
 use crate::segment::tables::flag;
 use crate::sort::SharedSort;
-use crate::symbols::SymbolKind;
 use crate::trigram::fold;
 
 /// Maximum number of matches of one atom that affect the score.

@@ -2,9 +2,10 @@
 //!
 //! Stored symbols have no visibility, so it is read from the words before the name in its line.
 
+use aeterna_query::SymbolKind;
+
 use super::weights::{LOCAL, MEMBER, OTHER_CASE, PRIVATE, UNTYPED_CAPITALS};
 use crate::segment::symbols::StoredSymbol;
-use crate::symbols::SymbolKind;
 
 /// Modifiers that limit the use of a definition, in all languages that have them.
 const RESTRICTING: [&str; 4] = ["fileprivate", "internal", "private", "protected"];

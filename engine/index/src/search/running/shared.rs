@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use aeterna_query::About;
 use aeterna_query::HistoryKind;
 use aeterna_query::tree::{ResultType, Select};
+use aeterna_query::{About, SymbolKind};
 
 use super::budget::Budget;
 use super::pace::Pace;
@@ -30,7 +30,6 @@ use crate::search::verify::verifier::{Interrupted, Verified, Verifier, unless_st
 use crate::search::verify::windows::RANKED_HITS;
 use crate::shard::Snapshot;
 use crate::sort::SharedSort;
-use crate::symbols::SymbolKind;
 
 /// Number of digits of a commit id that is listed among the branches of a result.
 const ABBREVIATED_COMMIT: usize = 12;

@@ -1,13 +1,13 @@
 //! Finds the definitions and packages that contain a definition, such as `com.acme.Ledger` for `com.acme.Ledger.post`.
 
+use aeterna_query::SymbolKind;
 use aeterna_query::tree::Pattern;
+use aeterna_syntax::package::{CLAUSE_BYTES, Packages, components};
 
 use super::verifier::{Interrupted, SYMBOL_STEPS, Verifier};
 use crate::search::compile::query::in_case;
 use crate::segment::symbols::StoredSymbol;
 use crate::segment::tables::Blob;
-use crate::symbols::SymbolKind;
-use crate::symbols::package::{CLAUSE_BYTES, Packages, components};
 
 /// Number of bytes before a name that are searched for its qualifiers.
 const QUALIFIER_BYTES: u32 = 256;

@@ -6,6 +6,7 @@ use std::ops::Range;
 
 use aeterna_query::regex::{compile_with_groups, syntax};
 use aeterna_query::{Query, RegionSet, ValueOf, ValueTerm};
+use aeterna_syntax::languages::Language;
 use aeterna_syntax::structure::{Regions, Shape, Unparsed};
 use parking_lot::Mutex;
 use regex_automata::meta::Regex;
@@ -15,7 +16,6 @@ use xxhash_rust::xxh3::xxh3_128;
 use super::matches::Matches;
 use super::scan::Scan;
 use super::verifier::{AtomMatches, Interrupted, Verified, Verifier};
-use crate::languages::Language;
 use crate::search::candidates::segment::SegmentCandidates;
 use crate::search::compile::query::{Atom, Compiled, CompiledFilter, Expr, compile};
 use crate::search::dependencies::Package;

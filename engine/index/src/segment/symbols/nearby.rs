@@ -137,7 +137,7 @@ fn divide(bytes: &[u8]) -> Vec<Block> {
 mod tests {
     use super::*;
     use crate::segment::symbols::encode_symbols;
-    use crate::symbols::SymbolKind;
+    use aeterna_query::SymbolKind;
 
     fn neighbours(symbols: &[StoredSymbol], place: u32) -> [Option<StoredSymbol>; 2] {
         let before = symbols.iter().rfind(|symbol| symbol.start <= place);

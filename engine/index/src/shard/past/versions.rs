@@ -4,13 +4,13 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use aeterna_syntax::languages::{Language, detect};
 use roaring::RoaringBitmap;
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::{Allowance, FIRST_ID, Refusal, Wanted};
 use crate::IndexError;
 use crate::document::{ContentReader, FileEntry, FileKind, OmitReason};
-use crate::languages::{Language, detect};
 use crate::options::ShardOptions;
 use crate::parallel::map_in_order;
 use crate::segment::build::named_encoding;

@@ -12,10 +12,10 @@ mod raw_html;
 pub(crate) mod readme;
 mod writer;
 
-use aeterna_index::languages::{Language, detect};
 use aeterna_node_api::repos::File;
 use aeterna_node_request::blocking;
 use aeterna_node_request::problem::Problem;
+use aeterna_syntax::languages::{Language, detect};
 use askama::Template;
 use axum::http::Uri;
 use axum::response::{IntoResponse, Redirect, Response};

@@ -1,7 +1,7 @@
 //! Renders Jupyter notebooks of format 4. Outputs are shown as images or plain text, never as HTML or scripts.
 
-use aeterna_index::languages::Language;
 use aeterna_syntax::json;
+use aeterna_syntax::languages::Language;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
