@@ -1,5 +1,8 @@
 //! Parses dates in qualifiers, such as `>=2026-01-31`, `2026-01..2026-06` and `<30d`. All times are in UTC.
 
+use time::util::days_in_year;
+use time::{Date, Month, Time, UtcDateTime};
+
 /// A range of time in seconds since 1970. `None` stands for an open end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct DateRange {
@@ -129,21 +132,19 @@ fn parse_date(text: &str) -> Option<Moment> {
     if parts.next().is_some() {
         return None;
     }
-    let (start, end) = match (month, day) {
-        (None, _) => (day_number(year, 1, 1)?, day_number(year + 1, 1, 1)?),
-        (Some(month), None) => {
-            let month = month?;
-            (day_number(year, month, 1)?, day_number(year + month / 12, month % 12 + 1, 1)?)
-        }
-        (Some(month), Some(day)) => {
-            let first = day_number(year, month?, day?)?;
-            (first, first + 1)
-        }
+    let first = calendar_date(year, month.unwrap_or(Some(1))?, day.unwrap_or(Some(1))?)?;
+    let start = UtcDateTime::new(first, Time::MIDNIGHT).unix_timestamp();
+    let days = if day.is_some() {
+        1
+    } else if month.is_some() {
+        i64::from(first.month().length(first.year()))
+    } else {
+        i64::from(days_in_year(first.year()))
     };
     match time {
-        None => Some(Moment::Span { start: start * DAY, end: end * DAY }),
+        None => Some(Moment::Span { start, end: start + days * DAY }),
         Some(time) if day.is_some() => {
-            let start = start * DAY + parse_time(time)?;
+            let start = start + parse_time(time)?;
             Some(Moment::Span { start, end: start + 1 })
         }
         Some(_) => None,
@@ -181,27 +182,10 @@ fn digits(text: &str, length: std::ops::RangeInclusive<usize>) -> Option<i64> {
 /// Number of seconds in a day.
 pub const DAY: i64 = 86_400;
 
-/// Returns the number of days from 1970-01-01 to a day of the Gregorian calendar, or `None` if that day does not exist.
-fn day_number(year: i64, month: i64, day: i64) -> Option<i64> {
-    let leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-    let length = match month {
-        2 if leap => 29,
-        2 => 28,
-        4 | 6 | 9 | 11 => 30,
-        1..=12 => 31,
-        _ => return None,
-    };
-    if !(1..=length).contains(&day) {
-        return None;
-    }
-    // The year is shifted to begin in March, so that the leap day comes last:
-    // howardhinnant.github.io/date_algorithms.html
-    let shifted = if month <= 2 { year - 1 } else { year };
-    let era = shifted.div_euclid(400);
-    let year_of_era = shifted.rem_euclid(400);
-    let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
-    let day_of_era = year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year;
-    Some(era * 146_097 + day_of_era - 719_468)
+/// Returns `None` if the day does not exist.
+fn calendar_date(year: i64, month: i64, day: i64) -> Option<Date> {
+    let month = Month::try_from(u8::try_from(month).ok()?).ok()?;
+    Date::from_calendar_date(year.try_into().ok()?, month, day.try_into().ok()?).ok()
 }
 
 /// Formats a Unix time as a month, such as `2026-11`, which `updated:` accepts.
@@ -211,18 +195,13 @@ pub fn month(seconds: i64) -> String {
     text
 }
 
-/// Formats a Unix time as a day, such as `2026-11-21`.
+/// Formats a Unix time as a day, such as `2026-11-21`. A commit can claim any time, so one beyond the year 9999 is
+/// clamped.
 pub fn day(seconds: i64) -> String {
-    // Source of both conversions: howardhinnant.github.io/date_algorithms.html
-    let shifted = seconds.div_euclid(DAY).saturating_add(719_468);
-    let (era, day_of_era) = (shifted.div_euclid(146_097), shifted.rem_euclid(146_097));
-    let leaps = day_of_era / 1_460 - day_of_era / 36_524 + day_of_era / 146_096;
-    let year_of_era = (day_of_era - leaps) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let month = ((5 * day_of_year + 2) / 153 + 2) % 12 + 1;
-    let year = year_of_era + era * 400 + i64::from(month <= 2);
-    let day = day_of_year - (153 * ((5 * day_of_year + 2) / 153) + 2) / 5 + 1;
-    format!("{year:04}-{month:02}-{day:02}")
+    let limit = if seconds < 0 { UtcDateTime::MIN } else { UtcDateTime::MAX };
+    let time = UtcDateTime::from_unix_timestamp(seconds).unwrap_or(limit);
+    let (year, month, day) = time.to_calendar_date();
+    format!("{year:04}-{:02}-{day:02}", u8::from(month))
 }
 
 #[cfg(test)]
@@ -266,6 +245,15 @@ mod tests {
             let (from, to) = range(&month(day * DAY)).unwrap();
             assert!(from.unwrap() <= day * DAY && day * DAY < to.unwrap(), "{day}");
         }
+    }
+
+    #[test]
+    fn the_calendar_ends_with_the_year_9999() {
+        let end = 253_402_300_800;
+        assert_eq!(range("9999"), Some((Some(end - 365 * DAY), Some(end))));
+        assert_eq!(range("9999-12"), Some((Some(end - 31 * DAY), Some(end))));
+        assert_eq!(day(i64::MAX), "9999-12-31");
+        assert_eq!(day(i64::MIN), "-9999-01-01");
     }
 
     #[test]
