@@ -1,11 +1,10 @@
 //! Issues, pull requests, wiki pages, users and organisations as documents. Title, text and comments are the content.
 //! Attributes such as state and labels are encoded in the path, so that the path index finds them.
 
-use std::fmt::Write as _;
-
 pub(crate) use aeterna_query::TicketAttribute as Attribute;
 pub use aeterna_query::TicketKind;
 use aeterna_query::{LATEST_TICKET_TIME, TicketFilter};
+use percent_encoding::percent_encode_byte;
 
 use crate::document::RepositoryId;
 use crate::trigram::fold;
@@ -142,9 +141,7 @@ fn write(name: &mut String, key: &str, value: &str) {
     name.push(':');
     for c in value.chars() {
         match c {
-            '%' | ';' | '/' => {
-                let _ = write!(name, "%{:02X}", u32::from(c));
-            }
+            '%' | ';' | '/' => name.push_str(percent_encode_byte(c as u8)),
             c if c.is_control() => name.push(' '),
             c => name.push(c),
         }

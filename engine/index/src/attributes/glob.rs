@@ -1,5 +1,8 @@
 //! Matches the patterns of `.gitattributes` by the rules of git's wildmatch with `WM_PATHNAME`: `*`, `?` and classes do
 //! not match a slash, while `**` between slashes does. A compiled regular expression would take kilobytes for each.
+//!
+//! `gix-glob` copies git's recursive matcher, whose time grows exponentially with the number of `**/` in a pattern. One
+//! pushed line of 100 bytes could stall the indexing, far beyond the time limit of the fuzz target `attributes`.
 
 use aeterna_syntax::languages::base_name;
 
@@ -212,5 +215,6 @@ mod tests {
         let path = "a".repeat(20_000);
         let glob = Glob::new(pattern.as_bytes());
         assert!(!glob.is_some_and(|glob| glob.matches(path.as_bytes())));
+        assert!(!matches(&("**/".repeat(30) + "b"), &("a/".repeat(30) + "c")));
     }
 }

@@ -1,6 +1,19 @@
 //! Percent-encoding of paths in URLs.
 
-use std::fmt::Write;
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+
+/// Stored keys of URLs contain these codes, so the set must not change.
+const ENCODED: &AsciiSet = &CONTROLS
+    .add(b' ')
+    .add(b'"')
+    .add(b'#')
+    .add(b'%')
+    .add(b'<')
+    .add(b'>')
+    .add(b'?')
+    .add(b'`')
+    .add(b'{')
+    .add(b'}');
 
 /// Decodes like git: invalid codes and `%00` stay as they are.
 pub fn decode(text: &str) -> Vec<u8> {
@@ -20,16 +33,7 @@ pub fn decode(text: &str) -> Vec<u8> {
 
 /// Encodes `%`, and characters that the path of a URL cannot contain.
 pub fn encode(path: &str) -> String {
-    let mut encoded = String::with_capacity(path.len());
-    for byte in path.bytes() {
-        if byte.is_ascii_graphic() && !br##""#%<>?`{}"##.contains(&byte) {
-            encoded.push(char::from(byte));
-        } else {
-            // Writing to a string cannot fail.
-            let _ = write!(encoded, "%{byte:02X}");
-        }
-    }
-    encoded
+    utf8_percent_encode(path, ENCODED).to_string()
 }
 
 #[cfg(test)]
@@ -42,6 +46,7 @@ mod tests {
             assert_eq!(decode(&encode(path)), path.as_bytes());
         }
         assert_eq!(encode("/My Project/ö+@"), "/My%20Project/%C3%B6+@");
+        assert_eq!(encode("\t\x7f\"#%<>?`{}|^[]"), "%09%7F%22%23%25%3C%3E%3F%60%7B%7D|^[]");
     }
 
     #[test]
