@@ -4,18 +4,14 @@ use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
 
+use ipnet::IpNet;
+
 /// The shortest prefix is that of `fc00::/7`, the largest private network. Any larger one has public addresses.
-const MIN_PREFIX: u32 = 7;
+const MIN_PREFIX: u8 = 7;
 
 /// Addresses and networks, written as `192.0.2.7,10.0.0.0/8,::1`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Networks(Vec<Network>);
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Network {
-    first: IpAddr,
-    prefix: u32,
-}
+pub struct Networks(Vec<IpNet>);
 
 impl Networks {
     pub fn is_empty(&self) -> bool {
@@ -24,19 +20,8 @@ impl Networks {
 
     /// An IPv4 address also matches in the form that an IPv6 socket reports.
     pub fn contains(&self, address: IpAddr) -> bool {
-        let (bits, length) = left_aligned(address.to_canonical());
-        self.0.iter().any(|network| {
-            let (first, own_length) = left_aligned(network.first);
-            length == own_length && (bits ^ first).leading_zeros() >= network.prefix
-        })
-    }
-}
-
-/// Returns the bits of an address, beginning at the highest bit, and their number.
-fn left_aligned(address: IpAddr) -> (u128, u32) {
-    match address {
-        IpAddr::V4(address) => (u128::from(address.to_bits()) << 96, 32),
-        IpAddr::V6(address) => (address.to_bits(), 128),
+        let address = address.to_canonical();
+        self.0.iter().any(|network| network.contains(&address))
     }
 }
 
@@ -45,37 +30,41 @@ impl FromStr for Networks {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let parts = text.split(',').map(str::trim).filter(|part| !part.is_empty());
-        parts.map(Network::parse).collect::<Result<_, _>>().map(Self)
+        parts.map(parse_network).collect::<Result<_, _>>().map(Self)
     }
 }
 
-impl Network {
-    fn parse(text: &str) -> Result<Self, String> {
-        let malformed = || {
-            format!("expected IP addresses or networks, such as 192.0.2.7,10.0.0.0/8, not {text:?}")
-        };
-        let (first, prefix) = text.split_once('/').map_or((text, None), |(a, b)| (a, Some(b)));
-        let first = first.parse::<IpAddr>().map_err(|_| malformed())?.to_canonical();
-        let (bits, length) = left_aligned(first);
-        let prefix = prefix.map_or(Some(length), |prefix| prefix.parse().ok());
-        let prefix = prefix.filter(|prefix| *prefix <= length).ok_or_else(malformed)?;
-        if prefix < MIN_PREFIX || first.is_unspecified() {
-            return Err(format!("expected only the addresses of the proxy, not {text}"));
+/// Unlike the parser of [`IpNet`], this also accepts a single address.
+fn parse_network(text: &str) -> Result<IpNet, String> {
+    let malformed =
+        || format!("expected IP addresses or networks, such as 192.0.2.7,10.0.0.0/8, not {text:?}");
+    let (first, prefix) = text.split_once('/').map_or((text, None), |(a, b)| (a, Some(b)));
+    let first = first.parse::<IpAddr>().map_err(|_| malformed())?.to_canonical();
+    let network = match prefix {
+        Some(prefix) => {
+            let prefix = prefix.parse().map_err(|_| malformed())?;
+            IpNet::new(first, prefix).map_err(|_| malformed())?
         }
-        // `10.1.2.3/8` may have been meant as one address.
-        if bits.trailing_zeros() < 128 - prefix {
-            return Err(format!("expected the first address of a network, not {text}"));
-        }
-        Ok(Self { first, prefix })
+        None => IpNet::from(first),
+    };
+    if network.prefix_len() < MIN_PREFIX || first.is_unspecified() {
+        return Err(format!("expected only the addresses of the proxy, not {text}"));
     }
+    // `10.1.2.3/8` may have been meant as one address.
+    if network.network() != first {
+        return Err(format!("expected the first address of a network, not {text}"));
+    }
+    Ok(network)
 }
 
 impl fmt::Display for Networks {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let written = |Network { first, prefix }: &Network| match left_aligned(*first).1 == *prefix
-        {
-            true => first.to_string(),
-            false => format!("{first}/{prefix}"),
+        let written = |network: &IpNet| {
+            if network.prefix_len() == network.max_prefix_len() {
+                network.addr().to_string()
+            } else {
+                network.to_string()
+            }
         };
         f.write_str(&self.0.iter().map(written).collect::<Vec<_>>().join(","))
     }
