@@ -26,7 +26,7 @@ pub struct Digest(pub [u8; 32]);
 
 impl fmt::Display for Digest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+        f.write_str(&faster_hex::hex_string(&self.0))
     }
 }
 
@@ -41,12 +41,10 @@ impl TryFrom<String> for Digest {
 
     fn try_from(text: String) -> Result<Self, InvalidDigest> {
         let mut digest = [0; 32];
-        if text.len() != 2 * digest.len() || !text.bytes().all(|digit| digit.is_ascii_hexdigit()) {
+        if text.len() != 2 * digest.len() {
             return Err(InvalidDigest);
         }
-        for (at, byte) in digest.iter_mut().enumerate() {
-            *byte = u8::from_str_radix(&text[2 * at..2 * at + 2], 16).map_err(|_| InvalidDigest)?;
-        }
+        faster_hex::hex_decode(text.as_bytes(), &mut digest).map_err(|_| InvalidDigest)?;
         Ok(Self(digest))
     }
 }

@@ -71,8 +71,7 @@ impl SealingKeys {
                 .derived
                 .expand(&purpose, hkdf::HKDF_SHA256)
                 .and_then(|secret| secret.fill(&mut *bytes));
-            let hex = || bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
-            filled.map(|()| Secret::new(hex()))
+            filled.map(|()| Secret::new(faster_hex::hex_string(bytes.as_slice())))
         };
         let all: Result<Vec<_>, Unspecified> = self.0.iter().map(derive).collect();
         all.map_err(|Unspecified| {

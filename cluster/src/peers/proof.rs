@@ -11,10 +11,10 @@
 //! The body is not signed: TLS protects it from changes on the way. A receiver forgets accepted proofs when it
 //! restarts, so it may accept a proof of the last two minutes again.
 
-use std::fmt::Write;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use aws_lc_rs::{hmac, rand};
+use faster_hex::{hex_decode, hex_string};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
@@ -79,7 +79,9 @@ impl Prover {
     pub fn prove(&self, claim: &Claim, now_ms: u64) -> String {
         let counter = self.counter.fetch_add(1, Ordering::Relaxed) + 1;
         let tag = hmac::sign(&self.key, &claim.text(&self.session, counter, now_ms));
-        let (key, session, tag) = (hex(&self.key_id), hex(&self.session), hex(tag.as_ref()));
+        let key = hex_string(&self.key_id);
+        let session = hex_string(&self.session);
+        let tag = hex_string(tag.as_ref());
         format!("{VERSION}-{key}-{session}-{counter}-{now_ms}-{tag}")
     }
 }
@@ -144,24 +146,12 @@ impl Proof {
     }
 }
 
-fn hex(bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(2 * bytes.len());
-    for byte in bytes {
-        let _ = write!(text, "{byte:02x}");
-    }
-    text
-}
-
 fn unhex<const N: usize>(text: &str) -> Option<[u8; N]> {
-    let digits = text.as_bytes();
-    if digits.len() != 2 * N {
+    if text.len() != 2 * N {
         return None;
     }
-    let digit = |byte: u8| char::from(byte).to_digit(16).and_then(|digit| u8::try_from(digit).ok());
     let mut bytes = [0; N];
-    for (byte, pair) in bytes.iter_mut().zip(digits.chunks_exact(2)) {
-        *byte = digit(pair[0])? << 4 | digit(pair[1])?;
-    }
+    hex_decode(text.as_bytes(), &mut bytes).ok()?;
     Some(bytes)
 }
 

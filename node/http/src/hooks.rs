@@ -186,8 +186,7 @@ fn read(
     marks.update(connection.as_bytes());
     marks.update(digest::digest(&digest::SHA256, delivery.as_bytes()).as_ref());
     marks.update(request.body);
-    let digest = marks.finish();
-    let digest = digest.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
+    let digest = faster_hex::hex_string(marks.finish().as_ref());
     Ok((message, change, Some(digest)))
 }
 

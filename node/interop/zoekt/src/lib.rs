@@ -345,10 +345,9 @@ fn file(found: SearchResult, chunks: bool, context: usize) -> ZoektFile {
 
 /// Decodes a hexadecimal object id.
 fn checksum(id: &str) -> Option<Base64> {
-    let bytes: Option<Vec<u8>> = (0..id.len() / 2)
-        .map(|at| u8::from_str_radix(id.get(at * 2..at * 2 + 2)?, 16).ok())
-        .collect();
-    bytes.map(Base64)
+    let mut bytes = vec![0; id.len() / 2];
+    faster_hex::hex_decode(id.as_bytes(), &mut bytes).ok()?;
+    Some(Base64(bytes))
 }
 
 fn location(at: Position) -> ZoektLocation {

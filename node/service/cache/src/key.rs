@@ -30,9 +30,7 @@ pub struct Key {
 impl Key {
     /// Returns the key in Redis.
     pub fn name(&self) -> String {
-        let mut name = format!("aeterna:{}:", self.kind.as_str());
-        name.extend(self.digest.iter().map(|byte| format!("{byte:02x}")));
-        name
+        format!("aeterna:{}:{}", self.kind.as_str(), faster_hex::hex_string(&self.digest))
     }
 }
 

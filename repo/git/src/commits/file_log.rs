@@ -187,10 +187,13 @@ fn cursor_part(version: Version, path: &[u8]) -> String {
 
 /// Returns the commits at which a page of the log of `path` starts, each with the file's path.
 pub fn parse_cursor(cursor: &str, path: &[u8]) -> Option<Vec<(ObjectId, Rc<[u8]>)>> {
-    let byte = |digits: &[u8]| u8::from_str_radix(str::from_utf8(digits).ok()?, 16).ok();
     let parts = cursor.split('.').map(|part| {
         let (id, path) = match part.split_once('-') {
-            Some((id, hex)) => (id, hex.as_bytes().chunks(2).map(byte).collect::<Option<_>>()?),
+            Some((id, hex)) => {
+                let mut path = vec![0; hex.len() / 2];
+                faster_hex::hex_decode(hex.as_bytes(), &mut path).ok()?;
+                (id, Rc::<[u8]>::from(path))
+            }
             None => (part, Rc::from(path)),
         };
         Some((ObjectId::from_hex(id.as_bytes()).ok()?, path))
