@@ -9,9 +9,10 @@ use std::time::Duration;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 
 use crate::calls::{Call, Outcome};
-use crate::messages::{Build, Envelope, Reply, Request};
+use crate::messages::{Build, Envelope};
 use crate::selection::{Select, Selected};
 use crate::socket::SocketPath;
 
@@ -139,8 +140,7 @@ impl Home {
         let stuck = self.0.join(STUCK_FILE);
         let was_stuck = stuck.exists();
         let timeout = if was_stuck { STUCK_TIMEOUT } else { SELECT_TIMEOUT };
-        let parse = |line: &[u8]| serde_json::from_slice::<Outcome<Selected>>(line);
-        let selected = self.exchange(&Call::Select(select), timeout, |_| {}, parse);
+        let selected = self.exchange(&Call::Select(select), timeout, |_| {});
         if !was_stuck && matches!(selected, Err(ControlError::Broken(_))) {
             // Without the file, the next command only waits longer.
             let _ = File::create(stuck);
@@ -164,32 +164,14 @@ impl Home {
         timeout: Duration,
         progress: impl FnMut(String),
     ) -> Result<T, ControlError> {
-        self.exchange(call, timeout, progress, |line| serde_json::from_slice(line))
+        self.exchange(call, timeout, progress)
     }
 
-    /// Sends a request, and returns the reply that ends it. `timeout` applies to each reply.
-    pub fn ask(
-        &self,
-        request: &Request,
-        timeout: Duration,
-        progress: impl FnMut(String),
-    ) -> Result<Reply, ControlError> {
-        self.exchange(request, timeout, progress, |line| {
-            Ok(match serde_json::from_slice(line)? {
-                Reply::Progress(text) => Outcome::Progress(text),
-                Reply::Stopping => Outcome::Stopping,
-                Reply::Failed(reason) => Outcome::Failed(reason),
-                reply => Outcome::Answer(reply),
-            })
-        })
-    }
-
-    fn exchange<T>(
+    fn exchange<T: DeserializeOwned>(
         &self,
         request: &impl Serialize,
         timeout: Duration,
         mut progress: impl FnMut(String),
-        parse: impl Fn(&[u8]) -> serde_json::Result<Outcome<T>>,
     ) -> Result<T, ControlError> {
         let stream = self.connect(timeout)?;
         let envelope = Envelope { build: Build::current(), request };
@@ -201,15 +183,17 @@ impl Home {
             (&stream).write_all(format!("{text}\n").as_bytes())
         };
         send().map_err(broken)?;
+        let unreadable = |error: serde_json::Error| broken(error.into());
         let mut replies = BufReader::new(&stream);
         loop {
             let mut line = Vec::new();
             replies.by_ref().take(MAX_REPLY_BYTES).read_until(b'\n', &mut line).map_err(broken)?;
-            match parse(&line).map_err(|error| broken(error.into()))? {
+            match serde_json::from_slice::<Outcome<T>>(&line).map_err(unreadable)? {
                 Outcome::Progress(text) => progress(text),
                 Outcome::Stopping => return Err(ControlError::NotRunning),
                 Outcome::Failed(reason) => return Err(ControlError::Failed(reason)),
                 Outcome::Answer(answer) => return Ok(answer),
+                Outcome::Done => return serde_json::from_value(Value::Null).map_err(unreadable),
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Requests to the local server, and its replies. All paths are absolute and without symbolic links, unless a field says
+//! The parts of calls and of their answers. All paths are absolute and without symbolic links, unless a field says
 //! otherwise.
 
 use std::fmt;
@@ -47,31 +47,6 @@ pub struct Envelope<R> {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-pub enum Request {
-    /// Answered with [`Reply::Places`]. An index that is behind is updated afterwards.
-    Lookup(Lookup),
-    /// Indexes directories in the background. Answered with [`Reply::Done`].
-    Index(Vec<PathBuf>),
-    /// Indexes the project of a directory. Answered with any number of [`Reply::Progress`], and a [`Reply::Session`].
-    Open { directory: PathBuf, needs: Needs, for_browser: bool },
-    /// Answered with [`Reply::Done`].
-    Stop,
-}
-
-/// Asks in which files ripgrep may find a match.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct Lookup {
-    pub directories: Vec<Directory>,
-    /// Regular expressions; every match satisfies at least one.
-    pub alternatives: Vec<String>,
-    /// ripgrep's working directory, and its file of rules for all repositories.
-    pub start: PathBuf,
-    pub global_rules: Option<PathBuf>,
-    /// Whether flags may select files that are skipped by default.
-    pub wants_excluded: bool,
-}
-
-#[derive(Debug, Serialize, Deserialize)]
 pub struct Directory {
     pub path: PathBuf,
     /// Device and inode. A container that shares the cache may have other files at the same path.
@@ -91,18 +66,6 @@ pub struct Places {
 pub struct Needs {
     pub symbols: bool,
     pub history: bool,
-}
-
-#[derive(Debug, Serialize, Deserialize)]
-pub enum Reply {
-    /// One entry for each directory; `None` if all its files must be searched.
-    Places(Vec<Option<Places>>),
-    Progress(String),
-    Session(Session),
-    Done,
-    Failed(String),
-    /// The server is stopping, and has done nothing.
-    Stopping,
 }
 
 /// Access to the HTTP API for the files of one project.

@@ -15,7 +15,6 @@ use serde::de::DeserializeOwned;
 
 use crate::calls::Call;
 use crate::home::{ControlError, Home};
-use crate::messages::{Reply, Request};
 
 /// Time limit for a server to start, which may include the shutdown of the one before it.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
@@ -46,32 +45,16 @@ impl Home {
         start().map_err(|source| self.unusable(source))
     }
 
-    /// Like [`Self::ask`], but starts a server if none runs.
-    pub fn ask_or_start(
-        &self,
-        request: &Request,
-        mut progress: impl FnMut(String),
-    ) -> Result<Reply, ControlError> {
-        self.with_server(|| self.ask(request, REPLY_TIMEOUT, &mut progress))
-    }
-
     /// Like [`Self::call`], but starts a server if none runs.
     pub fn call_or_start<T: DeserializeOwned>(
         &self,
         call: &Call,
         mut progress: impl FnMut(String),
     ) -> Result<T, ControlError> {
-        self.with_server(|| self.call(call, REPLY_TIMEOUT, &mut progress))
-    }
-
-    fn with_server<T>(
-        &self,
-        mut ask: impl FnMut() -> Result<T, ControlError>,
-    ) -> Result<T, ControlError> {
         let (mut until, mut starts) = (Instant::now(), 0);
         let mut server: Option<Child> = None;
         loop {
-            match ask() {
+            match self.call(call, REPLY_TIMEOUT, &mut progress) {
                 Err(ControlError::NotRunning) => {}
                 answered => {
                     // Collect the exit status, so that a long-running caller keeps no zombie.
@@ -122,7 +105,7 @@ impl Home {
                 Err(TryLockError::WouldBlock) => was_running = true,
             }
             // A server that is still starting cannot be asked yet, so ask until it is gone.
-            let _ = self.ask(&Request::Stop, Duration::from_secs(1), |_| {});
+            let _ = self.call::<()>(&Call::Stop, Duration::from_secs(1), |_| {});
             std::thread::sleep(RETRY_DELAY);
         }
     }

@@ -5,7 +5,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use aeterna_node_control::{Home, IndexedFolder, Request};
+use aeterna_node_control::{Call, Home, IndexedFolder};
 use aeterna_repo_folder::project_of;
 
 use crate::index::Answer;
@@ -37,9 +37,10 @@ impl Answer {
         if home.free_space().is_ok_and(|free| free.bytes < MIN_FREE_BYTES) {
             return messages.debug("no new index: the disk of the cache is nearly full");
         }
-        let asked = match self.has_server {
-            true => home.ask(&Request::Index(roots), CONFIRMATION_TIMEOUT, |_| {}).map(drop),
-            false => home.start_server(&roots).map(drop),
+        let asked = if self.has_server {
+            home.call(&Call::Index(roots), CONFIRMATION_TIMEOUT, |_| {})
+        } else {
+            home.start_server(&roots).map(drop)
         };
         if let Err(error) = asked {
             messages.debug(error);

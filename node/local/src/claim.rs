@@ -7,7 +7,7 @@ use std::os::unix::net::UnixListener;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use aeterna_node_control::{Build, ControlError, Home, Request};
+use aeterna_node_control::{Build, Call, ControlError, Home};
 use uuid::Uuid;
 
 /// Time limit for another server to start answering or to exit.
@@ -43,7 +43,7 @@ impl Claim {
                 Err(TryLockError::Error(error)) => return Err(home.unusable(error)),
                 Err(TryLockError::WouldBlock) => {}
             }
-            match home.ask(&Request::Index(directories.to_vec()), CLAIM_TIMEOUT, |_| {}) {
+            match home.call::<()>(&Call::Index(directories.to_vec()), CLAIM_TIMEOUT, |_| {}) {
                 Err(ControlError::NotRunning) if Instant::now() < until => {
                     std::thread::sleep(RETRY_DELAY)
                 }
@@ -52,7 +52,7 @@ impl Claim {
                         "another server holds the cache and does not answer".to_owned(),
                     ));
                 }
-                asked => return asked.map(|_| None),
+                asked => return asked.map(|()| None),
             }
         }
         let mut claim = Self { home, lock, data: PathBuf::new() };

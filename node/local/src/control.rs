@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use aeterna_index::RepositoryId;
 use aeterna_node_control::{
-    Build, Call, Directory, Envelope, Lookup, MAX_REQUEST_BYTES, Needs, Outcome, Reply, Request,
-    Select, Selected, Session, SessionRepository,
+    Build, Call, Directory, Envelope, MAX_REQUEST_BYTES, Needs, Outcome, Select, Selected, Session,
+    SessionRepository,
 };
 use aeterna_repo::manager::UpdateError;
 use aeterna_repo::{DEFAULT_TENANT, Phase};
@@ -66,18 +66,16 @@ pub(crate) async fn answer(server: &Arc<LocalServer>, mut stream: UnixStream) ->
         stop.begin();
     }
     if stop.asked.is_cancelled() {
-        asker.send(&Reply::Stopping).await
+        asker.send(&<Outcome>::Stopping).await
     } else if let Ok(call) = <Call>::deserialize(&request) {
-        asker.answer_call(call).await
-    } else if let Ok(request) = Request::deserialize(&request) {
-        asker.answer_request(request).await
+        asker.answer(call).await
     } else {
-        asker.send(&Reply::Failed(UNKNOWN_REQUEST.to_owned())).await
+        asker.send(&<Outcome>::Failed(UNKNOWN_REQUEST.to_owned())).await
     }
 }
 
 impl Asker<'_> {
-    async fn answer_call(mut self, call: Call) -> io::Result<()> {
+    async fn answer(mut self, call: Call) -> io::Result<()> {
         let (server, waiting) = (self.server, &Mutex::<Waiting>::default());
         let failed = |error: UpdateError| {
             server.stop_if_damaged(&error);
@@ -90,7 +88,7 @@ impl Asker<'_> {
                     let root = project_seen_at(directory).await?;
                     open(server, &root, needs, for_browser, waiting).await
                 };
-                self.finish(opened, waiting, Outcome::Answer).await
+                self.finish(opened, waiting).await
             }
             Call::AddFolder(directory) => {
                 let added = async {
@@ -98,60 +96,38 @@ impl Asker<'_> {
                     let project = index(server, &root, false, waiting).await?;
                     Ok(Vec::from_iter(project.folders.iter().map(|(_, one)| one.root().to_owned())))
                 };
-                self.finish(added, waiting, Outcome::Answer).await
+                self.finish(added, waiting).await
             }
             Call::ListFolders => {
                 let listed = async { server.sizes().await.map_err(failed) };
-                self.finish(listed, waiting, Outcome::Answer).await
+                self.finish(listed, waiting).await
             }
             Call::ForgetFolders(path) => {
                 waiting.lock().later = Some("removing the copies");
                 let forgotten = async { server.forget_below(path).await.map_err(failed) };
-                self.finish(forgotten, waiting, Outcome::Answer).await
+                self.finish(forgotten, waiting).await
             }
-            _ => self.send(&Reply::Failed(UNKNOWN_REQUEST.to_owned())).await,
-        }
-    }
-
-    async fn answer_request(mut self, request: Request) -> io::Result<()> {
-        let server = self.server;
-        match request {
-            Request::Stop => {
+            Call::Index(directories) => {
+                for directory in directories {
+                    server.index_later(directory);
+                }
+                self.send(&<Outcome>::Done).await
+            }
+            Call::Stop => {
                 if let Ok(swept) = timeout(LAST_SWEEP_TIMEOUT, server.forget_deleted()).await {
                     server.log_failure(swept);
                 }
                 server.state.stop.begin();
-                self.send(&Reply::Done).await
-            }
-            Request::Index(directories) => {
-                directories.into_iter().for_each(|directory| server.index_later(directory));
-                self.send(&Reply::Done).await
-            }
-            Request::Lookup(lookup) => {
-                self.send(&Reply::Places(select(server, as_select(lookup)).await?.places)).await
-            }
-            Request::Open { directory, needs, for_browser } => {
-                let waiting = &Mutex::<Waiting>::default();
-                let opened = async {
-                    let root = spawn_blocking(move || project_of(&directory).to_owned()).await;
-                    let root = root.map_err(|error| error.to_string())?;
-                    // The sender of this request does not know the HTTP socket.
-                    let address = server.port.lock().address().map_err(|error| no_port(&error))?;
-                    let session = open(server, &root, needs, for_browser, waiting).await?;
-                    Ok(Session { url: format!("http://{address}"), ..session })
-                };
-                self.finish(opened, waiting, Reply::Session).await
+                self.send(&<Outcome>::Done).await
             }
         }
     }
 
-    /// Reports the progress of some work, and then its result. [`Reply`] and [`Outcome`] spell progress and failures
-    /// alike.
-    async fn finish<T, R: Serialize>(
+    /// Reports the progress of some work, and then its result.
+    async fn finish<T: Serialize>(
         mut self,
         work: impl Future<Output = Result<T, String>>,
         waiting: &Mutex<Waiting>,
-        as_reply: impl FnOnce(T) -> R,
     ) -> io::Result<()> {
         let server = self.server;
         let mut ticks = interval_at(Instant::now() + PROGRESS_INTERVAL, PROGRESS_INTERVAL);
@@ -159,7 +135,7 @@ impl Asker<'_> {
             loop {
                 ticks.tick().await;
                 let text = progress(server, waiting).await;
-                if let Err(error) = self.send(&Reply::Progress(text)).await {
+                if let Err(error) = self.send(&<Outcome>::Progress(text)).await {
                     return error;
                 }
             }
@@ -168,31 +144,22 @@ impl Asker<'_> {
             result = work => result,
             error = report => return Err(error),
         };
-        match result {
-            Ok(answer) => self.send(&as_reply(answer)).await,
-            Err(_) if server.state.stop.asked.is_cancelled() => self.send(&Reply::Stopping).await,
-            Err(reason) => self.send(&Reply::Failed(reason)).await,
-        }
+        let outcome = match result {
+            Ok(answer) => Outcome::Answer(answer),
+            Err(_) if server.state.stop.asked.is_cancelled() => Outcome::Stopping,
+            Err(reason) => Outcome::Failed(reason),
+        };
+        self.send(&outcome).await
     }
 
-    async fn send(&mut self, reply: &impl Serialize) -> io::Result<()> {
-        self.send_json(serde_json::to_vec(reply)?).await
+    async fn send(&mut self, outcome: &Outcome<impl Serialize>) -> io::Result<()> {
+        self.send_json(serde_json::to_vec(outcome)?).await
     }
 
     async fn send_json(&mut self, mut line: Vec<u8>) -> io::Result<()> {
         line.push(b'\n');
         timeout(TRANSFER_TIMEOUT, self.stream.write_all(&line)).await?
     }
-}
-
-fn as_select(lookup: Lookup) -> Select {
-    let mut select = Select::default();
-    select.directories = lookup.directories;
-    select.alternatives = lookup.alternatives;
-    select.start = lookup.start;
-    select.global_rules = lookup.global_rules;
-    select.wants_excluded = lookup.wants_excluded;
-    select
 }
 
 async fn select(server: &Arc<LocalServer>, asked: Select) -> io::Result<Selected> {
@@ -219,10 +186,6 @@ async fn project_seen_at(directory: Directory) -> Result<PathBuf, String> {
         }
     });
     root.await.map_err(|error| error.to_string())?
-}
-
-fn no_port(error: &io::Error) -> String {
-    format!("the local server cannot open a port: {error}")
 }
 
 async fn index(
@@ -275,7 +238,10 @@ async fn open(
         .for_each(|dropped| state.access.confine(&caller_of(&dropped).principal, None));
     let page = || {
         let address = server.port.lock().address();
-        let port = address.inspect_err(|error| tracing::warn!("{}", no_port(error))).ok()?.port();
+        let port = address
+            .inspect_err(|error| tracing::warn!("the local server cannot open a port: {error}"))
+            .ok()?
+            .port();
         Some(format!(
             "http://{}:{port}{SIGN_IN}?{}",
             session.host,

@@ -11,7 +11,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::{User, files_below, write};
-use crate::harness::{Git, Request, send_signal};
+use crate::harness::{Git, send_signal};
 use crate::requests::wait_until;
 
 fn shop() -> Git {
@@ -134,13 +134,13 @@ fn a_cache_with_a_long_path_works() {
 }
 
 #[test]
-fn commands_of_release_0_2_are_answered_but_their_lookups_index_nothing() {
+fn commands_of_the_previous_release_are_answered_and_their_searches_index_nothing() {
     let (git, private, user) = (shop(), tempfile::tempdir().unwrap(), User::new());
     user.wait_for_index(&git.path());
     let root = git.path().canonicalize().unwrap();
     let ask = |request: Value| -> Value {
         let mut socket = UnixStream::connect(user.cache().join("socket")).unwrap();
-        let build = json!({"version": [0, 2, 0], "modified": 0});
+        let build = json!({"version": [0, 6, 0], "modified": 0});
         writeln!(socket, "{}", json!({"build": build, "request": request})).unwrap();
         let lines = BufReader::new(socket).lines();
         let mut replies = lines.map(|line| serde_json::from_str::<Value>(&line.unwrap()).unwrap());
@@ -148,18 +148,11 @@ fn commands_of_release_0_2_are_answered_but_their_lookups_index_nothing() {
     };
     let file = private.path().metadata().unwrap();
     let directory = json!({"path": private.path(), "identity": [file.dev(), file.ino()]});
-    let lookup = json!({"directories": [directory], "alternatives": ["marker"], "start": root,
+    let select = json!({"directories": [directory], "alternatives": ["marker"], "start": root,
         "global_rules": null, "wants_excluded": false});
-    assert_eq!(ask(json!({"Lookup": lookup})), json!({"Places": [null]}));
-
-    let needs = json!({"symbols": false, "history": false});
-    let opened = ask(json!({"Open": {"directory": root, "needs": needs, "for_browser": false}}));
-    let [url, token] = ["url", "token"].map(|name| opened["Session"][name].as_str().unwrap());
-    let search = Request::new("GET", "/api/v1/search?q=marker");
-    let search = search.header("Authorization", &format!("Bearer {token}"));
-    assert!(
-        search.send(url.trim_start_matches("http://").parse().unwrap()).text().contains("a.txt")
-    );
+    assert_eq!(ask(json!({"Select": select}))["Answer"]["places"], json!([null]));
+    assert_eq!(ask(json!({"Index": [root]})), json!("Done"));
+    assert!(ask(json!("Unknown"))["Failed"].as_str().unwrap().contains("a newer `aeterna`"));
     assert_eq!(user.folders().len(), 1);
 }
 
