@@ -6,7 +6,7 @@ use clap::Subcommand;
 use crate::access_args::{AuditArgs, LoginArgs, PolicyArgs, TokenArgs};
 use crate::alert_args::AlertArgs;
 use crate::cluster_args::{NodeArgs, ShardArgs};
-use crate::connect_args::{ConnectArgs, ConnectOptions};
+use crate::connect_args::ConnectArgs;
 use crate::counts::{self, TrendArgs};
 use crate::credential_args::CredentialArgs;
 use crate::local::{self, OpenArgs};
@@ -15,11 +15,11 @@ use crate::navigation_args::{PositionArgs, ScipArgs};
 use crate::repo_args::RepoArgs;
 use crate::request_args::RequestArgs;
 use crate::saved_args::{SavedArgs, SetsArgs};
-use crate::search_args::{SearchArgs, SearchOptions};
+use crate::search_args::SearchArgs;
 use crate::usage_args::UsageArgs;
 use crate::{
-    CommandError, Exit, access, alerts, block_on, git_credentials, login, navigation, repos,
-    requests, saved, scip, shards, usage,
+    CommandError, Exit, access, alerts, block_on, connect, git_credentials, login, navigation,
+    repos, requests, saved, scip, search, shards, usage,
 };
 
 #[derive(Debug, Subcommand)]
@@ -75,7 +75,7 @@ pub enum Command {
 impl Command {
     pub fn run(self) -> Result<Exit, CommandError> {
         match self {
-            Self::Search(args) => SearchOptions::default().run(&args),
+            Self::Search(args) => block_on(search::run(&args)),
             Self::Trend(args) => block_on(counts::trend(&args)),
             Self::Open(args) => block_on(local::open(&args)),
             Self::Saved(args) => block_on(saved::searches(&args)),
@@ -94,7 +94,7 @@ impl Command {
             Self::Logout(args) => block_on(login::logout(&args)),
             Self::Token(args) => block_on(access::token(&args)),
             Self::Usage(args) => block_on(usage::run(&args)),
-            Self::Connect(args) => ConnectOptions::default().run(&args),
+            Self::Connect(args) => block_on(connect::run(&args)),
             Self::Credential(args) => block_on(git_credentials::run(&args)),
             Self::Policy(args) => block_on(access::policy(&args)),
             Self::Audit(args) => block_on(access::audit(&args)),

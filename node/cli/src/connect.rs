@@ -10,7 +10,7 @@ use aeterna_node_api::connections::{
 use reqwest::Method;
 
 use super::client::Client;
-use super::connect_args::{AddForgeArgs, ConnectArgs, ConnectCommand, ConnectOptions};
+use super::connect_args::{AddForgeArgs, ConnectArgs, ConnectCommand};
 use super::output::{note, print_answer, print_done, print_facts};
 use super::terminal::{print_headed_table, printable};
 use super::{CommandError, Exit};
@@ -18,11 +18,11 @@ use super::{CommandError, Exit};
 /// Polling interval of `--wait`.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-pub async fn run(args: &ConnectArgs, options: &ConnectOptions) -> Result<Exit, CommandError> {
+pub async fn run(args: &ConnectArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     let report = match &args.command {
         None => {
-            let new = request(&args.add, options)?;
+            let new = request(&args.add)?;
             let added: ConnectionReport =
                 client.submit(Method::POST, &["connections"], &new).await?;
             if let Some(notice) = &added.connection.notice {
@@ -77,10 +77,7 @@ pub async fn run(args: &ConnectArgs, options: &ConnectOptions) -> Result<Exit, C
     Ok(Exit::Success)
 }
 
-fn request(
-    args: &AddForgeArgs,
-    options: &ConnectOptions,
-) -> Result<ConnectionChange, CommandError> {
+fn request(args: &AddForgeArgs) -> Result<ConnectionChange, CommandError> {
     let url = args.url.clone().ok_or_else(|| {
         CommandError::Other(
             "give the URL of a forge, or one of the commands in `--help`".to_owned(),
@@ -108,8 +105,8 @@ fn request(
     change.show_private = change.permissions == Some(Permissions::Policies);
     change.kind = args.kind.clone();
     change.exclude_paths = list(&args.exclude_paths);
-    change.branches = list(&options.branches);
-    change.pull_requests = options.pull_requests;
+    change.branches = list(&args.branches);
+    change.pull_requests = args.pull_requests;
     Ok(change)
 }
 

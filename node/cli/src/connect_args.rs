@@ -3,7 +3,6 @@
 use clap::{Args, Subcommand};
 
 use crate::server_args::ServerArgs;
-use crate::{CommandError, Exit, block_on, connect};
 
 #[derive(Debug, Args)]
 #[command(
@@ -49,9 +48,16 @@ pub struct AddForgeArgs {
     /// Skip repositories whose name matches this glob; repeatable.
     #[arg(long, value_name = "GLOB")]
     pub exclude: Vec<String>,
+    /// Glob of branches to index besides the default branch (`tags/…` for tags, `!…` to exclude); repeatable. A
+    /// repository with globs of its own keeps them.
+    #[arg(long = "branch", value_name = "GLOB")]
+    pub branches: Vec<String>,
     /// Leave paths out of the index of each repository, by a pattern as in .gitignore; repeatable.
     #[arg(long = "exclude-path", value_name = "PATTERN")]
     pub exclude_paths: Vec<String>,
+    /// Also index the files that open pull requests change: `pr:open` searches them.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub pull_requests: Option<bool>,
     /// Only repositories with this topic; repeatable.
     #[arg(long = "topic", value_name = "TOPIC")]
     pub topics: Vec<String>,
@@ -75,26 +81,6 @@ pub struct AddForgeArgs {
     /// Wait until all repositories are added.
     #[arg(long)]
     pub wait: bool,
-}
-
-// The released `ConnectArgs` cannot get fields, so the program adds these flags to the command. A doc comment here would
-// replace the command's description.
-#[derive(Debug, Default, Args)]
-pub struct ConnectOptions {
-    /// Glob of branches to index besides the default branch (`tags/…` for tags, `!…` to exclude); repeatable. A
-    /// repository with globs of its own keeps them.
-    #[arg(long = "branch", value_name = "GLOB", display_order = 7)]
-    pub(crate) branches: Vec<String>,
-    /// Also index the files that open pull requests change: `pr:open` searches them.
-    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", display_order = 7)]
-    pub(crate) pull_requests: Option<bool>,
-}
-
-impl ConnectOptions {
-    /// Runs `connect` with these options.
-    pub fn run(&self, args: &ConnectArgs) -> Result<Exit, CommandError> {
-        block_on(connect::run(args, self))
-    }
 }
 
 #[derive(Debug, Subcommand)]

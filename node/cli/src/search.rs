@@ -41,12 +41,12 @@ use super::listing::listing_for;
 use super::outcome::{Gaps, exit_status};
 use super::query::{count, index_needs, limited, narrowed, typed_query, wants_all};
 use super::saved::find_search;
-use super::search_args::{SearchArgs, SearchOptions};
+use super::search_args::SearchArgs;
 use super::similar::no_results;
 use super::terminal::{printable, use_colors};
 use super::{CommandError, Exit, local};
 
-pub async fn run(args: &SearchArgs, options: &SearchOptions) -> Result<Exit, CommandError> {
+pub async fn run(args: &SearchArgs) -> Result<Exit, CommandError> {
     let mut query = typed_query(args.query.join(" "));
     if let Some(name) = &args.saved {
         let (client, _) = connect(args, None).await?;
@@ -63,7 +63,7 @@ pub async fn run(args: &SearchArgs, options: &SearchOptions) -> Result<Exit, Com
     }
     let (query, limit) = limited(query, args.limit);
     let is_question = Intent::from(&query) == Intent::Question;
-    let time_order = options.oldest_first.then_some(TimeOrder::Oldest);
+    let time_order = args.oldest_first.then_some(TimeOrder::Oldest);
     let mut search =
         Search { args, time_order, client: &client, paths, limit, is_question, words: None };
     search.words = search.shows_best_lines(&query).then(|| query.text().to_owned());

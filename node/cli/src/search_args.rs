@@ -4,7 +4,6 @@ use clap::{Args, ValueEnum};
 
 use super::grep_args::GrepArgs;
 use crate::server_args::ServerArgs;
-use crate::{CommandError, Exit, block_on, search};
 
 /// Heading of the flags for questions in the help.
 pub const QUESTIONS: &str = "Questions";
@@ -73,6 +72,9 @@ pub struct SearchArgs {
     /// Maximum number of results. Default: all in a pipe; one page on a terminal and with `--json`, unless the query has `count:all`.
     #[arg(short = 'n', long, value_name = "RESULTS", value_parser = clap::value_parser!(u64).range(1..))]
     pub limit: Option<u64>,
+    /// With `type:diff` or `type:commit`, print the oldest commit first, to find when something was introduced.
+    #[arg(long, conflicts_with_all = ["count_by", "question"])]
+    pub oldest_first: bool,
     /// Continue after the response that had this `nextCursor`.
     #[arg(long, value_name = "CURSOR")]
     pub cursor: Option<String>,
@@ -97,22 +99,6 @@ pub struct SearchArgs {
     /// Server.
     #[command(flatten)]
     pub server: ServerArgs,
-}
-
-// The released `SearchArgs` cannot get fields, so the program adds these flags to the command. A doc comment here would
-// replace the command's description.
-#[derive(Debug, Default, Args)]
-pub struct SearchOptions {
-    /// With `type:diff` or `type:commit`, print the oldest commit first, to find when something was introduced.
-    #[arg(long, conflicts_with_all = ["count_by", "question"], display_order = 10)]
-    pub(crate) oldest_first: bool,
-}
-
-impl SearchOptions {
-    /// Runs `search` with these options.
-    pub fn run(&self, args: &SearchArgs) -> Result<Exit, CommandError> {
-        block_on(search::run(args, self))
-    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -3,8 +3,6 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use aeterna_node_cli::connect_args::ConnectOptions;
-use aeterna_node_cli::search_args::SearchOptions;
 use aeterna_node_service::config::{self, ConfigError, FlagValue, Loaded};
 use clap::{Args, FromArgMatches, Subcommand};
 
@@ -64,8 +62,6 @@ fn help_template(program: &clap::Command) -> String {
 #[derive(Debug)]
 pub struct Cli {
     pub command: Command,
-    pub connect_options: ConnectOptions,
-    pub search_options: SearchOptions,
 }
 
 impl Cli {
@@ -73,9 +69,7 @@ impl Cli {
         let group =
             |name| clap::Command::new(name).subcommand_required(true).arg_required_else_help(true);
         let program =
-            Command::augment_subcommands(group("aeterna").subcommand(aeterna_node_grep::command()))
-                .mut_subcommand("connect", ConnectOptions::augment_args)
-                .mut_subcommand("search", SearchOptions::augment_args);
+            Command::augment_subcommands(group("aeterna").subcommand(aeterna_node_grep::command()));
         let long_forms = PREFIXED_COMMANDS.iter().filter_map(|name| program.find_subcommand(name));
         let long_forms =
             long_forms.enumerate().map(|(index, command)| command.clone().display_order(index));
@@ -97,19 +91,9 @@ impl Cli {
     ) -> Result<Self, clap::Error> {
         let matches = Self::command().try_get_matches_from(arguments)?;
         let matches = matches.subcommand_matches(PREFIX).unwrap_or(&matches);
-        Self::of(matches).map_err(|error| error.format(&mut Self::command()))
-    }
-
-    fn of(matches: &clap::ArgMatches) -> Result<Self, clap::Error> {
-        let connect_options = match matches.subcommand() {
-            Some(("connect", flags)) => ConnectOptions::from_arg_matches(flags)?,
-            _ => ConnectOptions::default(),
-        };
-        let search_options = match matches.subcommand() {
-            Some(("search", flags)) => SearchOptions::from_arg_matches(flags)?,
-            _ => SearchOptions::default(),
-        };
-        Ok(Self { command: Command::from_arg_matches(matches)?, connect_options, search_options })
+        let command = Command::from_arg_matches(matches)
+            .map_err(|error| error.format(&mut Self::command()))?;
+        Ok(Self { command })
     }
 }
 

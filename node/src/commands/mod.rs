@@ -83,8 +83,6 @@ fn run(cli: Cli) -> Result<Exit, CommandError> {
             Ok(Exit::Success)
         }
         Command::Stop(args) => block_on(data_folder::stop(&args.config)),
-        Command::Client(aeterna_node_cli::Command::Connect(args)) => cli.connect_options.run(&args),
-        Command::Client(aeterna_node_cli::Command::Search(args)) => cli.search_options.run(&args),
         Command::Client(command) => command.run(),
         Command::Folders(args) => block_on(folders::run(&args)),
         Command::Account(args) => block_on(account_links::run(&args)),

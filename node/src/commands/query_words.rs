@@ -6,7 +6,7 @@
 use std::ffi::OsString;
 
 use aeterna_node_cli::grep_args::HEADING;
-use aeterna_node_cli::search_args::{QUESTIONS, SearchArgs, SearchOptions};
+use aeterna_node_cli::search_args::{QUESTIONS, SearchArgs};
 use aeterna_query::quoted;
 use clap::error::ErrorKind;
 use clap::{Arg, Args, Command};
@@ -25,7 +25,7 @@ pub fn separate(arguments: Vec<OsString>) -> Result<Vec<OsString>, clap::Error> 
     // Building all commands would take longer than a short search.
     let search =
         Command::new("search").bin_name("aeterna search").version(env!("CARGO_PKG_VERSION"));
-    let search = &mut SearchOptions::augment_args(SearchArgs::augment_args(search));
+    let search = &mut SearchArgs::augment_args(search);
     search.build();
 
     let mut arguments = arguments.into_iter().peekable();
