@@ -113,7 +113,7 @@ mod tests {
     use std::fs;
     use std::path::Path;
 
-    use aeterna_node_web::manual::{find, html_of, sections};
+    use aeterna_node_web::manual::{html_of, sections};
 
     use super::*;
 
@@ -129,12 +129,7 @@ mod tests {
         }
         files.remove("README");
         let names: BTreeSet<String> = PAGES.iter().map(|page| page.name.to_owned()).collect();
-        assert!(names.is_subset(&files));
-        for former in files.difference(&names) {
-            let page = find(PAGES, former).unwrap_or_else(|| panic!("{former} is not listed"));
-            let text = fs::read_to_string(root.join(format!("{former}.md"))).unwrap();
-            assert!(text.starts_with(&format!("Moved to [{0}.md]({0}.md).\n", page.name)));
-        }
+        assert_eq!(names, files);
         assert!(PAGES.iter().all(|page| page.text.starts_with("# ")));
     }
 

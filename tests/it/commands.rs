@@ -201,18 +201,9 @@ fn documentation_comes_with_the_program() {
     assert!(unlisted.stdout.starts_with("# How failures are tested\n"), "{unlisted:?}");
     let page = run(&mut aeterna(&["docs", "access"]));
     assert!(page.stdout.starts_with("# Access control\n"), "{page:?}");
-    for (former, current) in [
-        ("alerts", "runbooks"),
-        ("chaos-report", "chaos"),
-        ("chaos-report-copies", "chaos"),
-        ("cluster-benchmarks", "benchmarks"),
-        ("install", "packages"),
-        ("GitLab", "forges"),
-        ("migrations", "structure"),
-        ("query-compatibility", "query-language"),
-    ] {
-        let [former, current] = [former, current].map(|name| run(&mut aeterna(&["docs", name])));
-        assert_eq!((former.code, &former.stdout), (0, &current.stdout), "{former:?}");
+    for (subject, name) in [("install", "packages"), ("GitLab", "forges")] {
+        let [by_subject, by_name] = [subject, name].map(|word| run(&mut aeterna(&["docs", word])));
+        assert_eq!((by_subject.code, &by_subject.stdout), (0, &by_name.stdout), "{by_subject:?}");
     }
     for (name, offer) in [("acces", "`access`"), ("instal", "`packages`"), ("proxy", "`sign-in`")] {
         let unknown = run(&mut aeterna(&["docs", name]));

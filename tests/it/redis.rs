@@ -336,7 +336,7 @@ fn nodes_of_a_cluster_cache_their_parts() {
     // No timeout resolves a deadlock within the test, and no shard moves while a cursor is in use.
     let settings = [
         &url,
-        "log.filter=info,aeterna::first_pages=debug",
+        "log.filter=info,aeterna_node_search::first_pages=debug",
         "search.timeout_seconds=600",
         "search.max_timeout_seconds=600",
         "search.queue_seconds=600",

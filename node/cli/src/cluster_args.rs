@@ -81,7 +81,6 @@ pub enum NodeCommand {
         node: String,
     },
     /// Let a drained node have shards again.
-    #[command(alias = "resume")]
     Undrain {
         /// Node name.
         node: String,

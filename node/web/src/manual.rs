@@ -41,21 +41,6 @@ pub fn sections(manual: &[Page]) -> Vec<Section<'_>> {
     groups.filter_map(|pages| Some(Section { title: pages.first()?.section?, pages })).collect()
 }
 
-/// Former names of pages, each with the current one. Links and scripts still use them.
-const RENAMED: [(&str, &str); 6] = [
-    ("alerts", "runbooks"),
-    ("chaos-report", "chaos"),
-    ("chaos-report-copies", "chaos"),
-    ("cluster-benchmarks", "benchmarks"),
-    ("migrations", "structure"),
-    ("query-compatibility", "query-language"),
-];
-
-/// Returns the former names of pages, which [`find`] accepts too.
-pub fn former_names() -> impl Iterator<Item = &'static str> {
-    RENAMED.into_iter().map(|(former, _)| former)
-}
-
 /// Pages with the subjects that people ask for, where these differ from the page's name.
 const SUBJECTS: [(&str, &[&str]); 14] = [
     ("getting-started", &["start", "quickstart", "tutorial"]),
@@ -77,12 +62,11 @@ const SUBJECTS: [(&str, &[&str]); 14] = [
 /// Number of pages that are offered for an unknown name.
 const MAX_OFFERS: usize = 4;
 
-/// Finds a page by its current or former name, or by a subject, in any letter case.
+/// Finds a page by its name or by a subject, in any letter case.
 pub fn find<'a>(manual: &'a [Page], name: &str) -> Option<&'a Page> {
     let is_asked = |other: &str| other.eq_ignore_ascii_case(name);
-    let renamed = RENAMED.iter().filter(|(former, _)| is_asked(former)).map(|(_, page)| *page);
     let about = SUBJECTS.iter().filter(|(_, subjects)| subjects.iter().copied().any(is_asked));
-    let mut names = std::iter::once(name).chain(renamed).chain(about.map(|(page, _)| *page));
+    let mut names = std::iter::once(name).chain(about.map(|(page, _)| *page));
     names.find_map(|name| manual.iter().find(|page| page.name.eq_ignore_ascii_case(name)))
 }
 

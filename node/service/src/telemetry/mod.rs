@@ -6,7 +6,6 @@ mod metrics;
 mod otel;
 mod statements;
 pub(crate) mod table;
-mod targets;
 pub mod traces;
 mod uncached_filter;
 
@@ -42,7 +41,7 @@ pub fn start(config: &Config) -> Option<Traces> {
     } else {
         "info,gix=warn,chitchat=warn,rmcp=warn,openraft=error,openraft::replication=off,openraft::core=off"
     };
-    let directives = targets::with_current_paths(config.log_filter.0.as_deref().unwrap_or(usual));
+    let directives = config.log_filter.0.as_deref().unwrap_or(usual);
     // The filter was validated with the configuration.
     let filter = EnvFilter::try_new(directives).unwrap_or_else(|_| EnvFilter::new("info"));
     let (sending, warnings) = otel::exporter_config(config, aeterna_files::text::variable);
