@@ -5,11 +5,9 @@
 
 use std::sync::Arc;
 
-use aeterna_node_api::copies::FOLD_COPIES;
 use aeterna_node_api::problem::ProblemBody;
-use aeterna_node_api::search::SearchParameters;
 use aeterna_node_mcp::Tools;
-use aeterna_node_mcp::api::{Api, Call, Failure, HistoryCall};
+use aeterna_node_mcp::api::{Api, Call, Failure};
 use aeterna_node_request::access::{authenticate, refused};
 use aeterna_node_request::client::or_visitor;
 use aeterna_node_request::in_process::InProcess;
@@ -168,33 +166,18 @@ struct CallerApi {
 
 impl Api for CallerApi {
     async fn ask(&self, call: Call) -> Result<Vec<u8>, Failure> {
-        self.send(uri(&call.segments(), &call.parameters()), call.body(), call.query()).await
-    }
-
-    async fn search_folded(&self, parameters: SearchParameters) -> Result<Vec<u8>, Failure> {
-        let api = self.api.clone().preferring(FOLD_COPIES);
-        let folding = Self { api, ids: self.ids.clone(), span: self.span.clone() };
-        folding.ask(Call::Search(Box::new(parameters))).await
-    }
-
-    async fn ask_history(&self, call: HistoryCall) -> Result<Vec<u8>, Failure> {
-        self.send(uri(&call.segments(), &call.parameters()), None, None).await
-    }
-}
-
-impl CallerApi {
-    async fn send(
-        &self,
-        uri: String,
-        body: Option<Vec<u8>>,
-        query: Option<&str>,
-    ) -> Result<Vec<u8>, Failure> {
+        let mut api = self.api.clone();
+        if let Some(preference) = call.preference() {
+            api = api.preferring(preference);
+        }
+        let uri = uri(&call.segments(), &call.parameters());
+        let body = call.body();
         let method = if body.is_some() { Method::POST } else { Method::GET };
-        let answered = with_ids(self.ids.clone(), self.api.ask(method, &uri, body));
+        let answered = with_ids(self.ids.clone(), api.ask(method, &uri, body));
         answered.instrument(self.span.clone()).await.map_err(|problem| {
             let problem =
                 ProblemBody { request_id: self.ids.request.clone(), ..problem.body().clone() };
-            Failure::of_problem(&problem, query)
+            Failure::of_problem(&problem, call.query())
         })
     }
 }

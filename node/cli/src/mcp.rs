@@ -4,11 +4,9 @@ use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use aeterna_node_api::copies::FOLD_COPIES;
-use aeterna_node_api::search::SearchParameters;
 use aeterna_node_control::{Needs, Session};
 use aeterna_node_mcp::Tools;
-use aeterna_node_mcp::api::{Api, Call, Checkout, Failure, HistoryCall};
+use aeterna_node_mcp::api::{Api, Call, Checkout, Failure};
 use aeterna_query::Qualifier;
 use clap::Args;
 use reqwest::Method;
@@ -92,14 +90,6 @@ impl Api for Local {
         self.client(needs).await?.ask(call).await
     }
 
-    async fn search_folded(&self, parameters: SearchParameters) -> Result<Vec<u8>, Failure> {
-        self.client(index_needs(&typed_query(&parameters.q))).await?.search_folded(parameters).await
-    }
-
-    async fn ask_history(&self, call: HistoryCall) -> Result<Vec<u8>, Failure> {
-        self.client(Needs::default()).await?.ask_history(call).await
-    }
-
     fn local_folder(&self) -> Option<&Path> {
         Some(&self.0)
     }
@@ -122,18 +112,10 @@ impl Api for Client {
         if let Some(body) = body {
             request = request.header(CONTENT_TYPE, "application/json").body(body);
         }
+        if let Some(preference) = call.preference() {
+            request = request.header("prefer", preference);
+        }
         self.bytes(request).await.map_err(|error| refusal(&error, call.query()))
-    }
-
-    async fn search_folded(&self, parameters: SearchParameters) -> Result<Vec<u8>, Failure> {
-        let request = self.api(Method::POST, &["search"]).json(&parameters);
-        let request = request.header("prefer", FOLD_COPIES);
-        self.bytes(request).await.map_err(|error| refusal(&error, Some(&parameters.q)))
-    }
-
-    async fn ask_history(&self, call: HistoryCall) -> Result<Vec<u8>, Failure> {
-        let request = self.request(Method::GET, &call.segments()).query(&call.parameters());
-        self.bytes(request).await.map_err(|error| refusal(&error, None))
     }
 }
 

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+use aeterna_node_api::copies::FOLD_COPIES;
 use aeterna_node_api::json;
 use aeterna_node_api::navigation::{Lookup, PositionParameters};
 use aeterna_node_api::problem::ProblemBody;
@@ -13,22 +14,6 @@ use serde::de::DeserializeOwned;
 pub trait Api: Send + Sync + 'static {
     /// Sends a request and returns the JSON body of a successful response.
     fn ask(&self, call: Call) -> impl Future<Output = Result<Vec<u8>, Failure>> + Send;
-
-    /// Searches with the header `Prefer: copies=fold`. Without it, the tool `search` shows every copy.
-    fn search_folded(
-        &self,
-        parameters: SearchParameters,
-    ) -> impl Future<Output = Result<Vec<u8>, Failure>> + Send {
-        self.ask(Call::Search(Box::new(parameters)))
-    }
-
-    /// Like [`Self::ask`], for the history of a repository. Without it, the tools `commit` and `blame` fail.
-    fn ask_history(
-        &self,
-        _call: HistoryCall,
-    ) -> impl Future<Output = Result<Vec<u8>, Failure>> + Send {
-        std::future::ready(Err(Failure("this connection cannot read the history".to_owned())))
-    }
 
     /// Returns the folder whose project the API searches, if it is that of the local server.
     fn local_folder(&self) -> Option<&Path> {
@@ -80,19 +65,13 @@ impl HistoryCall {
         self.parameters.extend(value.map(|value| (name, value.to_string())));
         self
     }
-
-    pub fn segments(&self) -> Vec<&str> {
-        vec!["api", "v1", "repos", &self.repository, self.route]
-    }
-
-    pub fn parameters(&self) -> Vec<(&str, &str)> {
-        self.parameters.iter().map(|(name, value)| (*name, value.as_str())).collect()
-    }
 }
 
 #[derive(Clone, Debug)]
 pub enum Call {
     Search(Box<SearchParameters>),
+    /// A search in which the copies of a file become one result.
+    FoldedSearch(Box<SearchParameters>),
     /// The route below `search`, the query, and further URL parameters.
     Counts(&'static str, String, Vec<(&'static str, String)>),
     File(Location),
@@ -101,6 +80,7 @@ pub enum Call {
     NotIndexed(String),
     /// A navigation lookup at a position, with its URL parameters.
     Position(Lookup, Vec<(String, String)>),
+    History(HistoryCall),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -123,23 +103,27 @@ impl Call {
 
     pub fn segments(&self) -> Vec<&str> {
         match self {
-            Self::Search(_) => vec!["api", "v1", "search"],
+            Self::Search(_) | Self::FoldedSearch(_) => vec!["api", "v1", "search"],
             Self::Counts(route, ..) => vec!["api", "v1", "search", route],
             Self::File(location) => vec!["api", "v1", "repos", &location.repository, "file"],
             Self::Folder(location) => vec!["api", "v1", "repos", &location.repository, "tree"],
             Self::NotIndexed(repository) => vec!["api", "v1", "repos", repository, "not-indexed"],
             Self::Position(lookup, _) => vec!["api", "v1", lookup.as_str()],
+            Self::History(call) => vec!["api", "v1", "repos", &call.repository, call.route],
         }
     }
 
     pub fn parameters(&self) -> Vec<(&str, &str)> {
         match self {
-            Self::Search(_) => Vec::new(),
+            Self::Search(_) | Self::FoldedSearch(_) => Vec::new(),
             Self::Counts(_, query, more) => more
                 .iter()
                 .map(|(name, value)| (*name, &**value))
                 .chain([("q", &**query)])
                 .collect(),
+            Self::History(call) => {
+                call.parameters.iter().map(|(name, value)| (*name, value.as_str())).collect()
+            }
             Self::NotIndexed(_) => vec![("limit", "1000")],
             Self::Position(_, all) => all.iter().map(|(name, value)| (&**name, &**value)).collect(),
             Self::File(location) | Self::Folder(location) => {
@@ -152,7 +136,15 @@ impl Call {
     /// Returns the JSON body of a POST request; `None` for a GET request.
     pub fn body(&self) -> Option<Vec<u8>> {
         match self {
-            Self::Search(parameters) => Some(json(parameters)),
+            Self::Search(parameters) | Self::FoldedSearch(parameters) => Some(json(parameters)),
+            _ => None,
+        }
+    }
+
+    /// Returns the value of the header `Prefer`.
+    pub fn preference(&self) -> Option<&'static str> {
+        match self {
+            Self::FoldedSearch(_) => Some(FOLD_COPIES),
             _ => None,
         }
     }
@@ -160,9 +152,13 @@ impl Call {
     /// Returns the query of a search or a count.
     pub fn query(&self) -> Option<&str> {
         match self {
-            Self::Search(parameters) => Some(&parameters.q),
+            Self::Search(parameters) | Self::FoldedSearch(parameters) => Some(&parameters.q),
             Self::Counts(_, query, _) => Some(query),
-            Self::File(_) | Self::Folder(_) | Self::NotIndexed(_) | Self::Position(..) => None,
+            Self::File(_)
+            | Self::Folder(_)
+            | Self::NotIndexed(_)
+            | Self::Position(..)
+            | Self::History(_) => None,
         }
     }
 }
@@ -199,13 +195,6 @@ impl Failure {
 
 pub async fn ask<T: DeserializeOwned>(api: &impl Api, call: Call) -> Result<T, Failure> {
     parse(&api.ask(call).await?)
-}
-
-pub(crate) async fn ask_history<T: DeserializeOwned>(
-    api: &impl Api,
-    call: HistoryCall,
-) -> Result<T, Failure> {
-    parse(&api.ask_history(call).await?)
 }
 
 pub(crate) fn parse<T: DeserializeOwned>(answer: &[u8]) -> Result<T, Failure> {

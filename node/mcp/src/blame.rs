@@ -7,7 +7,7 @@ use aeterna_node_api::commits::CommitDetails;
 use aeterna_node_api::history::FileBlame;
 
 use super::answer::{Answer, Group, Row};
-use super::api::{Api, Failure, HistoryCall, Location, ask_history};
+use super::api::{Api, Call, Failure, HistoryCall, Location, ask};
 use super::commit::{message, summary};
 use super::files::{Excerpt, write_group};
 use super::origins::refuse_pull_request;
@@ -26,7 +26,7 @@ pub async fn blame(
     let excerpt = Excerpt::read(api, location.clone(), lines).await?;
     let Location { repository, path, .. } = &location;
     let call = HistoryCall::new(repository, "blame", Some(&excerpt.file.commit));
-    let blame: FileBlame = ask_history(api, call.with("path", Some(path))).await?;
+    let blame: FileBlame = ask(api, Call::History(call.with("path", Some(path)))).await?;
     let commits: HashMap<&str, _> = blame.commits.iter().map(|one| (&*one.id, one)).collect();
     let (mut rows, mut described, mut is_whole) = (Vec::new(), HashSet::new(), true);
     let (mut last, mut heading) = (None, String::new());
@@ -50,7 +50,7 @@ pub async fn blame(
     // The reason for the change would be the agent's next question.
     if let (Some(Some(id)), 1, true) = (last, described.len(), is_whole) {
         let call = HistoryCall::new(repository, "commit", Some(id));
-        match ask_history::<CommitDetails>(api, call).await {
+        match ask::<CommitDetails>(api, Call::History(call)).await {
             Ok(details) => rows.extend(body(&details.message)),
             Err(error) => answer.note(format!("the commit's message is not shown: {error}")),
         }

@@ -7,7 +7,7 @@ use aeterna_node_api::commits::{ChangedFile, CommitDetails, CommitList, Diff};
 use aeterna_node_api::history::Commit;
 
 use super::answer::{Answer, Group, Row};
-use super::api::{Api, Failure, HistoryCall, Location, ask_history};
+use super::api::{Api, Call, Failure, HistoryCall, Location, ask};
 use super::cursor::{Cursor, Digest, outdated};
 use super::patch;
 use super::rows::{one_line, short_line};
@@ -77,7 +77,7 @@ impl Sides<'_> {
             .with("detail", Some(detail))
             .with("offset", Some(offset))
             .with("limit", Some(limit));
-        ask_history(api, call).await
+        ask(api, Call::History(call)).await
     }
 }
 
@@ -134,7 +134,7 @@ async fn of_commit<'a>(
     revision: Option<&str>,
 ) -> Result<(Sides<'a>, Group<Vec<Row>>), Failure> {
     let found: CommitDetails =
-        ask_history(api, HistoryCall::new(repository, "commit", revision)).await?;
+        ask(api, Call::History(HistoryCall::new(repository, "commit", revision))).await?;
     let (id, author) = (short_commit(&found.id), name_of(&found.author));
     let mut title = format!("{repository} commit {id} {} {author}", day(&found.committed_at));
     if found.parents.len() > 1 {
@@ -158,7 +158,7 @@ async fn of_comparison<'a>(
     listed: u64,
 ) -> Result<(Sides<'a>, Group<Vec<Row>>), Failure> {
     let call = HistoryCall::new(repository, "commits", revision).with("base", Some(base));
-    let list: CommitList = ask_history(api, call.with("limit", Some(listed.max(1)))).await?;
+    let list: CommitList = ask(api, Call::History(call.with("limit", Some(listed.max(1))))).await?;
     let Some(apart) = list.divergence else {
         return Err(Failure("the server cannot compare revisions; upgrade it".to_owned()));
     };

@@ -4,7 +4,7 @@
 //!
 //! - [`Tools`] is the MCP server. `aeterna mcp` serves it on standard input and output, and a node at `/mcp`.
 //! - [`api::Api`] is its only access to a server: over HTTP in the first case, and within the process in the second. It
-//!   takes an [`api::Call`] or an [`api::HistoryCall`], and returns JSON or an [`api::Failure`].
+//!   takes an [`api::Call`], and returns JSON or an [`api::Failure`].
 //!
 //! A tool that searches takes three steps: `correct` chooses the query to run, `results` fetches its pages, and
 //! `listing` writes them into an `answer`. For the files on a disk, `worktrees` first chooses the checkout.

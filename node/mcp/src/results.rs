@@ -95,17 +95,10 @@ async fn search(
     mut parameters: SearchParameters,
 ) -> Result<Page, Failure> {
     let may_have_related = Intent::from(query) == Intent::Either || Name::in_query(query).is_some();
-    if parameters.mode.is_some() || !may_have_related {
-        return ask(api, query, content, parameters).await;
+    if parameters.mode.is_none() && may_have_related {
+        parameters.mode = Some(SearchMode::Exact);
     }
-    parameters.mode = Some(SearchMode::Exact);
-    match ask(api, query, content, parameters.clone()).await {
-        // `aeterna mcp` may be newer than its server. A server that rejects `mode` always searches exactly.
-        Err(Failure(text)) if text.contains("unknown field `mode`") => {
-            ask(api, query, content, SearchParameters { mode: None, ..parameters }).await
-        }
-        found => found,
-    }
+    ask(api, query, content, parameters).await
 }
 
 async fn ask(
@@ -118,7 +111,7 @@ async fn ask(
         parameters.order = Some(Order::Oldest);
     }
     let json = if matches!(content, Content::Folded(_)) && parameters.order.is_none() {
-        api.search_folded(parameters).await?
+        api.ask(Call::FoldedSearch(Box::new(parameters))).await?
     } else {
         api.ask(Call::Search(Box::new(parameters))).await?
     };
