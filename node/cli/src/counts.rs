@@ -78,16 +78,7 @@ pub async fn trend(args: &TrendArgs) -> Result<Exit, CommandError> {
     let parameters = Vec::from_iter(optional.chain([("step", &*args.step)]));
     let query = counted(&client, &typed, args.json).await;
     let line = ProgressLine::default();
-    let in_parts = line.show_during(add_up_parts(&client, query.text(), &parameters, &line)).await;
-    let answer: Trend = match in_parts {
-        // A server of an earlier release has no cursors.
-        Err(CommandError::Search { problem, .. })
-            if problem.parameter.as_deref() == Some("cursor") =>
-        {
-            ask(&client, &["search", "trend"], query.text(), &parameters).await?
-        }
-        answer => answer?,
-    };
+    let answer = line.show_during(add_up_parts(&client, query.text(), &parameters, &line)).await?;
     let rows = answer.rows();
     print_answer(args.json, &answer, |_| print("DATE", &rows, &answer.skipped, &answer.alerts))?;
     Ok(exit(&rows, answer.complete, &answer.skipped))

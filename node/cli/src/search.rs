@@ -395,44 +395,24 @@ fn is_commit(typed: &Query, corrected: &Corrected) -> bool {
     typed.history_kind().is_none() && typed.for_text(&corrected.query).history_kind().is_some()
 }
 
-/// Posts a search. It is repeated without the fields that a server of an earlier release refuses. A server without
-/// `mode` always searches exactly, and one without the lines format answers in JSON.
 async fn post(
     client: &Client,
-    mut asked: SearchParameters,
+    asked: SearchParameters,
     takes_lines: bool,
     preference: Option<&str>,
 ) -> Result<SpooledAnswer, CommandError> {
-    loop {
-        let mut request = client.api(Method::POST, &["search"]).json(&asked);
-        if takes_lines {
-            request = request.header(ACCEPT, format!("{LINES_TYPE}, application/json"));
-        }
-        if let Some(preference) = preference {
-            request = request.header("prefer", preference);
-        }
-        let problem = match client.file(request).await {
-            Ok((file, Some(media_type))) if takes_lines && media_type == LINES_TYPE => {
-                return Ok(SpooledAnswer::read_frames(file)?);
-            }
-            Ok((file, _)) => return Ok(SpooledAnswer::read(file)?),
-            Err(ClientError::Problem(problem)) => problem,
-            Err(error) => return Err(error.into()),
-        };
-        let refuses = |field: &str| problem.detail.contains(&format!("unknown field `{field}`"));
-        if refuses("order") {
-            return Err(CommandError::other(
-                "`--oldest-first` needs a server of version 0.5 or later",
-            ));
-        }
-        let body = &mut asked;
-        let is_removed = refuses("mode") && body.mode.take().is_some()
-            || refuses("rangesPerFile") && body.ranges_per_file.take().is_some()
-            || refuses("lineBytes") && body.line_bytes.take().is_some();
-        if !is_removed {
-            return Err(ClientError::Problem(problem).into());
-        }
+    let mut request = client.api(Method::POST, &["search"]).json(&asked);
+    if takes_lines {
+        request = request.header(ACCEPT, format!("{LINES_TYPE}, application/json"));
     }
+    if let Some(preference) = preference {
+        request = request.header("prefer", preference);
+    }
+    let (file, media_type) = client.file(request).await?;
+    if takes_lines && media_type.is_some_and(|media_type| media_type == LINES_TYPE) {
+        return Ok(SpooledAnswer::read_frames(file)?);
+    }
+    Ok(SpooledAnswer::read(file)?)
 }
 
 fn parameters(

@@ -60,19 +60,15 @@ async fn trend(
     query: String,
     parameters: Vec<(&'static str, String)>,
 ) -> Result<Trend, Failure> {
-    let from = |cursor: Option<&str>| {
+    let from = |cursor: &str| {
         let mut parameters = parameters.clone();
-        parameters.extend(cursor.map(|cursor| ("cursor", cursor.to_owned())));
+        parameters.push(("cursor", cursor.to_owned()));
         Call::Counts("trend", query.clone(), parameters)
     };
-    let mut trend: Trend = match ask(api, from(Some(FIRST_CURSOR))).await {
-        // `aeterna mcp` may be newer than its server.
-        Err(Failure(text)) if text.contains("`cursor`") => ask(api, from(None)).await?,
-        first => first?,
-    };
+    let mut trend: Trend = ask(api, from(FIRST_CURSOR)).await?;
     for _ in 1..MAX_REQUESTS {
         let Some(cursor) = trend.next_cursor() else { break };
-        let next = ask(api, from(Some(cursor))).await?;
+        let next = ask(api, from(cursor)).await?;
         trend.add(next);
     }
     Ok(trend)

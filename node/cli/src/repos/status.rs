@@ -5,10 +5,9 @@ use std::time::{Duration, Instant};
 
 use aeterna_node_api::indexing::{DiskBytes, DiskUsage, IndexingStatus, LACKS_SHARDS};
 use indicatif::DecimalBytes;
-use serde::de::DeserializeOwned;
 
 use super::{RepoCommands, print_answer, print_json};
-use crate::client::{Client, ClientError};
+use crate::client::Client;
 use crate::progress::ProgressDisplay;
 use crate::terminal::{aligned, print_headed_table};
 use crate::{CommandError, Exit};
@@ -17,19 +16,10 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long `--wait` waits for missing nodes once all others have finished.
 const MISSING_TIMEOUT: Duration = Duration::from_secs(30);
 
-async fn read<T: DeserializeOwned>(client: &Client, route: &str) -> Result<T, CommandError> {
-    match client.get(&[route], &[]).await {
-        Err(ClientError::Problem(problem)) if problem.status == 404 => {
-            Err(CommandError::other("this command needs a server of version 0.5 or later"))
-        }
-        answer => Ok(answer?),
-    }
-}
-
 /// Tells a person that repositories which are `ready` still lack definitions or commits.
 pub(crate) async fn note_pending(client: &Client) {
     if io::stderr().is_terminal()
-        && let Ok(status) = read::<IndexingStatus>(client, "indexing").await
+        && let Ok(status) = client.get::<IndexingStatus>(&["indexing"], &[]).await
         && status.is_pending()
     {
         eprintln!("note: still indexing {}; see `aeterna repo status`", status.line());
@@ -46,7 +36,7 @@ fn exit_of(is_complete: bool) -> Exit {
 
 impl RepoCommands {
     pub(super) async fn status(&self, wait: bool) -> Result<Exit, CommandError> {
-        let mut status: IndexingStatus = read(&self.client, "indexing").await?;
+        let mut status: IndexingStatus = self.client.get(&["indexing"], &[]).await?;
         if wait {
             let (mut display, mut worked) = (ProgressDisplay::new(), Instant::now());
             while status.is_pending() || !status.complete && worked.elapsed() < MISSING_TIMEOUT {
@@ -55,7 +45,7 @@ impl RepoCommands {
                 }
                 display.show(if status.complete { status.line() } else { LACKS_SHARDS.to_owned() });
                 tokio::time::sleep(POLL_INTERVAL).await;
-                status = read(&self.client, "indexing").await?;
+                status = self.client.get(&["indexing"], &[]).await?;
             }
         }
         if self.json {
@@ -74,7 +64,7 @@ impl RepoCommands {
     }
 
     pub(super) async fn disk(&self) -> Result<Exit, CommandError> {
-        let usage: DiskUsage = read(&self.client, "disk").await?;
+        let usage: DiskUsage = self.client.get(&["disk"], &[]).await?;
         let row = |name: &str, bytes: &DiskBytes| {
             let sizes = [bytes.on_disk(), bytes.index, bytes.history, bytes.mirrors, bytes.text];
             let [all, index, history, mirrors, text] =
