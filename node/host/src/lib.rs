@@ -26,6 +26,11 @@
 //! #   async fn replicate(&self, _: u32, _: u64) -> Result<(), ManagerError> { Ok(()) }
 //! #   async fn hand_over(&self, _: u32) -> Result<(), ManagerError> { Ok(()) }
 //! #   async fn release(&self, _: u32, _: bool) -> Result<(), ManagerError> { Ok(()) }
+//! #   async fn stand_in(&self, _: u32, _: u64) -> Result<(), ManagerError> { Ok(()) }
+//! #   async fn discard(&self, _: u32) -> Result<bool, ManagerError> { Ok(false) }
+//! #   fn interrupt_hand_over(&self, _: u32) {}
+//! #   fn changes(&self) -> Option<u64> { None }
+//! #   fn left_behind(&self) -> Vec<u32> { Vec::new() }
 //! #   fn states(&self) -> Vec<ShardStatus> { Vec::new() }
 //! }
 //!
@@ -55,16 +60,12 @@ pub trait LocalShards: Send + Sync + 'static {
     async fn replicate(&self, shard: u32, epoch: u64) -> Result<(), ManagerError>;
 
     /// See [`ShardHost::stand_in`].
-    async fn stand_in(&self, shard: u32, epoch: u64) -> Result<(), ManagerError> {
-        self.replicate(shard, epoch).await
-    }
+    async fn stand_in(&self, shard: u32, epoch: u64) -> Result<(), ManagerError>;
 
     async fn hand_over(&self, shard: u32) -> Result<(), ManagerError>;
 
     /// See [`ShardHost::interrupt_hand_over`].
-    fn interrupt_hand_over(&self, shard: u32) {
-        let _ = shard;
-    }
+    fn interrupt_hand_over(&self, shard: u32);
 
     async fn release(&self, shard: u32, upload: bool) -> Result<(), ManagerError>;
 
@@ -72,9 +73,7 @@ pub trait LocalShards: Send + Sync + 'static {
     fn states(&self) -> Vec<ShardStatus>;
 
     /// See [`ShardHost::changes`].
-    fn changes(&self) -> Option<u64> {
-        None
-    }
+    fn changes(&self) -> Option<u64>;
 
     /// See [`ShardHost::searches_while_restoring`].
     fn searches_while_restoring(&self) -> bool {
@@ -82,15 +81,10 @@ pub trait LocalShards: Send + Sync + 'static {
     }
 
     /// Lists the shards that are not held but have files on the disk.
-    fn left_behind(&self) -> Vec<u32> {
-        Vec::new()
-    }
+    fn left_behind(&self) -> Vec<u32>;
 
     /// See [`aeterna_repo::shards::discard`].
-    async fn discard(&self, shard: u32) -> Result<bool, ManagerError> {
-        let _ = shard;
-        Ok(false)
-    }
+    async fn discard(&self, shard: u32) -> Result<bool, ManagerError>;
 }
 
 /// Returns what a node gossips about its disk.
