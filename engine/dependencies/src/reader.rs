@@ -9,6 +9,8 @@ use std::borrow::Cow;
 use std::ops::Range;
 use std::rc::Rc;
 
+use aeterna_files::text::without_mark;
+
 pub(crate) use self::pace::Pace;
 use self::related::Cache;
 pub(crate) use self::related::Related;
@@ -86,11 +88,10 @@ impl<'a> Reader<'a> {
         files: &mut Files<'_>,
         go_on: &dyn Fn() -> bool,
     ) -> Result<Vec<Entry>, Unread> {
-        let searchable = without_utf16(content);
         // A manifest may join the name to other keys, as in `serde.workspace`.
         let has_name = |format: &Format| match format.kind() {
-            Kind::Lock(_) if !self.question.is_partial() => self.question.is_named_in(&searchable),
-            _ => self.question.occurs_in(&searchable),
+            Kind::Lock(_) if !self.question.is_partial() => self.question.is_named_in(content),
+            _ => self.question.occurs_in(content),
         };
         let Some(format) = Format::of(path).filter(has_name) else {
             return Ok(Vec::new());
@@ -106,7 +107,7 @@ impl<'a> Reader<'a> {
         match finished.and(found) {
             Ok(found) => Ok(with_lines(found, content)),
             Err(Unread::Interrupted) => Err(Unread::Interrupted),
-            Err(error) if self.question.is_named_in(&searchable) => Err(error),
+            Err(error) if self.question.is_named_in(content) => Err(error),
             Err(_) => Ok(Vec::new()),
         }
     }
@@ -270,7 +271,7 @@ fn entry(item: &Item, content: &[u8]) -> Entry {
 
 /// The item's name in its line, or else the word at its offset.
 fn highlight(item: &Item, content: &[u8]) -> Range<usize> {
-    let at = (item.at + content.len() - without_bom(content).len()).min(content.len());
+    let at = (item.at + content.len() - without_mark(content).len()).min(content.len());
     let rest = content[at..].trim_ascii_start();
     let start = content.len() - rest.len();
     let line = &rest[..rest.len().min(MAX_NAME_DISTANCE)];
@@ -306,22 +307,8 @@ fn with_lines(mut entries: Vec<Entry>, content: &[u8]) -> Vec<Entry> {
     entries
 }
 
-fn without_bom(content: &[u8]) -> &[u8] {
-    content.strip_prefix(b"\xEF\xBB\xBF").unwrap_or(content)
-}
-
-/// Makes the ASCII names in a UTF-16 file visible, so that it is reported and not overlooked.
-fn without_utf16(content: &[u8]) -> Cow<'_, [u8]> {
-    match content {
-        [0xFF, 0xFE, rest @ ..] | [0xFE, 0xFF, rest @ ..] => {
-            rest.iter().copied().filter(|byte| *byte != 0).collect()
-        }
-        _ => content.into(),
-    }
-}
-
-/// The text after a byte order mark. An invalid byte becomes `?` and a lone CR becomes LF, which
-/// keeps the offsets.
+/// Prepares a text for the parsers. Callers have decoded it, unless its encoding is unknown. An invalid
+/// byte becomes `?` and a lone CR becomes LF, which keeps the offsets after the byte order mark.
 pub(crate) fn decode(content: &[u8]) -> Result<Cow<'_, str>, Unread> {
     if content.len() > MAX_FILE_BYTES {
         return Err(Unread::TooLarge);
@@ -329,7 +316,7 @@ pub(crate) fn decode(content: &[u8]) -> Result<Cow<'_, str>, Unread> {
     if memchr::memchr(0, content).is_some() {
         return Err(Unread::Damaged("not UTF-8 text".into()));
     }
-    let content = without_bom(content);
+    let content = without_mark(content);
     let is_lone = |at: usize| content.get(at + 1) != Some(&b'\n');
     if let Ok(text) = str::from_utf8(content)
         && !memchr::memchr_iter(b'\r', content).any(is_lone)

@@ -1,5 +1,6 @@
 //! Parses JSON files from repositories. A [`Value`] can take 100 times the size of its text, so that is estimated first.
 
+use aeterna_files::text::without_mark;
 use serde_json::Value;
 
 /// The memory for an object, for an array, for a key, and for a further value.
@@ -32,7 +33,7 @@ pub fn parse(text: &[u8]) -> Option<Value> {
 
 /// Like [`parse`], and allows a byte order mark, comments and trailing commas.
 pub(crate) fn parse_with_comments(text: &[u8]) -> Option<Value> {
-    let mut rest = text.strip_prefix(b"\xEF\xBB\xBF").unwrap_or(text);
+    let mut rest = without_mark(text);
     let mut plain = Vec::<u8>::with_capacity(rest.len());
     while let Some(byte) = rest.first() {
         let (length, is_kept) = match rest {

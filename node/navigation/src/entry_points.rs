@@ -1,6 +1,7 @@
 //! Reads from a manifest where the code of an imported module is.
 
 use aeterna_dependencies::Ecosystem;
+use aeterna_files::text::without_mark;
 use aeterna_syntax::navigation::Import;
 use serde_json::Value;
 
@@ -17,7 +18,7 @@ pub fn entry_points(
     manifest: &str,
     library_path: Option<String>,
 ) -> Vec<String> {
-    let manifest = manifest.trim_start_matches('\u{feff}');
+    let manifest = without_mark(manifest);
     let all = match import.ecosystem {
         Ecosystem::Npm => of_npm(import, manifest),
         _ => library_path.map(|path| vec![path]),

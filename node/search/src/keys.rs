@@ -6,6 +6,7 @@
 use std::cmp::Reverse;
 use std::ops::Range;
 
+use aeterna_files::text::without_mark;
 use aeterna_node_api::names::Name;
 use aeterna_node_api::search::{Chunk, SearchResult, Skipped};
 use aeterna_node_request::problem::Problem;
@@ -147,7 +148,7 @@ fn find_place<'t>(
 
 /// Returns the key of a line of YAML or JSON, and its indentation. The dash of a list counts as indentation.
 fn indented_key(line: &str) -> Option<(usize, &str)> {
-    let line = line.trim_start_matches('\u{feff}');
+    let line = without_mark(line);
     let text = line.trim_start_matches([' ', '\t', '-']);
     let key = match text.strip_prefix(['"', '\'']) {
         Some(quoted) => {
@@ -166,7 +167,7 @@ fn indented_key(line: &str) -> Option<(usize, &str)> {
 
 /// Returns the name of a table with depth 0, or a key with depth 1.
 fn toml_key(line: &str) -> Option<(usize, &str)> {
-    let text = line.trim_start_matches([' ', '\t', '\u{feff}']);
+    let text = without_mark(line).trim_start_matches([' ', '\t']);
     if let Some(header) = text.strip_prefix('[') {
         let (name, _) = header.trim_start_matches('[').split_once(']')?;
         return (!name.contains(',')).then_some((0, name));

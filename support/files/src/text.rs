@@ -4,7 +4,10 @@
 
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
+use std::ops::{Index, RangeFrom};
 use std::path::Path;
+
+use encoding_rs::{Encoding, UTF_16BE, UTF_16LE, WINDOWS_1252};
 
 /// Size of the largest file that [`read`] accepts.
 pub const MAX_BYTES: u64 = 64 << 20;
@@ -56,7 +59,7 @@ pub fn decode_leniently(bytes: &[u8]) -> io::Result<String> {
         let mut text = String::with_capacity(bytes.len());
         for chunk in bytes.utf8_chunks() {
             text.push_str(chunk.valid());
-            text.extend(chunk.invalid().iter().copied().map(windows_1252));
+            text.push_str(&WINDOWS_1252.decode_without_bom_handling(chunk.invalid()).0);
         }
         Ok(text)
     })
@@ -65,17 +68,17 @@ pub fn decode_leniently(bytes: &[u8]) -> io::Result<String> {
 fn decode_with(bytes: &[u8], narrow: fn(&[u8]) -> io::Result<String>) -> io::Result<String> {
     let text = match bytes {
         [0xFF, 0xFE, 0, 0, ..] | [0, 0, 0xFE, 0xFF, ..] => return Err(invalid("it is in UTF-32")),
-        [0xFF, 0xFE, ..] | [1..=0x7F, 0, ..] => utf16(bytes, u16::from_le_bytes)?,
-        [0xFE, 0xFF, ..] | [0, 1..=0x7F, ..] => utf16(bytes, u16::from_be_bytes)?,
+        [0xFF, 0xFE, ..] | [1..=0x7F, 0, ..] => utf16(bytes, UTF_16LE)?,
+        [0xFE, 0xFF, ..] | [0, 1..=0x7F, ..] => utf16(bytes, UTF_16BE)?,
         _ => narrow(bytes)?,
     };
-    Ok(text.trim_start_matches(MARK).replace("\r\n", "\n").replace('\r', "\n"))
+    Ok(without_mark(text.as_str()).replace("\r\n", "\n").replace('\r', "\n"))
 }
 
 /// Returns the value of an environment variable without a byte order mark and final line breaks, which remain when it
 /// is filled from a file.
 pub fn of_variable(value: &str) -> &str {
-    value.trim_start_matches(MARK).trim_end_matches(['\r', '\n'])
+    without_mark(value).trim_end_matches(['\r', '\n'])
 }
 
 /// Reads an environment variable with [`of_variable`]; `None` if it is missing, empty or not UTF-8.
@@ -84,19 +87,21 @@ pub fn variable(name: &str) -> Option<String> {
     Some(of_variable(&value).to_owned()).filter(|value| !value.is_empty())
 }
 
-const MARK: char = '\u{feff}';
-
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> io::Result<String> {
-    let (pairs, rest) = bytes.as_chunks();
-    let text: Result<String, _> = char::decode_utf16(pairs.iter().copied().map(unit)).collect();
-    text.ok().filter(|_| rest.is_empty()).ok_or_else(|| invalid("it is not valid UTF-16"))
+/// Returns a `str` or its bytes without the byte order mark of UTF-8 at its start.
+pub fn without_mark<T>(text: &T) -> &T
+where
+    T: AsRef<[u8]> + Index<RangeFrom<usize>, Output = T> + ?Sized,
+{
+    const MARK: &[u8] = "\u{feff}".as_bytes();
+    if text.as_ref().starts_with(MARK) { &text[MARK.len()..] } else { text }
 }
 
-fn windows_1252(byte: u8) -> char {
-    // The bytes from 0xA0 on are those of Latin-1.
-    const FROM_0X80: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}\u{90}‘’“”•–—˜™š›œ\u{9d}žŸ";
-    let own = byte.checked_sub(0x80).and_then(|place| FROM_0X80.chars().nth(place.into()));
-    own.unwrap_or(char::from(byte))
+fn utf16(bytes: &[u8], encoding: &'static Encoding) -> io::Result<String> {
+    let (text, has_errors) = encoding.decode_with_bom_removal(bytes);
+    if has_errors {
+        return Err(invalid("it is not valid UTF-16"));
+    }
+    Ok(text.into_owned())
 }
 
 fn invalid(cause: &str) -> io::Error {

@@ -2,6 +2,8 @@
 
 use std::ops::Range;
 
+use aeterna_files::text::without_mark;
+
 use super::Style;
 use crate::Ecosystem::{self, Actions, Cargo, Docker, Go, Maven, Npm, Python};
 use crate::{Question, Version};
@@ -42,7 +44,7 @@ impl Place {
     pub fn new(content: &[u8], name: Range<usize>) -> Self {
         let text = |range: Range<usize>| String::from_utf8_lossy(&content[range]).into_owned();
         let mut above = text(name.start.saturating_sub(CONTEXT_BYTES)..name.start);
-        let start = above.rsplit(['\n', '\r', '\u{feff}']).next().unwrap_or_default().to_owned();
+        let start = without_mark(above.rsplit(['\n', '\r']).next().unwrap_or_default()).to_owned();
         above.make_ascii_lowercase();
         let below = text(name.end..content.len().min(name.end + CONTEXT_BYTES));
         Self { above, start, name: text(name), below }

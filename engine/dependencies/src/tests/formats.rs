@@ -201,14 +201,14 @@ fn an_unreadable_file_is_an_error_only_if_it_names_the_package() {
 }
 
 #[test]
-fn other_encodings_are_read_or_reported() {
+fn damaged_text_is_read_or_reported() {
     let question = Question::parse("ab").unwrap();
     let find = |content: &[u8]| {
         Reader::new(&question).find("requirements.txt", content, &mut |_: &str| None)
     };
     assert_eq!(find(b"# \xE9\nab").unwrap()[0].range, 4..6);
     assert_eq!(find(b"# x\rab\r").unwrap()[0].range, 4..6);
-    assert!(find(b"\xFF\xFEa\0b\0").is_err());
+    assert!(find(b"ab\n\0\0").is_err());
 }
 
 #[test]

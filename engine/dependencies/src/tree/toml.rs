@@ -1,6 +1,7 @@
 //! TOML. Its parser has no limits, and takes up to 500 times a text's size, so that is estimated
 //! first. A lock file is parsed a few packages at a time.
 
+use aeterna_files::text::without_mark;
 use toml::de::{DeTable, DeValue};
 
 use super::{MAX_DEPTH, MAX_NODES, Node};
@@ -38,7 +39,7 @@ pub(crate) fn toml<'a>(text: &'a str, pace: &Pace<'_>) -> Result<Node<'a>, Unrea
 
 /// Splits tokens exactly as the parser does, so that no quote hides any.
 fn piece_length(text: &[u8]) -> Result<usize, Unread> {
-    let mut at = if text.starts_with("\u{feff}".as_bytes()) { 3 } else { 0 };
+    let mut at = text.len() - without_mark(text).len();
     let mut memory = 0;
     while let Some(first) = text.get(at) {
         let rest = &text[at..];

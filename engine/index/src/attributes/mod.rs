@@ -4,6 +4,7 @@ mod glob;
 
 use std::collections::HashMap;
 
+use aeterna_files::text::without_mark;
 use aeterna_syntax::languages::Language;
 
 use crate::encoding::Encoding;
@@ -75,7 +76,7 @@ impl Attributes {
     /// lines are skipped, as in git. The root's file must be added first, since others use its macros.
     pub fn add_file(&mut self, dir: &[u8], text: &[u8]) {
         let dir = dir.strip_suffix(b"/").unwrap_or(dir);
-        let text = text.strip_prefix(b"\xEF\xBB\xBF").unwrap_or(text);
+        let text = without_mark(text);
         let text = &text[..text.len().min(MAX_FILE)];
         for line in text.split(|&byte| byte == b'\n') {
             let line = line.trim_ascii();

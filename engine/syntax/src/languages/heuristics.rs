@@ -2,6 +2,7 @@
 
 use std::sync::{LazyLock, OnceLock};
 
+use aeterna_files::text::without_mark;
 use regex::bytes::{Regex, RegexBuilder};
 use serde::Deserialize;
 
@@ -61,7 +62,7 @@ pub(super) fn languages(extension: &str, content: &[u8]) -> Vec<Language> {
     let Some(block) = BLOCKS.iter().find(applies) else {
         return Vec::new();
     };
-    let content = content.strip_prefix(b"\xEF\xBB\xBF").unwrap_or(content);
+    let content = without_mark(content);
     let content = &content[..content.len().min(MAX_EXAMINED)];
     let is_met = |rule: &&Rule| rule.all.iter().all(|condition| condition.is_met(content));
     block

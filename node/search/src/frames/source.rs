@@ -2,6 +2,7 @@
 
 use std::ops;
 
+use aeterna_files::text::without_mark;
 use aeterna_node_api::frames::Frame;
 use aeterna_node_api::search::{Chunk, Position, Range, SearchResult, Symbol};
 use aeterna_node_scoring::is_comment;
@@ -112,7 +113,7 @@ impl Source {
     /// Returns whether the file says that it is in a package or namespace.
     pub(super) fn declares(&self, package: &str) -> bool {
         self.lines.iter().any(|line| {
-            let text = line.text.trim_start_matches('\u{feff}');
+            let text = without_mark(line.text.as_str());
             let mut words =
                 text.split([' ', '\t', ';', '{', '\r', '\n']).filter(|it| !it.is_empty());
             matches!(words.next(), Some("package" | "namespace")) && words.next() == Some(package)

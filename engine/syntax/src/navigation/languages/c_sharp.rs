@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use aeterna_files::text::without_mark;
 use tree_sitter::Node;
 
 use super::{DEFAULT, Members, Rules};
@@ -45,7 +46,7 @@ fn blank_directives(content: &[u8]) -> Cow<'_, [u8]> {
     let mut conditionals: Vec<Conditional> = Vec::new();
     let (mut start, mut open_braces, mut last, mut skipped) = (0, 0, b';', 0);
     for line in content.split(|&it| it == b'\n') {
-        let code = line.strip_prefix(b"\xEF\xBB\xBF").unwrap_or(line).trim_ascii();
+        let code = without_mark(line).trim_ascii();
         let directive = code.strip_prefix(b"#").map(<[u8]>::trim_ascii_start);
         match (directive, conditionals.last_mut()) {
             (Some([b'i', b'f', ..]), _) => {

@@ -1,5 +1,6 @@
 //! Renders Markdown with GitHub's extensions.
 
+use aeterna_files::text::without_mark;
 use aeterna_syntax::languages::Language;
 use pulldown_cmark::{
     Alignment, BlockQuoteKind, CodeBlockKind, Event, Options, Parser, Tag, TextMergeWithOffset,
@@ -36,7 +37,7 @@ pub fn write_all(text: &str, writer: &mut Writer<'_>) {
 }
 
 fn blocks(text: &str, writer: &mut Writer<'_>, from: Option<usize>) -> Option<usize> {
-    let text = text.trim_start_matches('\u{feff}');
+    let text = without_mark(text);
     if text.split(['\n', '\r']).any(|line| nesting(line) > MAX_NESTING) {
         writer.code_block("", text, "source");
         return None;
