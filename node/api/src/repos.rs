@@ -160,7 +160,10 @@ pub struct Archive {
 }
 
 impl Repository {
-    pub fn kept(repository: repo::Repository, keeping: Option<&repo::catalog::Keeping>) -> Self {
+    pub fn kept(
+        repository: repo::Repository,
+        keeping: Option<&repo::catalog::ArchiveStatus>,
+    ) -> Self {
         let stage = keeping.map(|keeping| keeping.stage(repository.state));
         let mut shown = Self::from(repository);
         let Some((keeping, stage)) = keeping.zip(stage) else { return shown };

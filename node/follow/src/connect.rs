@@ -158,7 +158,7 @@ impl Forges {
             None => false,
         };
         let owner = (!keeps_owner).then(|| self.owner_text(caller));
-        let (mut connection, is_new) = catalog.connect_as(&new, owner.as_deref()).await?;
+        let (mut connection, is_new) = catalog.connect(&new, owner.as_deref()).await?;
         if request.permissions.is_some() {
             catalog.confirm_permissions(connection.id).await?;
         }
@@ -310,7 +310,7 @@ impl Forges {
         let own = documents.clone();
         let companions = catalog.companions(connection).await?;
         documents.extend(companions.into_iter().map(|(id, _)| id));
-        catalog.disconnect_with(connection.id, &documents).await?;
+        catalog.disconnect(connection.id, &documents).await?;
         self.manager.wake_scheduler();
         // Their jobs would do the same, but may wait for a worker.
         for id in own {

@@ -68,9 +68,7 @@ impl Forges {
                     Err(error) if error.is_final() => {
                         let known = pending.repository.map(|id| (id, pending.is_own));
                         let failure = error.to_string();
-                        catalog
-                            .finish_change(pending, Some(*request), known, Some(&failure))
-                            .await?;
+                        catalog.finish_change(pending, *request, known, Some(&failure)).await?;
                     }
                     Err(error) => outcome = Err(error),
                     Ok(()) => {}
@@ -127,7 +125,7 @@ impl Forges {
             }
             Applied::Gone => self.finish(pending, request, None).await,
             Applied::Deferred { reason, refused } => {
-                Ok(catalog.defer_change(pending, Some(request), &reason, refused).await?)
+                Ok(catalog.defer_change(pending, request, &reason, refused).await?)
             }
             Applied::Pending => Ok(()),
         }
@@ -140,7 +138,7 @@ impl Forges {
         followed: Option<(RepositoryId, bool)>,
     ) -> Result<(), ManagerError> {
         self.follow_issues(pending, followed.map(|(id, _)| id)).await?;
-        self.manager.catalog().finish_change(pending, Some(request), followed, None).await?;
+        self.manager.catalog().finish_change(pending, request, followed, None).await?;
         if let Some(code) = followed.map(|(id, _)| id).or(pending.repository)
             && self.is_here(code)
             && let Err(error) = self.follow_pull_requests(code).await

@@ -166,7 +166,7 @@ impl Forges {
             tracing::warn!(url, code, error, "cannot scan a forge");
         }
         let failure = error_parts.as_ref().map(|(code, error)| (*code, error.as_str()));
-        let recorded = catalog.record_poll_since(connection.id, started, failure, after(next));
+        let recorded = catalog.record_poll(connection.id, started, failure, after(next));
         if let Err(error) = recorded.await {
             tracing::warn!(%error, "cannot store the result of a forge's scan");
         }

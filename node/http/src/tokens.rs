@@ -151,7 +151,7 @@ pub async fn create(
         record = record.with_grant(grant);
     }
     call.record(Action::ManageOwnTokens, &object, true).await?;
-    call.catalog().insert_token_from(&record, Some(&origin)).await?;
+    call.catalog().insert_token(&record, Some(&origin)).await?;
     let secret = secret.expose().to_owned();
     Ok((StatusCode::CREATED, Json(CreatedToken { secret, token: record.into() })))
 }

@@ -343,7 +343,6 @@ fn status_for_code(code: &str) -> StatusCode {
         | "other-excluded-paths"
         | "other-name"
         | "named-by-forge"
-        | "other-parts"
         | "repository-not-cloned"
         | "repository-archived"
         | "no-cold-storage"

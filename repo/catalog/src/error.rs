@@ -32,11 +32,6 @@ pub enum CatalogError {
     )]
     Fenced { shard: u32, epoch: u64 },
     #[error(
-        "{parts} other parts of the repository are not removed yet: nothing was changed; try again \
-         in a moment"
-    )]
-    OtherParts { parts: i64 },
-    #[error(
         "the catalog belongs to the cluster {theirs} with {number} shards, not to {cluster} with \
          {shards}; give this cluster a database of its own, or the number of shards that it was made with"
     )]
@@ -104,7 +99,6 @@ impl CatalogError {
     pub fn code(&self) -> &'static str {
         match self {
             Self::Fenced { .. } => "fenced",
-            Self::OtherParts { .. } => "other-parts",
             Self::InvalidText { .. } => "invalid-text",
             Self::PolicyConflict { .. } => "policy-conflict",
             Self::BrokenAudit(_) => "broken-audit",

@@ -39,7 +39,6 @@
 //! ```
 
 mod cluster;
-mod compat;
 mod database;
 mod error;
 mod forges;
@@ -91,13 +90,13 @@ pub use people::sign_ins::{PersonRecord, SignedOut};
 pub use people::tokens::TokenFilter;
 pub use permissions::open_repositories;
 pub use permissions::policies::{PolicySet, PolicyVersion};
-pub use permissions::readers::{ForgeLinks, ReaderTables, Readers, ReadersUpdate, ReadersVersion};
+pub use permissions::readers::{ForgeLinks, ReaderTables, ReadersUpdate, ReadersVersion};
 pub use permissions::readers::{Permissions, lists::Names};
 pub use permissions::restrictions::Restrictions;
 pub use repositories::archives::{Archive, ArchiveStatus};
 pub use repositories::family::hidden::{HiddenRepository, Reappearance, Unhidden};
 pub use repositories::former_names::RenamedRepository;
-pub use repositories::jobs::{Job, JobKind, QuietRepository};
+pub use repositories::jobs::{Job, JobKind, QuietRepository, REQUEST_WITHOUT_FETCH};
 pub use repositories::naming;
 pub use repositories::parts::PartLayout;
 pub use repositories::records::{
@@ -132,8 +131,6 @@ pub use self::{
     repositories::fair_order::{FairOrder, JobSource},
     repositories::{failures, jobs::host_in, paging::PageFilter, polls::PollTarget, usage::today},
 };
-
-pub use self::compat::*;
 
 /// SQLite's timeout for another writer's lock, and for a free connection.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(30);

@@ -457,7 +457,7 @@ async fn a_promoted_copy_hides_repositories_removed_during_the_takeover() {
     let database = DatabaseUrl::sqlite(&shared.path().join("catalog.db"));
     let catalog = Catalog::open(&database, 1, 100).await.unwrap();
     let deadline = Instant::now() + TIMEOUT;
-    while catalog.under(Fence { shard: 0, epoch: 2 }).mark_removed(id).await.is_err() {
+    while catalog.under(Fence { shard: 0, epoch: 2 }).remove_family(id).await.is_err() {
         assert!(Instant::now() < deadline, "{:?}", b.shard_states());
         tokio::time::sleep(Duration::from_millis(5)).await;
     }

@@ -65,12 +65,12 @@ async fn a_token_is_read_back_as_it_was_inserted() {
         let unrestricted = TokenRecord { scopes: None, expires_at: None, ..token("a", "ann") };
         let powerless = TokenRecord { scopes: Some(BTreeSet::new()), ..token("a", "ann") };
         for token in [restricted, unrestricted, powerless] {
-            catalog.insert_token(&token).await.unwrap();
+            catalog.insert_token(&token, None).await.unwrap();
             assert_eq!(catalog.token(token.id).await.unwrap(), Some(token));
         }
         assert_eq!(catalog.token(Uuid::nil()).await.unwrap(), None);
         let refused = TokenRecord { description: "a\0b".to_owned(), ..token("a", "ann") };
-        let error = catalog.insert_token(&refused).await.unwrap_err();
+        let error = catalog.insert_token(&refused, None).await.unwrap_err();
         assert_eq!(error.code(), "invalid-text", "{error}");
     }
 }
@@ -81,7 +81,7 @@ async fn tokens_are_listed_by_tenant_and_principal_in_pages() {
         for (tenant, principal) in
             [("a", "ann"), ("a", "bob"), ("a", "ann"), ("b", "ann"), ("a", "ann")]
         {
-            catalog.insert_token(&token(tenant, principal)).await.unwrap();
+            catalog.insert_token(&token(tenant, principal), None).await.unwrap();
         }
         let list = async |principal: Option<&str>, after: Option<Uuid>| {
             let principal = principal.map(str::to_owned);
@@ -103,7 +103,7 @@ async fn a_token_is_revoked_once_and_by_its_tenant() {
     let databases = Databases::new().await;
     for (catalog, url) in databases.open().await.into_iter().zip(&databases.urls) {
         let token = token("a", "ann");
-        catalog.insert_token(&token).await.unwrap();
+        catalog.insert_token(&token, None).await.unwrap();
         assert_eq!(catalog.revoke_token("b", token.id).await.unwrap(), None);
         assert_eq!(catalog.token(token.id).await.unwrap(), Some(token.clone()));
         let revoked = catalog.revoke_token("a", token.id).await.unwrap().unwrap();
@@ -119,7 +119,7 @@ async fn a_token_is_revoked_once_and_by_its_tenant() {
 async fn the_use_of_a_token_is_noted_once_a_minute() {
     for catalog in Databases::new().await.open().await {
         let unused = token("a", "ann");
-        catalog.insert_token(&unused).await.unwrap();
+        catalog.insert_token(&unused, None).await.unwrap();
         let last_use = async || catalog.token(unused.id).await.unwrap().unwrap().last_used_at;
         assert!(catalog.note_token_use(&unused, at(61)).await.unwrap());
         assert_eq!(last_use().await, Some(at(60)));

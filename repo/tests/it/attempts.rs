@@ -20,8 +20,8 @@ async fn a_new_owner_sets_a_repository_aside_and_only_a_person_resumes_it() {
 
     let b = shared.open("b").await;
     // The counts that kills leave behind: the other repository never failed alone.
-    b.catalog().set_attempts(fatal, "last-changes", 7, 48).await.unwrap();
-    b.catalog().set_attempts(other, "job", 1, 0).await.unwrap();
+    b.catalog().set_attempts(fatal, "last-changes", 7, 48, false).await.unwrap();
+    b.catalog().set_attempts(other, "job", 1, 0, false).await.unwrap();
     activate_all(&b, 2).await;
     let aside = wait(&b, fatal, |now| now.state == State::Error).await;
     assert_eq!(
@@ -59,7 +59,7 @@ async fn an_evaluation_is_counted_before_it_starts_and_an_orderly_stop_withdraws
     let origin = Origin::with_file("a.rs", "needle");
     let id = add(&a, &origin.url(), &[]).await.id;
     settled(&a).await;
-    a.catalog().set_attempts(id, "alerts", 1, 0).await.unwrap();
+    a.catalog().set_attempts(id, "alerts", 1, 0, false).await.unwrap();
     a.shutdown().await;
 
     let b = shared.open("b").await;
@@ -122,7 +122,7 @@ async fn new_work_that_took_much_memory_is_not_repeated_at_once_by_the_next_owne
 
     let b = shared.open("b").await;
     assert!(b.catalog().grown_attempts().await.unwrap().is_empty(), "the stop was orderly");
-    b.catalog().record_attempts(fatal, "alerts", 5, 0, true).await.unwrap();
+    b.catalog().set_attempts(fatal, "alerts", 5, 0, true).await.unwrap();
     origins[0].write("b.rs", b"needle three");
     origins[0].commit("second");
     activate_all(&b, 2).await;

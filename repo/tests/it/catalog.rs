@@ -271,7 +271,9 @@ async fn an_indexing_is_recorded_with_its_revisions() {
             .map(|(name, commit)| (name.to_owned(), commit.to_owned()))
             .collect();
         let facts = IndexedFacts { revisions, document_count: 7 };
-        assert!(catalog.set_indexed(id, &facts, None, job.request).await.unwrap());
+        assert!(
+            catalog.set_indexed(id, &facts, &Default::default(), None, job.request).await.unwrap()
+        );
         let record = catalog.record(id).await.unwrap().unwrap();
         let repository = &record.repository;
         assert_eq!(repository.state, State::Ready);
@@ -306,7 +308,12 @@ async fn further_parts_have_rows_and_jobs_but_are_not_listed() {
             catalog.set_state(id, State::Indexing).await.unwrap();
             catalog.request_job(id, JobKind::Sync).await.unwrap();
             let request = catalog.job(id).await.unwrap().unwrap().request;
-            assert!(catalog.set_indexed(id, &facts, Some(parts), request).await.unwrap());
+            assert!(
+                catalog
+                    .set_indexed(id, &facts, &Default::default(), Some(parts), request)
+                    .await
+                    .unwrap()
+            );
         };
         index(whole, &parts(3, &[part(1), part(2)], &[])).await;
         let record = catalog.record(whole).await.unwrap().unwrap();
@@ -351,19 +358,14 @@ async fn further_parts_have_rows_and_jobs_but_are_not_listed() {
         assert!(catalog.job(others[0]).await.unwrap().is_none());
         assert!(catalog.job(others[2]).await.unwrap().is_some());
 
-        // The other parts have to be removed first.
-        for left in (1..=3).rev() {
-            let error = catalog.mark_removed(whole).await.unwrap_err();
-            assert!(
-                matches!(error, CatalogError::OtherParts { parts } if parts == left),
-                "{error}"
-            );
-            catalog.mark_removed(others[3 - left as usize]).await.unwrap();
-        }
-        catalog.mark_removed(whole).await.unwrap();
+        // An indexing that ends after the removal adds no parts.
+        catalog.remove_family(whole).await.unwrap();
         let request = catalog.job(whole).await.unwrap().unwrap().request;
         let late = parts(5, &[part(1), (4, RepositoryId(Uuid::now_v7()), 16)], &[]);
-        catalog.set_indexed(whole, &facts, Some(&late), request).await.unwrap();
+        catalog
+            .set_indexed(whole, &facts, &Default::default(), Some(&late), request)
+            .await
+            .unwrap();
         assert_eq!(known(&catalog.record(whole).await.unwrap().unwrap()), []);
     }
 }
@@ -377,7 +379,12 @@ async fn a_job_requested_while_running_runs_again() {
         catalog.request_job(id, JobKind::Reindex).await.unwrap();
         catalog.request_job(id, JobKind::Sync).await.unwrap();
         let facts = IndexedFacts { revisions: BTreeMap::new(), document_count: 0 };
-        assert!(!catalog.set_indexed(id, &facts, None, running.request).await.unwrap());
+        assert!(
+            !catalog
+                .set_indexed(id, &facts, &Default::default(), None, running.request)
+                .await
+                .unwrap()
+        );
         let again = catalog.job(id).await.unwrap().unwrap();
         assert_eq!(again.kind, JobKind::Reindex, "the stronger job stays");
         let error = ("timed-out", "too slow");
@@ -419,7 +426,7 @@ async fn a_removed_repository_is_not_found_and_can_be_added_again() {
             jobs.map(|job| (job.repository, job.kind)).collect::<Vec<_>>()
         };
         assert_eq!(jobs().await, [(id, JobKind::Sync)]);
-        catalog.mark_removed(id).await.unwrap();
+        catalog.remove_family(id).await.unwrap();
         assert_eq!(jobs().await, [(id, JobKind::Remove)]);
         assert!(catalog.record(id).await.unwrap().unwrap().removed);
         assert!(catalog.find_name("default", "a/b").await.unwrap().is_none());

@@ -139,7 +139,7 @@ async fn a_copy_differs_if_commits_or_exclusions_were_recorded_without_an_upload
         catalog.set_state(pair.id, State::Cloning).await.unwrap();
         catalog.set_state(pair.id, State::Indexing).await.unwrap();
         let facts = IndexedFacts { revisions, document_count };
-        catalog.set_indexed(pair.id, &facts, None, -1).await.unwrap();
+        catalog.set_indexed(pair.id, &facts, &Default::default(), None, -1).await.unwrap();
         assert_eq!(pair.are_equal_after_poll().await, is_same, "{facts:?}");
     }
     pair.stop().await;
@@ -232,7 +232,7 @@ async fn the_attributes_of_a_repository_that_a_copy_lacks_are_known() {
     catalog.set_state(other.id, State::Indexing).await.unwrap();
     let revisions = [("main".to_owned(), "1".repeat(40))].into();
     let facts = IndexedFacts { revisions, document_count: 1 };
-    catalog.set_indexed(other.id, &facts, None, -1).await.unwrap();
+    catalog.set_indexed(other.id, &facts, &Default::default(), None, -1).await.unwrap();
     assert!(!pair.are_equal().await);
     assert_eq!(pair.replica.outdated(&[pair.shard]), ["acme/other"]);
     assert_eq!(pair.replica.recorded_attributes()[&other.id].0.name, "acme/other");

@@ -9,6 +9,7 @@ use time::OffsetDateTime;
 use uuid::Uuid;
 
 use crate::catalog::{Databases, inserted, new};
+use crate::restrictions::{observe, permissions};
 
 pub fn connected(topics: &[&str]) -> ForgeRepository {
     ForgeRepository {
@@ -56,7 +57,7 @@ pub fn forge(by_forge: bool) -> NewConnection {
 async fn a_change_that_is_requested_again_while_it_is_applied_stays_pending() {
     let databases = Databases::new().await;
     for catalog in databases.open().await {
-        let connection = catalog.connect(&forge(false)).await.unwrap().0;
+        let connection = catalog.connect(&forge(false), None).await.unwrap().0;
         let (forge, listed) = (connection.id, [connected(&[])]);
         let app = new(&listed[0].name, &listed[0].url);
         inserted(&catalog, &app).await;
@@ -64,7 +65,7 @@ async fn a_change_that_is_requested_again_while_it_is_applied_stays_pending() {
         let poll = async || {
             catalog.request_poll(forge, true).await.unwrap();
             assert!(catalog.lease_connection(later).await.unwrap().unwrap().has_new_members);
-            catalog.record_poll(forge, None, later).await.unwrap();
+            catalog.record_poll(forge, OffsetDateTime::now_utc(), None, later).await.unwrap();
             assert_eq!(catalog.lease_connection(later).await.unwrap(), None);
         };
         let pending = async || catalog.pending_changes(None, 10).await.unwrap().pop();
@@ -72,14 +73,14 @@ async fn a_change_that_is_requested_again_while_it_is_applied_stays_pending() {
             for (event, stays) in
                 [("poll", true), ("change", true), ("companion", true), ("push", false)]
             {
-                catalog.record_connected(forge, &listed, true).await.unwrap();
+                observe(&catalog, forge, &listed, true).await;
                 let (request, entry) = pending().await.unwrap();
                 match event {
                     "poll" => poll().await,
                     "companion" => catalog.request_companions(&connection).await.unwrap(),
-                    _ => catalog.record_connected(forge, &listed, event == "change").await.unwrap(),
+                    _ => observe(&catalog, forge, &listed, event == "change").await,
                 }
-                let (request, followed) = (Some(request), Some((app.id, true)));
+                let followed = Some((app.id, true));
                 match is_deferred {
                     true => catalog.defer_change(&entry, request, "refused", None).await.unwrap(),
                     false => catalog.finish_change(&entry, request, followed, None).await.unwrap(),
@@ -89,11 +90,11 @@ async fn a_change_that_is_requested_again_while_it_is_applied_stays_pending() {
         }
 
         // A second round would add a removed repository again.
-        catalog.mark_removed(app.id).await.unwrap();
-        catalog.record_connected(forge, &listed, true).await.unwrap();
+        catalog.remove_family(app.id).await.unwrap();
+        observe(&catalog, forge, &listed, true).await;
         let (request, entry) = pending().await.unwrap();
         poll().await;
-        catalog.finish_change(&entry, Some(request), None, None).await.unwrap();
+        catalog.finish_change(&entry, request, None, None).await.unwrap();
         assert_eq!(pending().await, None);
     }
 }
@@ -102,10 +103,10 @@ async fn a_change_that_is_requested_again_while_it_is_applied_stays_pending() {
 async fn forge_descriptions_apply_to_repositories_and_their_parts() {
     let databases = Databases::new().await;
     for catalog in databases.open().await {
-        let forge = catalog.connect(&forge(false)).await.unwrap().0.id;
+        let forge = catalog.connect(&forge(false), None).await.unwrap().0.id;
         let recorded = connected(&["cli", "web"]);
-        catalog.record_connected(forge, std::slice::from_ref(&recorded), true).await.unwrap();
-        let pending = catalog.pending_connected(None, 10).await.unwrap().remove(0);
+        observe(&catalog, forge, std::slice::from_ref(&recorded), true).await;
+        let (request, pending) = catalog.pending_changes(None, 10).await.unwrap().remove(0);
         assert_eq!(pending.connected, recorded);
         let app =
             NewRepository { url_key: recorded.url.clone(), ..new(&recorded.name, &recorded.url) };
@@ -116,8 +117,8 @@ async fn forge_descriptions_apply_to_repositories_and_their_parts() {
             (&repository.topics, &repository.description),
             (&recorded.topics, &recorded.description)
         );
-        catalog.mark_applied(&pending, Some((id, true)), None).await.unwrap();
-        assert_eq!(catalog.pending_connected(None, 10).await.unwrap(), []);
+        catalog.finish_change(&pending, request, Some((id, true)), None).await.unwrap();
+        assert_eq!(catalog.pending_changes(None, 10).await.unwrap(), []);
         let is_described = async || catalog.connected(forge).await.unwrap()["7"].is_described;
         assert!(is_described().await);
 
@@ -132,7 +133,7 @@ async fn forge_descriptions_apply_to_repositories_and_their_parts() {
         let before = catalog.readers_version().await.unwrap().unwrap();
         let after = fetch().await;
         assert_ne!(after, before);
-        assert_eq!(catalog.readers().await.unwrap().default_branches[&id], "main");
+        assert_eq!(permissions(&catalog).await.default_branches[&id], "main");
         assert_eq!(fetch().await, after);
 
         let part = RepositoryId(Uuid::now_v7());
@@ -144,11 +145,16 @@ async fn forge_descriptions_apply_to_repositories_and_their_parts() {
         };
         let facts = IndexedFacts { revisions: BTreeMap::new(), document_count: 0 };
         let request = catalog.jobs().await.unwrap()[0].request;
-        assert!(catalog.set_indexed(id, &facts, Some(&parts), request).await.unwrap());
+        assert!(
+            catalog
+                .set_indexed(id, &facts, &Default::default(), Some(&parts), request)
+                .await
+                .unwrap()
+        );
 
         // Simulates a node of an earlier version, which records the new description without marking it as pending.
         let now = connected(&["api"]);
-        catalog.record_connected(forge, std::slice::from_ref(&now), false).await.unwrap();
+        observe(&catalog, forge, std::slice::from_ref(&now), false).await;
         assert!(!is_described().await);
         assert!(catalog.describe(id, &described(&now)).await.unwrap());
         assert!(!catalog.describe(id, &described(&now)).await.unwrap());
@@ -176,15 +182,15 @@ async fn repository_changes_update_the_readers_version() {
         let first = NewRepository { id: RepositoryId(Uuid::max()), ..new("a/first", "1") };
         inserted(&catalog, &first).await;
         assert_eq!(version().await, None);
-        catalog.connect(&forge(true)).await.unwrap();
+        catalog.connect(&forge(true), None).await.unwrap();
         let connected = version().await;
         assert!(connected.is_some());
         let second = inserted(&catalog, &new("a/second", "2")).await.repository.id;
         let added = version().await;
         assert_ne!(added, connected);
-        assert_eq!(catalog.readers().await.unwrap().known, [first.id, second].into());
-        catalog.mark_removed(second).await.unwrap();
+        assert_eq!(permissions(&catalog).await.known, [first.id, second].into());
+        catalog.remove_family(second).await.unwrap();
         assert_ne!(version().await, added);
-        assert_eq!(catalog.readers().await.unwrap().known, [first.id].into());
+        assert_eq!(permissions(&catalog).await.known, [first.id].into());
     }
 }

@@ -14,6 +14,7 @@ use uuid::Uuid;
 
 use crate::catalog::{Databases, inserted, new};
 use crate::descriptions::{connected, described, forge};
+use crate::restrictions::observe;
 
 fn owner(catalog: &Catalog, shard: u32) -> Catalog {
     catalog.under(Fence { shard, epoch: 1 })
@@ -26,9 +27,9 @@ async fn family(catalog: &Catalog) -> [RepositoryId; 4] {
         catalog.raise_epoch(Fence { shard, epoch: 1 }).await.unwrap();
     }
     let (connection, listed) =
-        (catalog.connect(&forge(false)).await.unwrap().0.id, connected(&["web"]));
-    catalog.record_connected(connection, std::slice::from_ref(&listed), true).await.unwrap();
-    let pending = catalog.pending_connected(None, 1).await.unwrap().remove(0);
+        (catalog.connect(&forge(false), None).await.unwrap().0.id, connected(&["web"]));
+    observe(catalog, connection, std::slice::from_ref(&listed), true).await;
+    let (request, pending) = catalog.pending_changes(None, 1).await.unwrap().remove(0);
     let code = new(&listed.name, &listed.url);
     let dependent = |name, url: &str| NewRepository {
         tenant: collection("default", name),
@@ -41,14 +42,14 @@ async fn family(catalog: &Catalog) -> [RepositoryId; 4] {
         inserted(&owner(catalog, shard), row).await;
     }
     catalog.set_issues(&pending, Some(issues.id)).await.unwrap();
-    catalog.mark_applied(&pending, Some((code.id, true)), None).await.unwrap();
+    catalog.finish_change(&pending, request, Some((code.id, true)), None).await.unwrap();
     let part = RepositoryId(Uuid::now_v7());
     let layout =
         PartLayout { of: 2, new: vec![(1, part, 0)], done: HashSet::new(), kind: JobKind::Sync };
     catalog.set_state(code.id, State::Cloning).await.unwrap();
     catalog.set_state(code.id, State::Indexing).await.unwrap();
     let facts = IndexedFacts { revisions: BTreeMap::new(), document_count: 0 };
-    catalog.set_indexed(code.id, &facts, Some(&layout), 1).await.unwrap();
+    catalog.set_indexed(code.id, &facts, &Default::default(), Some(&layout), 1).await.unwrap();
     [code.id, pulls.id, part, issues.id]
 }
 
@@ -139,11 +140,11 @@ async fn a_transferred_repository_gets_the_names_that_another_connection_has_see
             ("https://git.example/other", "other/app"),
         ] {
             let connection = NewConnection { url: url.to_owned(), ..forge(false) };
-            let connection = catalog.connect(&connection).await.unwrap().0.id;
+            let connection = catalog.connect(&connection, None).await.unwrap().0.id;
             let listed = ForgeRepository { name: name.to_owned(), ..connected(&[]) };
-            catalog.record_connected(connection, &[listed], name == "other/app").await.unwrap();
+            observe(&catalog, connection, &[listed], name == "other/app").await;
         }
-        let pending = catalog.pending_connected(None, 1).await.unwrap().remove(0);
+        let (_, pending) = catalog.pending_changes(None, 1).await.unwrap().remove(0);
         let code = new("other/app", "https://git.example/other/app");
         catalog.reserve(&pending, code.id).await.unwrap();
         inserted(&catalog, &code).await;
@@ -164,7 +165,7 @@ async fn rows_that_were_left_behind_are_repaired() {
         assert_eq!(catalog.repair_families(None).await.unwrap(), []);
 
         // A refused removal has taken a part, and no job is due.
-        catalog.mark_removed(part).await.unwrap();
+        catalog.remove_family(part).await.unwrap();
         catalog.archive_cleared(&catalog.job(code).await.unwrap().unwrap()).await.unwrap();
         assert_eq!(catalog.repair_families(None).await.unwrap(), [code]);
         assert_eq!(removed(&catalog, ids).await, [false, false, true, false]);

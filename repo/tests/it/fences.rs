@@ -54,9 +54,9 @@ async fn changes_under_a_stale_epoch_are_refused() {
         assert!(is_fenced(old.request_job(id, JobKind::Remove).await));
         assert!(is_fenced(old.set_state(id, State::Indexing).await));
         assert!(is_fenced(old.set_fetched(id, &fetched).await));
-        assert!(is_fenced(old.set_indexed(id, &indexed, None, request).await));
+        assert!(is_fenced(old.set_indexed(id, &indexed, &Default::default(), None, request).await));
         assert!(is_fenced(old.job_failed(job.as_ref().unwrap(), 1, ("c", "m"), None).await));
-        assert!(is_fenced(old.mark_removed(id).await));
+        assert!(is_fenced(old.remove_family(id).await));
         assert!(is_fenced(old.delete(id).await));
         assert!(is_fenced(old.add_event(id, EventKind::Failed, "late").await));
         assert!(is_fenced(catalog.raise_epoch(fence(1)).await));

@@ -26,7 +26,7 @@ async fn pauses_reach_other_nodes_and_cursors_end_with_their_connection() {
             by_forge: false,
             created_by: "ann".to_owned(),
         };
-        let id = catalog.connect(&new).await.unwrap().0.id;
+        let id = catalog.connect(&new, None).await.unwrap().0.id;
         let feeds = StoredFeeds { code_check_seconds: Some(60), ..StoredFeeds::default() };
         catalog.set_feeds(id, &StoredFeeds::default(), Some("stamps")).await.unwrap();
         catalog.set_feeds(id, &feeds, None).await.unwrap();
@@ -37,7 +37,7 @@ async fn pauses_reach_other_nodes_and_cursors_end_with_their_connection() {
         let unknown = aeterna_index::RepositoryId(id);
         assert_eq!(catalog.postpone_first_readings(unknown, now()).await.unwrap(), 0);
 
-        catalog.disconnect(id).await.unwrap();
+        catalog.disconnect(id, &[]).await.unwrap();
         catalog.set_feeds(id, &feeds, None).await.unwrap();
         assert_eq!(catalog.feeds(id).await.unwrap(), StoredFeeds::default());
     }

@@ -24,7 +24,6 @@ mod fences;
 mod fetch;
 mod file_log;
 mod forge_budgets;
-mod former_types;
 mod gcs;
 mod history;
 mod idle;

@@ -168,7 +168,8 @@ async fn audit_records_expire_by_month_and_the_rest_is_still_verified() {
         }
         assert_eq!(expiring.await.unwrap().unwrap(), 993);
         assert_eq!(catalog.verify_audit("a").await.unwrap().start, written[989].link());
-        assert_eq!(catalog.audit_records("a", 0, 100).await.unwrap(), written[990..1_000]);
+        let page = catalog.audit_page("a", 0, 100).await.unwrap();
+        assert_eq!(Vec::from_iter(page.into_iter().map(Result::unwrap)), written[990..1_000]);
         let next = catalog.append_audit(&[event("b")]).await.unwrap();
         assert_eq!((next[0].sequence, next[0].previous), (4, written[1_002].hash));
         catalog.verify_audit("b").await.unwrap();

@@ -2,6 +2,7 @@
 //!
 //! Rows are changed with plain SQL, as a node of an earlier release would: only triggers log the changes.
 
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use aeterna_access::reader::Reader;
@@ -9,13 +10,14 @@ use aeterna_access::{Actor, SignInMethod};
 use aeterna_index::{ChangeLog, RepositoryId};
 use aeterna_repo::DatabaseUrl;
 use aeterna_repo::catalog::{
-    AccountLink, Catalog, LinkSource, Permissions, ReaderTables, Readers, ReadersUpdate,
+    AccountLink, Catalog, LinkSource, Permissions, ReaderTables, ReadersUpdate,
 };
 use aeterna_testkit::Random;
 use sqlx::{AssertSqlSafe, Connection, Executor, PgConnection, SqliteConnection};
 use uuid::Uuid;
 
 use crate::catalog::{Databases, connect, postgres};
+use crate::restrictions::{people_in, permissions};
 
 #[derive(Default)]
 struct Node {
@@ -24,16 +26,30 @@ struct Node {
     changes: ChangeLog,
 }
 
-fn sorted(mut readers: Readers) -> Readers {
-    readers.accounts.sort_by_key(|source| format!("{source:?}"));
-    readers
+/// Permissions in a form that depends neither on their order nor on how their lists are shared.
+#[derive(Debug, PartialEq)]
+struct Effective {
+    readers: HashMap<RepositoryId, BTreeSet<String>>,
+    accounts: Vec<String>,
+    rest: Permissions,
+}
+
+fn effective(all: &Permissions) -> Effective {
+    let readers = all.of.iter().map(|(id, names)| (*id, people_in(names))).collect();
+    let mut accounts = Vec::new();
+    for (source, names) in &all.accounts {
+        accounts.push(format!("{source:?} {:?}", BTreeSet::from_iter(names.documents())));
+    }
+    accounts.sort();
+    let rest = Permissions { of: HashMap::new(), accounts: Vec::new(), ..all.clone() };
+    Effective { readers, accounts, rest }
 }
 
 impl Node {
     /// Returns the number of rows read.
     async fn follow(&mut self, catalog: &Catalog) -> usize {
         let Self { tables, readers, changes } = self;
-        let mut apply = |update: ReadersUpdate| update.apply_to(readers, changes);
+        let mut apply = |update: ReadersUpdate| update.apply(readers, changes);
         catalog.follow_readers(tables, &mut apply).await.unwrap()
     }
 
@@ -197,10 +213,7 @@ async fn another_node_follows_links_and_no_outdated_id_grants_access() {
         session.run(&with_ids("NULL")).await;
         node.follow(&catalog).await;
         assert_eq!(finders(&node), [""; 0]);
-        assert_eq!(
-            sorted(Permissions::clone(&node.readers).into_readers()),
-            sorted(catalog.readers().await.unwrap())
-        );
+        assert_eq!(effective(&node.readers), effective(&permissions(&catalog).await));
     }
 }
 
@@ -400,12 +413,10 @@ async fn compare_after_random_changes(url: &DatabaseUrl, seed: u64) {
         let (before, position) = (Arc::clone(&node.readers), node.changes.end());
         node.follow(&catalog).await;
         let (now, context) = (&node.readers, format!("seed {seed}, step {step}: {sql}"));
-        assert_eq!(
-            sorted(Permissions::clone(now).into_readers()),
-            sorted(catalog.readers().await.unwrap()),
-            "{context}"
-        );
-        for id in catalog.request_polls_for_unlisted().await.unwrap() {
+        assert_eq!(effective(now), effective(&permissions(&catalog).await), "{context}");
+        let mut restarted = Node::default();
+        restarted.follow(&catalog).await;
+        for id in restarted.tables.unlisted() {
             assert!(now.of.get(&id).is_some_and(|names| names.is_empty()), "{context}");
         }
 

@@ -15,7 +15,7 @@ use uuid::Uuid;
 
 use crate::catalog::{Databases, inserted, new};
 use crate::releases::run;
-use crate::restrictions::{APP, forge, private, public};
+use crate::restrictions::{self, APP, forge, private, public};
 
 /// A node that follows one private repository, whose id on the forge is 7.
 struct Node {
@@ -70,10 +70,13 @@ impl Node {
 
     async fn finds(&mut self, name: &str) -> bool {
         let (permissions, mut changes) = (&mut self.permissions, ChangeLog::default());
-        let mut apply = |update: ReadersUpdate| update.apply_to(permissions, &mut changes);
+        let mut apply = |update: ReadersUpdate| update.apply(permissions, &mut changes);
         self.catalog.follow_readers(&mut self.tables, &mut apply).await.unwrap();
         let finds = self.permissions.of[&self.app].contains(name);
-        assert_eq!(self.catalog.readers().await.unwrap().of[&self.app].contains(name), finds);
+        assert_eq!(
+            restrictions::permissions(&self.catalog).await.of[&self.app].contains(name),
+            finds
+        );
         finds
     }
 
@@ -90,7 +93,10 @@ impl Node {
 
     async fn end_poll(&self, failure: Option<(&str, &str)>) {
         let next = OffsetDateTime::UNIX_EPOCH;
-        self.catalog.record_poll(self.connection, failure, next).await.unwrap();
+        self.catalog
+            .record_poll(self.connection, OffsetDateTime::now_utc(), failure, next)
+            .await
+            .unwrap();
     }
 }
 
@@ -275,7 +281,7 @@ async fn neither_an_older_reading_nor_one_under_way_brings_a_person_back() {
 #[tokio::test]
 async fn a_team_reads_its_repositories_and_earlier_releases_see_no_more() {
     let databases = Databases::new().await;
-    for catalog in databases.open().await {
+    for (url, catalog) in databases.urls.iter().zip(databases.open().await) {
         let mut node = Node::new(catalog.clone()).await;
         let id = node.connection;
         let team = async |at: i64, repository: &str| {
@@ -303,7 +309,8 @@ async fn a_team_reads_its_repositories_and_earlier_releases_see_no_more() {
         // A list without a time, as from an earlier release, replaces the teams and is older than every doubt.
         team(node.time().await, "7").await;
         catalog.add_doubt(id, &loss_of_p0()).await.unwrap();
-        catalog.record_connected(id, &[private(r#"["p0","p2"]"#)], false).await.unwrap();
+        run(url, "DELETE FROM codesearch_issue_readers RETURNING CAST(1 AS BIGINT)").await;
+        run(url, r#"UPDATE codesearch_connected SET readers = '["p0","p2"]' RETURNING CAST(1 AS BIGINT)"#).await;
         assert!(!node.finds("p0").await && !node.finds("p1").await && node.finds("p2").await);
     }
 }

@@ -92,7 +92,7 @@ async fn an_interrupted_removal_continues() {
     manager.shutdown().await;
     drop(manager);
     let left = catalog(&node).await;
-    left.mark_removed(repository.id).await.unwrap();
+    left.remove_family(repository.id).await.unwrap();
     left.close().await;
     let manager = node.open().await;
     assert!(manager.get(DEFAULT_TENANT, repository.id).await.is_err());

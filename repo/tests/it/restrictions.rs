@@ -1,12 +1,18 @@
 //! Tests that private repositories stay restricted, even if their forge connection is changed or removed.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use aeterna_index::RepositoryId;
+use aeterna_index::{ChangeLog, RepositoryId};
 use aeterna_repo::catalog::naming::RepositoryChanges;
+use aeterna_repo::catalog::readings::{Observation, Reading};
 use aeterna_repo::catalog::resolver::UrlCheck;
-use aeterna_repo::catalog::{Catalog, Connection, ForgeRepository, NewConnection, Work};
+use aeterna_repo::catalog::{
+    Catalog, Connection, ForgeRepository, Names, NewConnection, Permissions, ReaderTables,
+    ReadersUpdate, Work,
+};
 use aeterna_repo::git::RemoteUrl;
+use uuid::Uuid;
 
 use crate::catalog::{Databases, inserted, new};
 use crate::releases::run;
@@ -48,14 +54,54 @@ async fn forge_at(catalog: &Catalog, url: &str, by_forge: bool) -> Connection {
         by_forge,
         created_by: "ann".to_owned(),
     };
-    catalog.connect(&new).await.unwrap().0
+    catalog.connect(&new, None).await.unwrap().0
+}
+
+/// Stores repositories as a poll does. Their readers are older than every doubt and every expiry.
+pub(crate) async fn observe(
+    catalog: &Catalog,
+    connection: Uuid,
+    all: &[ForgeRepository],
+    is_pending: bool,
+) {
+    let logins = |list: &str| serde_json::from_str::<BTreeSet<String>>(list).unwrap();
+    let mut observations = Vec::new();
+    for one in all {
+        let reading = one.readers.as_deref().map(|readers| Reading {
+            code: logins(readers).into_iter().map(|login| (login, None)).collect(),
+            issues: logins(one.issue_readers.as_deref().unwrap_or(readers)),
+            ..Reading::default()
+        });
+        observations.push(Observation {
+            repository: one.clone(),
+            is_new: true,
+            is_pending,
+            reading,
+        });
+    }
+    assert!(catalog.record_observations(connection, 0, &observations).await.unwrap().is_empty());
+}
+
+/// Reads the permissions as a node does at its start.
+pub(crate) async fn permissions(catalog: &Catalog) -> Permissions {
+    let mut all = Arc::default();
+    let mut changes = ChangeLog::default();
+    let mut apply = |update: ReadersUpdate| update.apply(&mut all, &mut changes);
+    catalog.follow_readers(&mut ReaderTables::default(), &mut apply).await.unwrap();
+    Arc::unwrap_or_clone(all)
+}
+
+/// Returns those of the tests' people who are among the readers.
+pub(crate) fn people_in(readers: &Names) -> BTreeSet<String> {
+    let people = ["ann", "bob", "claimed", "eve", "twin"];
+    people.into_iter().filter(|name| readers.contains(name)).map(str::to_owned).collect()
 }
 
 /// Returns the only people who find a repository, or `None` if everyone does.
 async fn readers(catalog: &Catalog, id: RepositoryId) -> Option<BTreeSet<String>> {
-    let readers = catalog.readers().await.unwrap();
+    let readers = permissions(catalog).await;
     assert!(readers.known.contains(&id) || !readers.by_forge);
-    readers.of.get(&id).map(|names| names.iter().cloned().collect())
+    readers.of.get(&id).map(people_in)
 }
 
 fn names(names: &[&str]) -> Option<BTreeSet<String>> {
@@ -78,7 +124,7 @@ async fn a_restriction_applies_to_every_url_and_connection_until_the_forge_ends_
         assert_eq!(readers(&catalog, app).await, None);
 
         let acme = forge(&catalog, "acme", true).await;
-        catalog.record_connected(acme.id, &[private(r#"["ann"]"#)], true).await.unwrap();
+        observe(&catalog, acme.id, &[private(r#"["ann"]"#)], true).await;
         for id in [app, over_ssh] {
             assert_eq!(readers(&catalog, id).await, names(&["ann"]));
         }
@@ -89,28 +135,28 @@ async fn a_restriction_applies_to_every_url_and_connection_until_the_forge_ends_
             url: "https://git.example/acme/shop.git".to_owned(),
             ..private(r#"["bob"]"#)
         };
-        catalog.record_connected(acme.id, &[renamed], true).await.unwrap();
+        observe(&catalog, acme.id, &[renamed], true).await;
         assert_eq!(readers(&catalog, app).await, names(&["bob"]));
 
         // A new repository takes the name, and the deletion of the first one is recorded last.
         let again = ForgeRepository { forge_id: "8".to_owned(), ..private(r#"["eve"]"#) };
         let gone = ForgeRepository { wanted: false, ..private("[]") };
         for update in [again, gone] {
-            catalog.record_connected(acme.id, &[update], true).await.unwrap();
+            observe(&catalog, acme.id, &[update], true).await;
         }
         assert_eq!(readers(&catalog, app).await, names(&["eve"]));
 
         // Another connection does not read permissions, and the first connection is removed.
         let all = forge(&catalog, "", false).await;
         let unknown_readers = ForgeRepository { readers: None, ..private("") };
-        catalog.record_connected(all.id, &[unknown_readers], true).await.unwrap();
+        observe(&catalog, all.id, &[unknown_readers], true).await;
         let before = catalog.readers_version().await.unwrap();
-        catalog.disconnect(acme.id).await.unwrap();
+        catalog.disconnect(acme.id, &[]).await.unwrap();
         assert_ne!(catalog.readers_version().await.unwrap(), before);
         assert_eq!(readers(&catalog, app).await, names(&[]));
 
         assert!(catalog.restrictions("default").await.unwrap().covers(&public()));
-        catalog.record_connected(all.id, &[public()], true).await.unwrap();
+        observe(&catalog, all.id, &[public()], true).await;
         catalog.end_restrictions(&all, &[public()]).await.unwrap();
         for id in [app, over_ssh] {
             assert_eq!(readers(&catalog, id).await, None);
@@ -142,7 +188,7 @@ async fn a_forge_decides_only_about_its_own_repositories() {
             (inside, port, false),
         ] {
             let first = forge_at(&catalog, restricts, true).await;
-            catalog.record_connected(first.id, &[private(r#"["ann"]"#)], true).await.unwrap();
+            observe(&catalog, first.id, &[private(r#"["ann"]"#)], true).await;
             let second = forge_at(&catalog, says, true).await;
             let context = format!("{restricts} restricts it, {says} says more");
             let id = if first.id == second.id { "7" } else { "8" };
@@ -150,16 +196,16 @@ async fn a_forge_decides_only_about_its_own_repositories() {
             if first.id != second.id {
                 // The copy on the second forge has other readers.
                 let copy = of_second(private(r#"["eve"]"#));
-                catalog.record_connected(second.id, &[copy], true).await.unwrap();
+                observe(&catalog, second.id, &[copy], true).await;
                 let expected = if says == own { "eve" } else { "ann" };
                 assert_eq!(readers(&catalog, app).await, names(&[expected]), "{context}");
             }
             let restrictions = catalog.restrictions("default").await.unwrap();
             assert_eq!(restrictions.is_decided_by(&second, APP), ends, "{context}");
             let shown = [of_second(public())];
-            catalog.record_connected(second.id, &shown, true).await.unwrap();
+            observe(&catalog, second.id, &shown, true).await;
             if ends && first.id != second.id {
-                catalog.record_connected(first.id, &[public()], true).await.unwrap();
+                observe(&catalog, first.id, &[public()], true).await;
             }
             catalog.end_restrictions(&second, &shown).await.unwrap();
             let found = readers(&catalog, app).await;
@@ -167,7 +213,7 @@ async fn a_forge_decides_only_about_its_own_repositories() {
 
             for one in [&first, &second] {
                 catalog.decide_by_policies(one).await.unwrap();
-                catalog.disconnect(one.id).await.unwrap();
+                catalog.disconnect(one.id, &[]).await.unwrap();
             }
             assert_eq!(readers(&catalog, app).await, None, "{context}");
         }
@@ -188,7 +234,7 @@ async fn another_forge_cannot_widen_a_restriction_with_similar_urls_or_ids() {
             issue_readers: Some(r#"["ann"]"#.to_owned()),
             ..private(r#"["ann","bob"]"#)
         };
-        catalog.record_connected(acme.id, &[real], true).await.unwrap();
+        observe(&catalog, acme.id, &[real], true).await;
         assert_eq!(readers(&catalog, wiki).await, names(&["ann"]));
 
         let other = forge_at(&catalog, "https://git.example.org/acme", true).await;
@@ -200,7 +246,7 @@ async fn another_forge_cannot_widen_a_restriction_with_similar_urls_or_ids() {
         };
         let same_id = claim("7", "acme/x", "https://git.example/acme/x.git");
         let claims = [same_id, claim("8", "acme/app", ssh)];
-        catalog.record_connected(other.id, &claims, true).await.unwrap();
+        observe(&catalog, other.id, &claims, true).await;
         assert_eq!(readers(&catalog, app).await, names(&["ann", "bob"]));
         assert_eq!(readers(&catalog, over_ssh).await, names(&[]));
         assert!(catalog.is_restricted_by_other_forge(app, other.id).await.unwrap());
@@ -225,7 +271,7 @@ async fn a_repository_is_hidden_until_a_poll_that_began_after_its_addition() {
     for catalog in databases.open().await {
         let acme = forge(&catalog, "acme", true).await;
         let (now, minute) = (time::OffsetDateTime::now_utc(), time::Duration::minutes(1));
-        catalog.record_poll_since(acme.id, now - minute, None, now).await.unwrap();
+        catalog.record_poll(acme.id, now - minute, None, now).await.unwrap();
         let app = inserted(&catalog, &new("a/app", APP)).await.repository.id;
         let beside = inserted(&catalog, &new("a/beside", "https://git.example/acme2/app")).await;
         assert_eq!(readers(&catalog, app).await, names(&[]));
@@ -233,10 +279,10 @@ async fn a_repository_is_hidden_until_a_poll_that_began_after_its_addition() {
 
         let later = time::OffsetDateTime::now_utc() + minute;
         let failure = Some(("forge-sign-in", "refused"));
-        catalog.record_poll_since(acme.id, later, failure, later).await.unwrap();
+        catalog.record_poll(acme.id, later, failure, later).await.unwrap();
         assert_eq!(readers(&catalog, app).await, names(&[]));
         let before = catalog.readers_version().await.unwrap();
-        catalog.record_poll_since(acme.id, later, None, later).await.unwrap();
+        catalog.record_poll(acme.id, later, None, later).await.unwrap();
         assert_ne!(catalog.readers_version().await.unwrap(), before);
         assert_eq!(readers(&catalog, app).await, None);
     }
@@ -249,7 +295,7 @@ async fn the_last_check_of_an_unlisted_url_decides_who_finds_it() {
     for catalog in databases.open().await {
         let copy = inserted(&catalog, &new("a/copy", OLD)).await.repository.id;
         let acme = forge(&catalog, "acme", true).await;
-        catalog.record_connected(acme.id, &[private(r#"["ann"]"#)], true).await.unwrap();
+        observe(&catalog, acme.id, &[private(r#"["ann"]"#)], true).await;
         let hosts = catalog.forge_hosts().await.unwrap();
         assert_eq!(catalog.due_url_checks(&hosts).await.unwrap().len(), 1);
         assert_eq!(hosts.serving("default", "git@git.example:acme/app").unwrap().http_url, APP);
@@ -280,7 +326,7 @@ async fn the_last_check_of_an_unlisted_url_decides_who_finds_it() {
         let (forge_id, name) = ("8".to_owned(), "acme/old".to_owned());
         let other =
             ForgeRepository { forge_id, name, url: OLD.to_owned(), ..private(r#"["eve"]"#) };
-        catalog.record_connected(acme.id, &[other], true).await.unwrap();
+        observe(&catalog, acme.id, &[other], true).await;
         assert_eq!(catalog.resolve_url("default", OLD).await.unwrap().current_urls, [OLD]);
         assert_eq!(readers(&catalog, copy).await, names(&[]));
         catalog.forget_url_check("default", &url).await.unwrap();
@@ -295,7 +341,7 @@ async fn a_copy_that_redirects_is_listed_before_it_is_due_and_passes_on_its_name
     for catalog in databases.open().await {
         let copy = inserted(&catalog, &new("a/first", OLD)).await.repository.id;
         let acme = forge(&catalog, "acme", true).await;
-        catalog.record_connected(acme.id, &[private("[]")], true).await.unwrap();
+        observe(&catalog, acme.id, &[private("[]")], true).await;
         let hosts = catalog.forge_hosts().await.unwrap();
         for (target, expected) in [(None, vec![]), (Some(APP), vec![false])] {
             let moved_to = target.map(str::to_owned);
@@ -311,7 +357,7 @@ async fn a_copy_that_redirects_is_listed_before_it_is_due_and_passes_on_its_name
         catalog.update_repository(copy, &renaming).await.unwrap();
         let original = inserted(&catalog, &new("acme/app", APP)).await.repository.id;
         catalog.pass_names(copy, original).await.unwrap();
-        catalog.mark_removed(copy).await.unwrap();
+        catalog.remove_family(copy).await.unwrap();
         for name in ["a/first", "a/second"] {
             let found = catalog.find_named("default", name).await.unwrap();
             assert_eq!(found.map(|record| record.repository.id), Some(original), "{name}");
@@ -331,9 +377,9 @@ async fn only_a_host_without_a_private_mode_vouches_against_a_refusal_of_git() {
             let id = inserted(&catalog, &new(url, url)).await.repository.id;
             let forge = forge_at(&catalog, connected, false).await;
             let listed = ForgeRepository { url: url.to_owned(), ..public() };
-            catalog.record_connected(forge.id, &[listed], true).await.unwrap();
-            let (_, pending) = catalog.pending_changes(None, 1).await.unwrap().remove(0);
-            catalog.finish_change(&pending, None, Some((id, true)), None).await.unwrap();
+            observe(&catalog, forge.id, &[listed], true).await;
+            let (request, pending) = catalog.pending_changes(None, 1).await.unwrap().remove(0);
+            catalog.finish_change(&pending, request, Some((id, true)), None).await.unwrap();
             assert_eq!(catalog.is_vouched_for("default", url).await.unwrap(), expected, "{url}");
         }
     }
@@ -345,7 +391,7 @@ async fn nodes_of_the_last_release_end_no_restriction() {
     for (url, catalog) in databases.urls.iter().zip(databases.open().await) {
         let app = inserted(&catalog, &new("a/app", APP)).await.repository.id;
         let acme = forge(&catalog, "acme", true).await;
-        catalog.record_connected(acme.id, &[private(r#"["ann"]"#)], true).await.unwrap();
+        observe(&catalog, acme.id, &[private(r#"["ann"]"#)], true).await;
         // Restores the tables to the state in which the last release leaves them.
         run(url, "UPDATE codesearch_connections SET restricts = FALSE RETURNING readers_version")
             .await;
@@ -374,7 +420,7 @@ async fn permissions_expire_unless_the_forge_confirms_them() {
     for (url, catalog) in databases.urls.iter().zip(databases.open().await) {
         let app = inserted(&catalog, &new("a/app", APP)).await.repository.id;
         let acme = forge(&catalog, "acme", true).await;
-        catalog.record_connected(acme.id, &[private(r#"["ann"]"#)], true).await.unwrap();
+        observe(&catalog, acme.id, &[private(r#"["ann"]"#)], true).await;
         catalog.set_readers_ttl(acme.id, 3_600_000).await.unwrap();
         let before = catalog.readers_version().await.unwrap();
         assert_eq!(readers(&catalog, app).await, names(&["ann"]));
@@ -387,7 +433,8 @@ async fn permissions_expire_unless_the_forge_confirms_them() {
         assert_eq!(readers(&catalog, app).await, names(&[]));
         assert!(catalog.connections(None).await.unwrap()[0].has_outdated_readers);
         // Not even a successful poll brings back a list that it has not read.
-        catalog.record_poll(acme.id, None, time::OffsetDateTime::now_utc()).await.unwrap();
+        let now = time::OffsetDateTime::now_utc();
+        catalog.record_poll(acme.id, now, None, now).await.unwrap();
         assert!(!catalog.connections(None).await.unwrap()[0].has_outdated_readers);
         assert_eq!(readers(&catalog, app).await, names(&[]));
     }
@@ -416,7 +463,7 @@ async fn one_statement_tells_of_new_permissions_and_of_work_on_forges() {
 
         inserted(&catalog, &new("a/app", APP)).await;
         let acme = forge(&catalog, "acme", true).await;
-        catalog.record_connected(acme.id, &[private(r#"["ann"]"#)], true).await.unwrap();
+        observe(&catalog, acme.id, &[private(r#"["ann"]"#)], true).await;
         let documents = [("all".to_owned(), String::new())].into();
         catalog.replace_policies(0, &documents, "ann", "").await.unwrap();
         let changed = activity().await;

@@ -47,7 +47,7 @@ async fn a_fetch_over_ssh_waits_for_the_readers_after_a_refusal_over_http() {
     catalog.record_url_check(DEFAULT_TENANT, &url, &public).await.unwrap();
     let refusing = serve(|_| Some(Response::new(403, "no"))).unwrap();
     let connection = NewConnection { url: format!("http://{refusing}/acme"), ..forge(true) };
-    catalog.connect(&connection).await.unwrap();
+    catalog.connect(&connection, None).await.unwrap();
     sync(&manager, added.id).await;
 
     let check = catalog.url_check(DEFAULT_TENANT, &url).await.unwrap().unwrap();

@@ -177,7 +177,7 @@ impl ForgeReaders {
         let mut apply = |update: ReadersUpdate| {
             let mut loaded = self.loaded.write();
             let VersionedReaders { is_unfinished, changes, now, .. } = &mut *loaded;
-            update.apply_to(now.get_or_insert_default(), changes);
+            update.apply(now.get_or_insert_default(), changes);
             *is_unfinished = true;
         };
         let rows = catalog.follow_readers(&mut tables, &mut apply).await?;

@@ -3,7 +3,7 @@
 use aeterna_named_enum::named_enum;
 use aeterna_repo_boxed::boxed;
 
-use crate::database::sql::{Sql, Values, signed, sqlx_row};
+use crate::database::sql::{Sql, Values, row, signed};
 use crate::{Catalog, CatalogError, now};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -36,7 +36,7 @@ named_enum! {
     pub fn as_str(self) -> &'static str;
 }
 
-sqlx_row! {
+row! {
     #[derive(Clone, Debug, PartialEq, Eq)]
     pub struct NodeRow {
         /// Name of the node, not the id of a shard.

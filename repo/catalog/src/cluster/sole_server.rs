@@ -4,10 +4,10 @@
 use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
-use crate::database::sql::{Sql, sqlx_row};
+use crate::database::sql::{Sql, row};
 use crate::{Catalog, CatalogError};
 
-sqlx_row! {
+row! {
     #[derive(Clone, Debug, PartialEq, Eq)]
     pub struct SoleServer {
         /// Stays the same across restarts.
@@ -17,6 +17,18 @@ sqlx_row! {
         pub name: String,
         /// Heartbeat counter.
         pub beats: i64,
+    }
+}
+
+impl SoleServer {
+    /// Returns the holder of a lease that was released a moment ago.
+    fn nobody(asking: &Self) -> Self {
+        Self { server: Uuid::nil(), start: Uuid::nil(), ..asking.clone() }
+    }
+
+    /// Returns whether the lease was released while [`Catalog::acquire_database`] looked for its holder.
+    pub fn is_nobody(&self) -> bool {
+        self.start.is_nil()
     }
 }
 

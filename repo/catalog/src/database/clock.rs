@@ -10,8 +10,7 @@ use sqlx::AssertSqlSafe;
 use time::OffsetDateTime;
 
 use super::sql::{Sql, Values};
-use crate::compat::USAGE_OF_NODES;
-use crate::repositories::usage::{DAY_MILLIS, day_of};
+use crate::repositories::usage::{DAY_MILLIS, USAGE_OF_NODES, day_of};
 use crate::{Catalog, CatalogError, Pool, now, time_of};
 
 /// A larger difference between two readings is a jump. Servers read the clock hourly, but may be off for a long weekend.

@@ -104,12 +104,9 @@ macro_rules! connection_columns {
 impl Catalog {
     /// Adds a connection, or updates the tenant's connection with the same URL. Returns the connection and whether it
     /// is new. An update cannot turn off the forge's access control; only [`Catalog::decide_by_policies`] does.
-    pub async fn connect(&self, new: &NewConnection) -> Result<(Connection, bool), CatalogError> {
-        self.connect_as(new, None).await
-    }
-
-    /// Like [`Self::connect`], and stores the owner, in the caller's format. `None` keeps the owner.
-    pub async fn connect_as(
+    ///
+    /// `owner` is stored in the caller's format; `None` keeps the owner.
+    pub async fn connect(
         &self,
         new: &NewConnection,
         owner: Option<&str>,
@@ -245,17 +242,9 @@ impl Catalog {
     }
 
     /// Records the outcome of a poll and the time of the next one, and ends the lease.
+    ///
+    /// The poll's list may lack repositories that were added after `started`.
     pub async fn record_poll(
-        &self,
-        id: Uuid,
-        failure: Option<(&str, &str)>,
-        next: OffsetDateTime,
-    ) -> Result<(), CatalogError> {
-        self.record_poll_since(id, OffsetDateTime::now_utc(), failure, next).await
-    }
-
-    /// Like [`Self::record_poll`], for a poll that began at `started`. Its list may lack repositories that are newer.
-    pub async fn record_poll_since(
         &self,
         id: Uuid,
         started: OffsetDateTime,
@@ -314,12 +303,9 @@ impl Catalog {
     }
 
     /// Removes a connection. Its repositories stay, without a connection.
-    pub async fn disconnect(&self, id: Uuid) -> Result<(), CatalogError> {
-        self.disconnect_with(id, &[]).await
-    }
-
-    /// Like [`Self::disconnect`], and requests jobs for the connection's documents. These remove what no other connection supplies.
-    pub async fn disconnect_with(
+    ///
+    /// Requests jobs for its `documents`, which remove what no other connection supplies.
+    pub async fn disconnect(
         &self,
         id: Uuid,
         documents: &[aeterna_index::RepositoryId],

@@ -4,7 +4,7 @@
 //! of its own shards to match.
 //!
 //! Like a job, an entry counts its requests: whatever sets `pending` increments `request`, and a node clears `pending` only
-//! for the request that it has read. Nodes up to 0.4.0 do not count, so the description is compared too.
+//! for the request that it has read. The description is compared too.
 
 use std::collections::HashMap;
 
@@ -14,7 +14,6 @@ use uuid::Uuid;
 
 use crate::database::sql::{Decoded, Row, Sql, Values, row};
 use crate::database::text::{json, shortened};
-use crate::permissions::readings::{ListRow, Write};
 use crate::{Catalog, CatalogError};
 
 row! {
@@ -158,40 +157,6 @@ impl Catalog {
         Ok(row.flatten())
     }
 
-    /// Records a forge's description of repositories. With `is_changed`, the local repositories are marked for an
-    /// update.
-    pub async fn record_connected(
-        &self,
-        id: Uuid,
-        all: &[ForgeRepository],
-        is_changed: bool,
-    ) -> Result<(), CatalogError> {
-        self.record_connected_with_ids(id, all, is_changed, &HashMap::new()).await
-    }
-
-    /// Like [`Self::record_connected`]. For the forge's id of a repository, `reader_ids` has a compact JSON object with
-    /// the id of each reader, as a string, by login name. Linked accounts read only repositories that have one.
-    pub async fn record_connected_with_ids(
-        &self,
-        id: Uuid,
-        all: &[ForgeRepository],
-        is_changed: bool,
-        reader_ids: &HashMap<String, String>,
-    ) -> Result<(), CatalogError> {
-        let mut writes = Vec::new();
-        for one in all {
-            let lists = Some(ListRow {
-                code: one.readers.clone(),
-                issues: one.issue_readers.clone(),
-                account_ids: reader_ids.get(&one.forge_id).cloned(),
-                ..ListRow::default()
-            });
-            let description = Some((one, is_changed));
-            writes.push(Write { forge_id: &one.forge_id, description, lists, is_repeated: false });
-        }
-        self.write_connected(id, &writes).await.map(drop)
-    }
-
     /// Reserves the id under which a forge's repository will be added, so that its readers are
     /// known before it exists. Returns false if an id was reserved before.
     pub async fn reserve(
@@ -231,7 +196,7 @@ impl Catalog {
     pub async fn finish_change(
         &self,
         done: &PendingRepository,
-        request: Option<i64>,
+        request: i64,
         repository: Option<(RepositoryId, bool)>,
         failure: Option<&str>,
     ) -> Result<(), CatalogError> {
@@ -242,7 +207,7 @@ impl Catalog {
              excluded_key = CASE WHEN $3 IS NULL THEN excluded_key END, \
              failure = $5, refused_id = NULL, pending = NOT \
              (name = $6 AND url = $7 AND public = $8 AND fork = $9 AND archived = $10 AND wanted = $11 \
-              AND topics = $12 AND description = $13 AND request = COALESCE($14, request)) \
+              AND topics = $12 AND description = $13 AND request = $14) \
              WHERE connection_id = $1 AND forge_id = $2";
         let values: Values = &[
             &done.connection,
@@ -271,13 +236,13 @@ impl Catalog {
     pub async fn defer_change(
         &self,
         pending: &PendingRepository,
-        request: Option<i64>,
+        request: i64,
         reason: &str,
         refused: Option<RepositoryId>,
     ) -> Result<(), CatalogError> {
         let ForgeRepository { forge_id, public, wanted, topics, .. } = &pending.connected;
         let sql = "UPDATE codesearch_connected SET failure = $3, refused_id = $4, \
-             pending = NOT (public = $5 AND wanted = $6 AND topics = $7 AND request = COALESCE($8, request)), \
+             pending = NOT (public = $5 AND wanted = $6 AND topics = $7 AND request = $8), \
              repository_id = (SELECT r.id FROM codesearch_repositories r \
                WHERE r.id = codesearch_connected.repository_id AND r.removed_at IS NULL), \
              is_added = is_added AND EXISTS (SELECT 1 FROM codesearch_repositories r \

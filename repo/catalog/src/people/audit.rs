@@ -213,20 +213,6 @@ impl Catalog {
         Ok(page)
     }
 
-    /// Returns the records with a sequence number above `after`, oldest first.
-    ///
-    /// # Errors
-    /// [`CatalogError::BrokenAudit`] if one of them is unreadable.
-    pub async fn audit_records(
-        &self,
-        tenant: &str,
-        after: u64,
-        limit: u32,
-    ) -> Result<Vec<AuditRecord>, CatalogError> {
-        let rows = self.audit_rows(tenant, after, limit).await?;
-        Ok(rows.into_iter().collect::<Result<_, _>>().map_err(|row| row.reason)?)
-    }
-
     async fn audit_rows(
         &self,
         tenant: &str,

@@ -88,12 +88,8 @@ impl Decoded for (TokenRecord, Option<Origin>) {
 
 #[boxed]
 impl Catalog {
-    /// Adds a token whose origin is inferred when it is first used.
-    pub async fn insert_token(&self, token: &TokenRecord) -> Result<(), CatalogError> {
-        self.insert_token_from(token, None).await
-    }
-
-    pub async fn insert_token_from(
+    /// Adds a token. A missing origin is inferred when the token is first used.
+    pub async fn insert_token(
         &self,
         token: &TokenRecord,
         origin: Option<&Origin>,

@@ -3,12 +3,12 @@
 //! "Public" is a finding with a date. `evidence` stores the last one for each URL, and `rule` decides from these
 //! records and the forges' lists which repositories are open, and until when.
 
-mod compat;
 mod evidence;
 mod rule;
 
 use std::time::Duration;
 
+use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::git::authority;
 
@@ -51,6 +51,17 @@ fn in_millis(time: Duration) -> i64 {
 
 #[boxed]
 impl Catalog {
+    /// Records whether a repository's remote can be fetched without a credential.
+    pub async fn set_anonymous(
+        &self,
+        id: RepositoryId,
+        is_anonymous: bool,
+    ) -> Result<(), CatalogError> {
+        let action = "recording whether a fetch needed a credential";
+        let sql = "UPDATE codesearch_repositories SET is_anonymous = $2 WHERE id = $1 AND is_anonymous <> $2";
+        self.execute(action, sql, &[&id.0, &is_anonymous]).await.map(drop)
+    }
+
     pub async fn open_version(&self) -> Result<OpenVersion, CatalogError> {
         let rewinds = self.rewinds();
         let sql = "SELECT number, stamp, (SELECT COALESCE(MAX(version), 0) FROM codesearch_public_version) \

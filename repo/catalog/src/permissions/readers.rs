@@ -4,7 +4,6 @@
 //! `codesearch_reader_changes` names, and computes the readers of the repositories that are related to them.
 
 mod awaited;
-mod compat;
 mod derive;
 mod links;
 pub(crate) mod lists;
@@ -20,7 +19,6 @@ use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
 
-pub use self::compat::Readers;
 pub use self::links::ForgeLinks;
 use self::lists::Names;
 pub use self::tables::ReaderTables;
@@ -45,7 +43,7 @@ pub struct Permissions {
     pub accounts: Vec<(AccountSource, Names)>,
 }
 
-/// A version that changes whenever [`Readers`] may have changed.
+/// A version that changes whenever [`Permissions`] may have changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReadersVersion {
     /// Number of connections whose lists of readers are outdated.
@@ -90,7 +88,7 @@ impl ReadersVersion {
 
 #[boxed]
 impl Catalog {
-    /// Returns the version of [`Catalog::readers`], or `None` while no forge provides readers.
+    /// Returns the version of the [`Permissions`], or `None` while no forge provides readers.
     pub async fn readers_version(&self) -> Result<Option<ReadersVersion>, CatalogError> {
         let counts: Counts = self.one(ACTION, readers_counts!(), &[&now()]).await?;
         if ReadersVersion::new(counts, None).is_none() {
@@ -99,14 +97,6 @@ impl Catalog {
         let sql = "SELECT id FROM codesearch_repositories ORDER BY id DESC LIMIT 1";
         let newest: Option<Uuid> = self.optional(ACTION, sql, &[]).await?;
         Ok(ReadersVersion::new(counts, newest))
-    }
-
-    /// Returns the repositories that are hidden until the next poll of their forge, and requests these polls. Reads all
-    /// rows, unlike [`Self::follow_readers`].
-    pub async fn request_polls_for_unlisted(&self) -> Result<HashSet<RepositoryId>, CatalogError> {
-        let mut tables = ReaderTables::default();
-        self.follow_readers(&mut tables, &mut |_: ReadersUpdate| {}).await?;
-        Ok(tables.unlisted())
     }
 
     /// Reads the changes that `tables` lacks, and passes their effect to `apply`. Returns the number of rows read,

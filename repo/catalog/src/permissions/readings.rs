@@ -7,8 +7,6 @@
 //! A webhook changes no list. It adds a [`Doubt`], which nodes subtract from every list that was read before it, so it needs
 //! no request to the forge and no reading under way can undo it. An expiry is a doubt too. All times come from
 //! [`Catalog::reading_time`].
-//!
-//! Nodes up to 0.4.0 know only the short lists in a repository's row, and thus a subset of its readers.
 
 mod doubts;
 pub(crate) mod expiry;
@@ -26,7 +24,6 @@ pub(crate) use self::doubts::Holder;
 pub use self::expiry::POLL_LEASE;
 pub use self::responses::StoredResponse;
 pub use self::state::{ReadingTimes, StoredReading, StoredReadings};
-pub(crate) use self::store::{ListRow, Write};
 use crate::database::sql::{Sql, Transaction};
 use crate::permissions::restrictions::ACTION;
 use crate::{Catalog, CatalogError, ForgeRepository, now};
@@ -102,13 +99,5 @@ impl Catalog {
         let at = tx.tick(connection).await?;
         tx.commit().await?;
         Ok(at.unwrap_or(0))
-    }
-
-    /// Returns whether nodes are running that need all readers in each repository's row.
-    async fn has_earlier_nodes(&self) -> Result<bool, CatalogError> {
-        let sql = "SELECT COUNT(*) FROM code_search_indexer_shards WHERE status IN ('active', 'draining') \
-             AND SUBSTR(version, 1, 4) IN ('0.1.', '0.2.', '0.3.', '0.4.')";
-        let count: i64 = self.one(ACTION, sql, &[]).await?;
-        Ok(count > 0)
     }
 }

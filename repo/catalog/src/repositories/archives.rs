@@ -12,10 +12,13 @@ use time::OffsetDateTime;
 use super::family::Change;
 use super::memory::Details;
 use super::rows::unreadable;
-use crate::compat::ARCHIVE_COLUMNS;
 use crate::database::sql::{Column, Decoded, Row, Sql, Transaction, Values, each, signed};
 use crate::database::text::{MAX_IDS_PER_STATEMENT, placeholders};
 use crate::{Catalog, CatalogError, Job, JobKind, StageColumns, now};
+
+/// An archived history is read as restored and cleared.
+const ARCHIVE_COLUMNS: &str = "phase, bundle, bytes, changed_at, CASE WHEN phase = 'restored' \
+     THEN COALESCE(history_archived_at = changed_at, FALSE) ELSE cleared END AS is_cleared";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Archive {
@@ -27,6 +30,13 @@ pub struct Archive {
     pub since: OffsetDateTime,
     /// Whether the data that the archive replaces is deleted.
     pub is_cleared: bool,
+}
+
+impl Archive {
+    /// Returns whether the repository is searched, while its git data is only in this archive.
+    pub fn keeps_text(&self) -> bool {
+        self.phase == ArchivePhase::Restored && self.is_cleared
+    }
 }
 
 /// A repository's archive and pin, which are stored apart from its record.

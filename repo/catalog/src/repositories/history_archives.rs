@@ -3,9 +3,22 @@
 use aeterna_index::RepositoryId;
 use aeterna_repo_boxed::boxed;
 
-use crate::compat::{FIRST_REQUEST, SET_HISTORY_ARCHIVED, SET_HISTORY_RESTORED};
 use crate::database::sql::Sql;
 use crate::{Catalog, CatalogError, Job, now};
+
+/// A job archives a history only while it has this number. Any later request turns it into a sync.
+const FIRST_REQUEST: i64 = 1;
+
+/// An archived history is stored in the phase `restored`. `history_archived_at` equals `changed_at` until the mirror
+/// is back.
+const SET_HISTORY_ARCHIVED: &str = "INSERT INTO codesearch_archives \
+     (repository_id, phase, bundle, bytes, changed_at, history_archived_at) \
+     VALUES ($1, 'restored', $2, $3, $4, $4) ON CONFLICT (repository_id) DO UPDATE SET \
+     bundle = excluded.bundle, bytes = excluded.bytes, changed_at = excluded.changed_at, \
+     history_archived_at = excluded.changed_at WHERE codesearch_archives.phase = 'restored'";
+const SET_HISTORY_RESTORED: &str = "INSERT INTO codesearch_archives (repository_id, phase, bundle, changed_at) \
+     VALUES ($1, 'restored', $2, $3) \
+     ON CONFLICT (repository_id) DO UPDATE SET history_archived_at = NULL";
 
 #[boxed]
 impl Catalog {

@@ -17,6 +17,9 @@ use super::rows::unreadable;
 use crate::database::sql::{Decoded, Row, Sql, Transaction, Values};
 use crate::{Catalog, CatalogError, now};
 
+/// The number of a request that records an indexing without a fetch. No stored job has it, so none is completed.
+pub const REQUEST_WITHOUT_FETCH: i64 = -1;
+
 named_enum! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
     pub enum JobKind {

@@ -15,7 +15,7 @@ use super::stages::archive_condition;
 use crate::database::sql::{Sql, Statement, Values, each, signed};
 use crate::database::text::{MAX_IDS_PER_STATEMENT, escape_like, json, placeholders};
 use crate::searches::pushes::UnindexedPullRequests;
-use crate::{Catalog, CatalogError, JobKind, StageColumns, now};
+use crate::{Catalog, CatalogError, JobKind, REQUEST_WITHOUT_FETCH, StageColumns, now};
 
 const SET_STATE: &str =
     "UPDATE codesearch_repositories SET state = $2, updated_at = $3 WHERE id = $1";
@@ -375,21 +375,13 @@ impl Catalog {
 
     /// Records the indexed revisions, marks the repository as ready, and requests the jobs of its other parts. Deletes
     /// the job unless it was requested again since `request`, and returns whether it was deleted.
+    ///
+    /// Alerts are told that the revisions lack the `unindexed` pull requests.
     pub async fn set_indexed(
         &self,
         id: RepositoryId,
         facts: &IndexedFacts,
-        parts: Option<&PartLayout>,
-        request: i64,
-    ) -> Result<bool, CatalogError> {
-        self.set_indexed_except(id, (facts, &Default::default()), parts, request).await
-    }
-
-    /// Like [`Self::set_indexed`], and tells alerts which pull requests the revisions lack.
-    pub async fn set_indexed_except(
-        &self,
-        id: RepositoryId,
-        (facts, unindexed): (&IndexedFacts, &UnindexedPullRequests),
+        unindexed: &UnindexedPullRequests,
         parts: Option<&PartLayout>,
         request: i64,
     ) -> Result<bool, CatalogError> {
@@ -410,10 +402,10 @@ impl Catalog {
              indexed_at = $3, updated_at = $3 WHERE id = $1 AND state = 'indexing'";
         let values: Values = &[&id.0, &signed(facts.document_count), &now()];
         tx.execute(action, sql, values).await?;
-        if request <= crate::compat::REQUEST_WITHOUT_FETCH {
+        if request <= REQUEST_WITHOUT_FETCH {
             tx.execute(action, super::failures::KEEP_FAILURE, &[&id.0]).await?;
         }
-        let is_fetched = request > crate::compat::REQUEST_WITHOUT_FETCH;
+        let is_fetched = request > REQUEST_WITHOUT_FETCH;
         tx.queue_pushes(id.0, facts.revisions.clone(), is_fetched, unindexed).await?;
         if let Some(parts) = parts {
             tx.set_parts(id.0, parts).await?;
@@ -423,17 +415,6 @@ impl Catalog {
         let done = tx.execute(action, sql, &[&id.0, &request]).await? == 1;
         tx.commit().await?;
         Ok(done)
-    }
-
-    /// Marks a repository as removed, which hides it at once, and requests its removal job.
-    ///
-    /// # Errors
-    /// [`CatalogError::OtherParts`] if the repository still has other parts.
-    pub async fn mark_removed(&self, id: RepositoryId) -> Result<(), CatalogError> {
-        match self.read_record(id).await?.map_or(0, |record| record.others.len()) {
-            0 => self.remove_family(id).await.map(drop),
-            parts => Err(CatalogError::OtherParts { parts: parts as i64 }),
-        }
     }
 
     pub async fn delete(&self, id: RepositoryId) -> Result<(), CatalogError> {

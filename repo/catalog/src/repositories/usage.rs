@@ -7,13 +7,20 @@ use aeterna_repo_boxed::boxed;
 use aeterna_repo_model::StoredUrl;
 use sqlx::AssertSqlSafe;
 use time::OffsetDateTime;
+use uuid::Uuid;
 
-use crate::compat::{USAGE_OF_NODES, usage_key};
 use crate::database::sql::{Sql, Values, each, signed};
 use crate::database::text::{MAX_IDS_PER_STATEMENT, placeholders};
 use crate::{Catalog, CatalogError, now, time_of};
 
 pub(crate) const DAY_MILLIS: i64 = 24 * 60 * 60 * 1000;
+/// The tenant of the rows of usage that record the days on which a node ran.
+pub(crate) const USAGE_OF_NODES: &str = "";
+
+/// Returns the `repository_id` of a row of usage. `None` stands for all repositories of a tenant.
+fn usage_key(repository: Option<RepositoryId>) -> Uuid {
+    repository.map_or(Uuid::nil(), |id| id.0)
+}
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct UsageCounts {

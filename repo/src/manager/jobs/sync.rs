@@ -359,7 +359,7 @@ impl SyncJob<'_> {
             inner.failures.note(&inner.catalog, id, false).await?;
         }
         let sent_at = crate::catalog::now();
-        catalog.set_indexed_except(id, (&facts, &unindexed), parts.as_ref(), job.request).await?;
+        catalog.set_indexed(id, &facts, &unindexed, parts.as_ref(), job.request).await?;
         inner.reconciler.note_recorded(id, sent_at);
         if lacks_wiki {
             inner.catalog.keep_failure(id).await?;

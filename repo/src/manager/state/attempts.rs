@@ -232,7 +232,7 @@ async fn stored(catalog: &Catalog) -> Result<Vec<(RepositoryId, Work, Count)>, M
 
 async fn store(catalog: &Catalog, (id, work): Key, count: Count) -> Result<(), ManagerError> {
     let Count { unfinished, blamed, has_grown } = count;
-    Ok(catalog.record_attempts(id, work.names().0, unfinished, blamed, has_grown).await?)
+    Ok(catalog.set_attempts(id, work.names().0, unfinished, blamed, has_grown).await?)
 }
 
 /// Replaces the counts of some repositories with those of the catalog.
@@ -307,7 +307,9 @@ pub(crate) async fn refusal(
         let catalog = inner.ownership.catalog_of(id)?;
         for (other, work, count) in stored(&inner.catalog).await? {
             if other == id {
-                catalog.set_attempts(id, work.names().0, count.unfinished, count.blamed).await?;
+                catalog
+                    .set_attempts(id, work.names().0, count.unfinished, count.blamed, false)
+                    .await?;
             }
         }
     }

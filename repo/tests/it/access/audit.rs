@@ -1,4 +1,4 @@
-use aeterna_access::audit::{AuditEvent, BrokenChain, Chain, Link, verify};
+use aeterna_access::audit::{AuditEvent, AuditRecord, BrokenChain, Chain, Link, verify};
 use aeterna_access::{Action, Actor};
 use aeterna_repo::catalog::{Catalog, CatalogError};
 use time::{Duration, OffsetDateTime};
@@ -14,6 +14,16 @@ fn event(tenant: &str, detail: &str) -> AuditEvent {
 
 fn events(tenant: &str, number: usize) -> Vec<AuditEvent> {
     (0..number).map(|number| event(tenant, &number.to_string())).collect()
+}
+
+async fn audit_records(
+    catalog: &Catalog,
+    tenant: &str,
+    after: u64,
+    limit: u32,
+) -> Vec<AuditRecord> {
+    let page = catalog.audit_page(tenant, after, limit).await.unwrap();
+    page.into_iter().map(Result::unwrap).collect()
 }
 
 async fn broken(catalog: &Catalog, tenant: &str) -> BrokenChain {
@@ -44,7 +54,7 @@ async fn nodes_that_append_at_the_same_time_make_one_chain() {
         for (tenant, number) in [("a", 160), ("b", 80)] {
             let chain = nodes[0].verify_audit(tenant).await.unwrap();
             assert_eq!((chain.start, chain.end.sequence), (Link::START, number));
-            let records = nodes[1].audit_records(tenant, 0, 1000).await.unwrap();
+            let records = audit_records(&nodes[1], tenant, 0, 1000).await;
             assert_eq!(records.len() as u64, number);
             assert_eq!(verify(Link::START, &records), Ok(chain.end));
         }
@@ -57,7 +67,7 @@ async fn records_are_read_in_pages_as_they_were_appended() {
         let nul = event("a", "a\0b");
         let written = catalog.append_audit(&[events("a", 4), vec![nul]].concat()).await.unwrap();
         catalog.append_audit(&events("b", 1)).await.unwrap();
-        let page = async |after| catalog.audit_records("a", after, 3).await.unwrap();
+        let page = async |after| audit_records(&catalog, "a", after, 3).await;
         assert_eq!([page(0).await, page(3).await].concat(), written);
         assert!(page(5).await.is_empty());
         assert_eq!(written[4].event.detail, "a\u{fffd}b");
@@ -231,12 +241,9 @@ async fn each_change_is_reported_with_its_record() {
                 assert_eq!(written[sequence as usize - 1].event.at, at, "{text}");
             }
         }
-        // Listing fails with the sequence number of the unreadable record.
+        // A page has the sequence number of the unreadable record.
         if of_sqlite {
-            let error = catalog.audit_records("n", 0, 100).await.unwrap_err();
-            assert_eq!(error.code(), "broken-audit");
-            assert!(error.to_string().contains("record 5"), "{error}");
-            assert_eq!(catalog.audit_records("n", 5, 100).await.unwrap().len(), 5);
+            assert_eq!(audit_records(&catalog, "n", 5, 100).await.len(), 5);
             for (tenant, number) in [("m", 5), ("n", 5), ("p", 5), ("q", 11), ("r", 10)] {
                 let page = catalog.audit_page(tenant, 0, 100).await.unwrap();
                 let unreadable: Vec<_> = page.iter().filter_map(|one| one.as_ref().err()).collect();
@@ -258,7 +265,7 @@ async fn a_failed_append_is_an_error_and_leaves_nothing() {
         assert_eq!(error.code(), "catalog-failed", "{error}");
         assert_eq!(catalog.audit_chain("a").await.unwrap().end, written[2].link());
         change(url, "UPDATE codesearch_audit SET sequence = 3 WHERE sequence = 5").await;
-        assert_eq!(catalog.audit_records("a", 0, 9).await.unwrap(), written);
+        assert_eq!(audit_records(&catalog, "a", 0, 9).await, written);
         let next = catalog.append_audit(&events("a", 1)).await.unwrap();
         assert_eq!(next[0].sequence, 4);
         catalog.verify_audit("a").await.unwrap();
@@ -285,11 +292,11 @@ async fn expired_records_are_deleted_and_the_rest_still_verifies() {
     let limit = now - Duration::days(10);
     assert_eq!(catalog.expire_audit(limit).await.unwrap(), 2_101);
     assert_eq!(catalog.expire_audit(limit).await.unwrap(), 0);
-    let rest = catalog.audit_records("a", 0, 10).await.unwrap();
+    let rest = audit_records(&catalog, "a", 0, 10).await;
     assert_eq!(rest, written[2_100..2_102]);
     let chain = Chain { start: written[2_099].link(), end: written[2_101].link() };
     assert_eq!(catalog.verify_audit("a").await.unwrap(), chain);
-    assert!(catalog.audit_records("b", 0, 10).await.unwrap().is_empty());
+    assert!(audit_records(&catalog, "b", 0, 10).await.is_empty());
 
     // New records continue the chain even after all earlier records have expired.
     assert_eq!(catalog.expire_audit(now).await.unwrap(), 2);

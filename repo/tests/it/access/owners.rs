@@ -36,7 +36,7 @@ async fn a_sign_out_ends_only_what_descends_from_its_principal() {
         let tokens = [token("a", name), token("a", "bot"), token("a", "bob"), token("b", name)];
         for (token, made_with) in tokens.iter().zip([None, Some(tokens[0].id), None, None]) {
             let origin = Origin { made_with, ownership: Ownership::Issued };
-            catalog.insert_token_from(token, Some(&origin)).await.unwrap();
+            catalog.insert_token(token, Some(&origin)).await.unwrap();
         }
         for name in [name, "änn\"%a"] {
             let session = StoredSession::new(person(name, "web"), None, now);
@@ -69,7 +69,7 @@ async fn the_audit_log_tells_the_owner_of_a_token_without_an_origin() {
         let object = format!("token {} of ann in the tenant a", own.id).into();
         let created = AuditEvent::decision(&ann, Action::ManageOwnTokens, &object, "add", true);
         catalog.append_audit(&[created]).await.unwrap();
-        catalog.insert_token(&own).await.unwrap();
+        catalog.insert_token(&own, None).await.unwrap();
 
         // The second pass reads the origin that the first has stored.
         for _ in 0..2 {

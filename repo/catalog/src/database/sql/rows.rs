@@ -139,7 +139,7 @@ macro_rules! row {
 }
 pub(crate) use row;
 
-/// Like [`row!`], and implements [`sqlx::FromRow`], which released types keep and sqlx's own queries need.
+/// Like [`row!`], and implements [`sqlx::FromRow`], which sqlx's own queries need.
 macro_rules! sqlx_row {
     (
         $(#[$attribute:meta])* pub struct $row:ident {

@@ -128,6 +128,7 @@ impl Names {
     }
 }
 
+/// Makes a list of principals, for tests that have no catalog.
 impl FromIterator<String> for Names {
     fn from_iter<T: IntoIterator<Item = String>>(names: T) -> Self {
         let list = sorted(names.into_iter().map(Person::principal));

@@ -17,8 +17,9 @@ pub struct ReadersUpdate {
 }
 
 impl ReadersUpdate {
-    /// Like [`Self::apply`].
-    pub fn apply_to(self, readers: &mut Arc<Permissions>, changes: &mut ChangeLog) {
+    /// Updates `readers`, which must have received all earlier updates. Logs the repositories whose entries change, and
+    /// their issues; if [`Permissions::by_forge`] changes, a new log begins.
+    pub fn apply(self, readers: &mut Arc<Permissions>, changes: &mut ChangeLog) {
         let Self { ids, readers: mut new } = self;
         let Some(ids) = ids else {
             if readers.by_forge != new.by_forge {

@@ -15,7 +15,7 @@ use crate::{Catalog, CatalogError, now, time_of};
 /// A list that still has a person this soon after the doubt about them is read once more. The forge may lag longer than
 /// expected, and nodes of 0.5.0 allow it no time.
 const SETTLING_MILLIS: i64 = 60_000;
-/// A doubt is kept at least this long, for readings that are under way and for the caches of nodes up to 0.4.0.
+/// A doubt is kept at least this long, for readings that are under way.
 const MIN_DOUBT_MILLIS: i64 = 3 * 3_600_000;
 
 #[derive(Clone, Debug, Default)]
@@ -38,8 +38,6 @@ pub struct StoredReadings {
     pub named_sets: BTreeSet<String>,
     /// The times of old doubts that no longer concern any list.
     pub settled: Vec<i64>,
-    /// Whether nodes are running that know no sets.
-    pub has_earlier_nodes: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -78,10 +76,9 @@ fn doubted_at(
 #[boxed]
 impl Catalog {
     pub async fn stored_readings(&self, connection: Uuid) -> Result<StoredReadings, CatalogError> {
-        let has_earlier_nodes = self.has_earlier_nodes().await?;
         let mut rows = self.reader_rows_of(connection).await?;
         let sets = rows.sets.remove(&connection).unwrap_or_default();
-        let mut all = StoredReadings { has_earlier_nodes, ..StoredReadings::default() };
+        let mut all = StoredReadings::default();
         let (mut open, mut named) = (BTreeSet::new(), BTreeSet::new());
         for row in &rows.connected {
             let (at, requests) = (row.read_at.unwrap_or(0), row.requests.unwrap_or(0));

@@ -7,7 +7,6 @@ use uuid::Uuid;
 
 use super::responses::UNUSED_MILLIS;
 use super::{Members, Observation, Reading, SetReading};
-use crate::compat::READERS_ELSEWHERE;
 use crate::database::sql::{Sql, Transaction, Values};
 use crate::database::text::json;
 use crate::permissions::readers::lists::digest;
@@ -16,28 +15,30 @@ use crate::{Catalog, CatalogError, ForgeRepository, now};
 
 /// Longer lists are stored once, instead of in each repository's row.
 const MAX_READERS_IN_ROW: usize = 32;
+/// The list in the row of a repository whose readers are all in sets or in a shared list. It is empty, but differs from
+/// `[]`, which is the sign of a deleted repository.
+const READERS_ELSEWHERE: &str = "[ ]";
 
 /// The columns with a repository's readers.
 #[derive(Default)]
-pub(crate) struct ListRow {
-    /// `None` replaces any reading.
-    pub(crate) at: Option<i64>,
-    pub(crate) source: Option<String>,
-    pub(crate) requests: i64,
+struct ListRow {
+    at: i64,
+    source: Option<String>,
+    requests: i64,
     /// `None` for a repository that is not restricted.
-    pub(crate) code: Option<String>,
-    pub(crate) issues: Option<String>,
-    pub(crate) pull_requests: Option<String>,
-    pub(crate) account_ids: Option<String>,
+    code: Option<String>,
+    issues: Option<String>,
+    pull_requests: Option<String>,
+    account_ids: Option<String>,
     /// The id and the members of the shared list.
-    pub(crate) shared: Option<(Uuid, String)>,
-    pub(crate) sets: Option<String>,
+    shared: Option<(Uuid, String)>,
+    sets: Option<String>,
 }
 
 impl ListRow {
-    fn new(connection: Uuid, reading: &Reading, may_share: bool) -> Self {
+    fn new(connection: Uuid, reading: &Reading) -> Self {
         let Reading { at, source, requests, code, issues, pull_requests, sets } = reading;
-        let is_long = may_share && issues.len() > MAX_READERS_IN_ROW;
+        let is_long = issues.len() > MAX_READERS_IN_ROW;
         let (shared, own): (Members, Members) = code.clone().into_iter().partition(|(login, _)| {
             is_long
                 && issues.contains(login)
@@ -54,7 +55,7 @@ impl ListRow {
         };
         let members = (!shared.is_empty()).then(|| json(&shared));
         Self {
-            at: Some(*at),
+            at: *at,
             source: source.clone(),
             requests: *requests,
             code: Some(code),
@@ -68,13 +69,13 @@ impl ListRow {
 }
 
 /// A change of one repository's rows.
-pub(crate) struct Write<'a> {
-    pub(crate) forge_id: &'a str,
+struct Write<'a> {
+    forge_id: &'a str,
     /// With whether the local repository needs an update.
-    pub(crate) description: Option<(&'a ForgeRepository, bool)>,
-    pub(crate) lists: Option<ListRow>,
+    description: Option<(&'a ForgeRepository, bool)>,
+    lists: Option<ListRow>,
     /// Whether the lists only replace those of the same source.
-    pub(crate) is_repeated: bool,
+    is_repeated: bool,
 }
 
 impl Transaction<'_> {
@@ -209,11 +210,11 @@ impl Catalog {
         if all.is_empty() {
             return Ok(HashSet::new());
         }
-        let (may_share, mut writes) = (!self.has_earlier_nodes().await?, Vec::new());
+        let mut writes = Vec::new();
         for Observation { repository, is_new, is_pending, reading } in all {
             let lists = match repository.readers {
-                Some(_) => reading.as_ref().map(|one| ListRow::new(connection, one, may_share)),
-                None => Some(ListRow { at: Some(began), ..ListRow::default() }),
+                Some(_) => reading.as_ref().map(|one| ListRow::new(connection, one)),
+                None => Some(ListRow { at: began, ..ListRow::default() }),
             };
             let description = is_new.then_some((repository, *is_pending));
             let forge_id = &repository.forge_id;
@@ -229,12 +230,12 @@ impl Catalog {
         forge_id: &str,
         reading: &Reading,
     ) -> Result<bool, CatalogError> {
-        let lists = Some(ListRow::new(connection, reading, !self.has_earlier_nodes().await?));
+        let lists = Some(ListRow::new(connection, reading));
         let writes = [Write { forge_id, description: None, lists, is_repeated: true }];
         Ok(self.write_connected(connection, &writes).await?.is_empty())
     }
 
-    pub(crate) async fn write_connected(
+    async fn write_connected(
         &self,
         id: Uuid,
         writes: &[Write<'_>],
@@ -251,7 +252,7 @@ impl Catalog {
                 tx.optional(ACTION, sql, &[&id, forge_id]).await?;
             let (read_at, source) = stored.unwrap_or_default();
             if let Some(new) = lists
-                && (new.at.is_some() && new.at < read_at || *is_repeated && new.source != source)
+                && (Some(new.at) < read_at || *is_repeated && new.source != source)
             {
                 superseded.insert((*forge_id).to_owned());
                 continue;

@@ -24,18 +24,9 @@ impl Catalog {
     }
 
     /// Records the unfinished attempts at some work. Does nothing if the repository was deleted.
+    ///
+    /// `has_grown` says whether the process has grown during the last attempt.
     pub async fn set_attempts(
-        &self,
-        id: RepositoryId,
-        work: &str,
-        unfinished: u32,
-        blamed: u32,
-    ) -> Result<(), CatalogError> {
-        self.record_attempts(id, work, unfinished, blamed, false).await
-    }
-
-    /// Like [`Self::set_attempts`], and records whether the process has grown during the last attempt.
-    pub async fn record_attempts(
         &self,
         id: RepositoryId,
         work: &str,

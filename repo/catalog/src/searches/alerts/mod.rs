@@ -2,24 +2,35 @@
 //! an event has a delivery for each channel.
 
 mod commits;
-mod compat;
 mod deliveries;
 mod events;
 mod pull_requests;
+mod stored_query;
 
 use aeterna_repo_boxed::boxed;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-use self::compat::{query_columns, query_of};
 pub use self::deliveries::{Delivery, DeliveryOutcome, DeliveryState, DueDelivery};
 pub use self::events::{
     AlertEvent, AlertMatch, EventContent, MAX_MATCHES, MatchKind, NewAlertEvent,
 };
-use crate::compat::{held_by, is_held};
+use self::stored_query::{query_columns, query_of};
 use crate::database::sql::{Decoded, Row, Sql, Transaction, Values};
 use crate::database::text::{check_text, shortened};
 use crate::{Catalog, CatalogError, millis, now};
+
+/// The condition for an alert that an administrator paused. Rows of earlier releases have only the reason.
+macro_rules! is_held {
+    () => {
+        "(held OR COALESCE(problem, '') LIKE '% paused the alert')"
+    };
+}
+
+/// Returns the reason that `is_held!` recognises.
+fn held_by(administrator: &str) -> String {
+    format!("{administrator} paused the alert")
+}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Alert {

@@ -1,4 +1,4 @@
-//! Keeps the meaning of stored queries the same in all releases. Earlier ones search for `pr:open` as text.
+//! The columns of an alert's query. A stored query keeps its meaning, although earlier releases searched for `pr:open` as text.
 
 use aeterna_index::search::new_query;
 
