@@ -41,7 +41,7 @@ pub enum Outcome<T = ()> {
     Stopping,
 }
 
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize)]
 pub struct FolderSize {
     pub root: PathBuf,
     pub repository: String,

@@ -18,10 +18,6 @@ pub struct IndexedFolder {
 }
 
 impl IndexedFolder {
-    pub fn new(root: PathBuf, repository: String) -> Self {
-        Self { root, repository }
-    }
-
     /// Returns the root of the innermost of these folders that contains a directory.
     pub fn root_around<'a>(folders: &'a [Self], directory: &Path) -> Option<&'a Path> {
         let roots = folders.iter().map(|folder| folder.root.as_path());

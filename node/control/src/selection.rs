@@ -47,7 +47,7 @@ impl Selected {
 }
 
 /// The files in one directory.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize)]
 pub struct Listed {
     /// The path from the directory of the request; empty for that one itself.
     pub directory: String,

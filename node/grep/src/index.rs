@@ -113,19 +113,21 @@ impl Walk<'_> {
         if mounts.as_ref().is_some_and(|table| table.len() as u64 > MAX_REQUEST_BYTES / 2) {
             return Err("there are too many mounts to compare them with the server's");
         }
-        let mut select = Select::default();
-        select.directories = directories;
-        select.start = self.start.clone();
-        select.global_rules = gitconfig_excludes_path();
-        select.wants_excluded = self.widens() || self.has_selection();
-        select.mounts = mounts.map(|table| String::from_utf8_lossy(&table).into_owned());
+        let select = Select {
+            directories,
+            start: self.start.clone(),
+            global_rules: gitconfig_excludes_path(),
+            wants_excluded: self.widens() || self.has_selection(),
+            mounts: mounts.map(|table| String::from_utf8_lossy(&table).into_owned()),
+            ..Select::default()
+        };
         Ok((typed, select))
     }
 
     /// `source` names the server's knowledge in the messages of `--debug`.
     fn ask(&self, typed: &[&PathBuf], select: &Select, source: &str) -> Answer {
         let paths = select.directories.iter().map(|directory| directory.path.clone());
-        let Selected { places, listed, .. } = match Home::of_user().select(select) {
+        let Selected { places, listed } = match Home::of_user().select(select) {
             Ok(selected) if selected.places.len() == typed.len() => selected,
             Ok(_) => return self.unused("the server has answered for other folders"),
             Err(error) => {

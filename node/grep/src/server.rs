@@ -85,7 +85,7 @@ mod tests {
             std::fs::create_dir_all(at(path)).unwrap();
         }
         std::fs::write(at("tree/.gitignore"), "ignored\n").unwrap();
-        let indexed = [IndexedFolder::new(at("plain"), "local/plain".to_owned())];
+        let indexed = [IndexedFolder { root: at("plain"), repository: "local/plain".to_owned() }];
         let roots = |path: &str, files, elapsed, has_server, indexed: &[IndexedFolder]| {
             let answer = Answer { unindexed: vec![at(path)], has_server, ..Answer::default() };
             answer.roots_to_index(is_slow(files, elapsed), indexed)

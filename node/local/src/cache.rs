@@ -283,9 +283,11 @@ impl LocalServer {
         let (server, repositories) = (Arc::clone(self), self.repositories().await?);
         blocking(move || {
             let size = |folder: &IndexedFolder| {
-                let mut size = FolderSize::default();
-                size.root.clone_from(&folder.root);
-                size.repository.clone_from(&folder.repository);
+                let mut size = FolderSize {
+                    root: folder.root.clone(),
+                    repository: folder.repository.clone(),
+                    bytes: 0,
+                };
                 if let Some(one) = repositories.iter().find(|one| one.name == folder.repository) {
                     let mirror = server.state.config.base_path.join(one.id.to_string());
                     size.bytes = Amount::in_folder(&mirror).bytes + server.index_bytes(one.id);

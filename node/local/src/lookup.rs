@@ -140,9 +140,7 @@ impl Answer<'_> {
             }
             match (str::from_utf8(&path), String::from_utf8(names)) {
                 (Ok(directory), Ok(names)) if are_readable => {
-                    let mut listed = Listed::default();
-                    (listed.directory, listed.names) = (directory.to_owned(), names);
-                    self.listed.push(listed);
+                    self.listed.push(Listed { directory: directory.to_owned(), names });
                 }
                 _ => self.add_candidate(path),
             }

@@ -205,7 +205,7 @@ impl LocalServer {
         let (place, listed, taken) = (root.to_owned(), self.cache.listed(), taken.clone());
         let name =
             blocking(move || repository_for(&place, &listed, &taken)).await.map_err(failed)?;
-        let listed = IndexedFolder::new(root.to_owned(), name.clone());
+        let listed = IndexedFolder { root: root.to_owned(), repository: name.clone() };
         self.add_to_list(&turn, listed).await.map_err(failed)?;
         let config = &self.state.config;
         let options = Options {

@@ -1,7 +1,7 @@
-//! An internal crate with the parts of the caches of first pages and of visible repositories.
+//! The parts of the caches of first pages and of visible repositories.
 //!
 //! Every search consults both, so it is a hot crate. `aeterna_node_service::cache` puts these parts together with the
-//! settings and the client of Redis. The types that it exports are released.
+//! settings and the client of Redis.
 //!
 //! - A [`key::Key`] is a digest of all inputs of a [`value::Value`]; [`sets`] digests sets of repositories for it.
 //! - A [`store::Store`], such as [`memory::Memory`], keeps the values, and [`flights`] merges concurrent misses.

@@ -1,7 +1,7 @@
-//! An internal crate that formats and writes the lines of the log.
+//! Formats and writes the lines of the log.
 //!
 //! Every request has a span and a line, so it is a hot crate. `aeterna_node_service::telemetry` configures it, and
-//! exports [`request`] and [`stderr`], whose public items are therefore released.
+//! exports [`request`] and [`stderr`].
 
 mod access_lines;
 pub mod request;
