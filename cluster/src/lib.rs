@@ -39,7 +39,6 @@
 //! ```
 
 pub mod codec;
-mod compat;
 pub mod consensus;
 pub mod copies;
 #[cfg(any(feature = "fuzzing", test))]

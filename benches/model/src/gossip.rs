@@ -79,7 +79,7 @@ async fn start(model: Model, shards: &[u64], interval: Duration) -> Result<Vec<G
             grace: interval * 400,
         };
         let facts = facts(model, shards, number);
-        let membership = Membership::start(config, facts.clone()).await?;
+        let membership = Membership::start(config, facts.clone(), None).await?;
         if join.len() < SEEDS {
             join.push(membership.address().to_string());
         }

@@ -57,8 +57,6 @@ use store::{Identity, PublishedMap, StateMachine, Store};
 use types::{Raft, Request};
 use watcher::StatusWatcher;
 
-pub use crate::compat::consensus::*;
-
 const MADE: &str = "made the shard map";
 
 pub struct Consensus {

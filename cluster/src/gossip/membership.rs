@@ -55,39 +55,29 @@ pub struct Membership {
 }
 
 impl Membership {
-    /// Binds the socket and starts to look for other nodes.
+    /// Binds the socket and starts to look for other nodes. No peer sees the node without its `holdings`.
     ///
     /// # Errors
     /// See [`GossipError`]. It is not an error if no node answers, since others may start later.
-    pub async fn start(config: GossipConfig, facts: Facts) -> Result<Self, GossipError> {
-        Self::start_with(config, facts, Arc::new(SystemResolver::default())).await
+    pub async fn start(
+        config: GossipConfig,
+        facts: Facts,
+        holdings: Option<&Holdings>,
+    ) -> Result<Self, GossipError> {
+        Self::start_with(config, facts, holdings, Arc::new(SystemResolver::default())).await
     }
 
     pub async fn start_with(
         config: GossipConfig,
         facts: Facts,
-        resolver: Arc<dyn Resolve>,
-    ) -> Result<Self, GossipError> {
-        Self::start_from(config, Vec::new(), facts, resolver).await
-    }
-
-    /// Like [`Self::start`], for a node that reports its [`Holdings`]. No peer sees the node without a report.
-    pub async fn start_reporting(
-        config: GossipConfig,
-        facts: Facts,
-        holdings: &Holdings,
-    ) -> Result<Self, GossipError> {
-        let entries = holdings.entries(std::iter::empty()).into_iter().collect();
-        Self::start_from(config, entries, facts, Arc::new(SystemResolver::default())).await
-    }
-
-    async fn start_from(
-        config: GossipConfig,
-        mut entries: Vec<(String, String)>,
-        facts: Facts,
+        holdings: Option<&Holdings>,
         resolver: Arc<dyn Resolve>,
     ) -> Result<Self, GossipError> {
         config.check()?;
+        let mut entries = Vec::new();
+        if let Some(holdings) = holdings {
+            entries.extend(holdings.entries(std::iter::empty()));
+        }
         entries.extend(facts.checked_entries()?);
         let thread = GossipThread::start().await;
         let thread = thread.map_err(|error| GossipError::Ended(error.to_string()))?;

@@ -36,5 +36,3 @@ pub use membership::Membership;
 pub(crate) use membership::differ_in_age_only;
 pub use observe::{Liveness, Peer};
 pub use restores::RestoreProgress;
-
-pub use crate::compat::gossip::*;

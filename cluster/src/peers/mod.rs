@@ -39,8 +39,6 @@ use channel::Identity;
 use releases::PlainNodes;
 use tls::TlsSettings;
 
-pub use crate::compat::peers::*;
-
 pub const CLUSTER_HEADER: &str = "aeterna-cluster";
 pub const FROM_HEADER: &str = "aeterna-from";
 pub const TO_HEADER: &str = "aeterna-to";

@@ -30,8 +30,6 @@ use crate::name::{NodeName, ShardId};
 pub use context::Space;
 pub(crate) use context::{Context, Return};
 
-pub use crate::compat::placement::*;
-
 /// Upper limit of a node's load after [`rebalance`], in percent of its share. With very large shards, a node may exceed
 /// it.
 pub const OVERLOAD_PERCENT: u64 = 125;

@@ -91,7 +91,6 @@ pub struct GossipAdapter {
     holdings: watch::Receiver<Arc<HoldingsView>>,
     /// Usage, in thousandths, above which a disk is full.
     disk_full_permille: u64,
-    has_all_ages: bool,
     /// The last view. Its `Arc` is the key of caches, so it is replaced only when the view or the holdings change.
     made: Mutex<Option<CachedView>>,
 }
@@ -104,21 +103,12 @@ struct CachedView {
 
 impl GossipAdapter {
     pub fn new(membership: &Membership, disk_full_permille: u64) -> Arc<Self> {
-        Self::with_ages(membership, disk_full_permille, true)
-    }
-
-    /// Without `has_all_ages`, only suspected peers have the age of their heartbeat, so that the view seldom changes.
-    pub fn with_ages(
-        membership: &Membership,
-        disk_full_permille: u64,
-        has_all_ages: bool,
-    ) -> Arc<Self> {
-        let (peers, holdings) = (membership.peers(), membership.watch_holdings());
-        Arc::new(Self { peers, holdings, disk_full_permille, has_all_ages, made: Mutex::default() })
-    }
-
-    fn shows_age(&self, peer: &Peer) -> bool {
-        self.has_all_ages || peer.suspected || peer.gone()
+        Arc::new(Self {
+            peers: membership.peers(),
+            holdings: membership.watch_holdings(),
+            disk_full_permille,
+            made: Mutex::default(),
+        })
     }
 
     fn view(&self, peer: &Peer, holdings: &HoldingsView) -> PeerView {
@@ -146,7 +136,7 @@ impl GossipAdapter {
             map_version: *map_version,
             shards_serving: peer.facts.shards_serving,
             shard_bytes: sizes.collect(),
-            heartbeat_age: if self.shows_age(peer) { peer.heartbeat_age } else { Duration::ZERO },
+            heartbeat_age: if shows_age(peer) { peer.heartbeat_age } else { Duration::ZERO },
             suspected: peer.suspected,
             liveness: peer.liveness,
         }
@@ -157,6 +147,11 @@ impl GossipAdapter {
         u128::from(used) * 1_000
             > u128::from(facts.disk_total) * u128::from(self.disk_full_permille)
     }
+}
+
+/// Only suspected and departed peers have the age of their heartbeat, so that the view seldom changes.
+fn shows_age(peer: &Peer) -> bool {
+    peer.suspected || peer.gone()
 }
 
 fn electorate(known: &KnownVoters) -> Electorate {
@@ -175,7 +170,7 @@ impl MembershipApi for GossipAdapter {
         }
         let holdings = self.holdings();
         let before = made.take().filter(|before| Arc::ptr_eq(&before.holdings, &holdings));
-        let has_ages = of.values().any(|peer| self.shows_age(peer));
+        let has_ages = of.values().any(shows_age);
         let view = match before {
             Some(before) if !has_ages && differ_in_age_only(&before.of, &of) => before.view,
             before => {
@@ -227,13 +222,8 @@ mod tests {
         };
         let (gossip, peers) = watch::channel(Arc::default());
         let (reports, holdings) = watch::channel(Arc::default());
-        let adapter = GossipAdapter {
-            peers,
-            holdings,
-            disk_full_permille: 900,
-            has_all_ages: false,
-            made: Mutex::default(),
-        };
+        let adapter =
+            GossipAdapter { peers, holdings, disk_full_permille: 900, made: Mutex::default() };
         let mut replaces_view = |change: fn(&mut Peer)| {
             let before = adapter.peers();
             change(&mut peer);

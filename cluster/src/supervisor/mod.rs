@@ -65,8 +65,6 @@ pub use mistakes::{delete_shards_at_once, take_votes_along};
 pub use rebalance::{Load, RebalancePlan, RebalanceReport};
 pub use run::{Supervisor, SupervisorConfig, SupervisorParts};
 
-pub use crate::compat::supervisor::*;
-
 /// The shards on this node's disk. Calls for the same shard overlap only where a method says so.
 #[async_trait]
 pub trait ShardHost: Send + Sync + 'static {

@@ -60,7 +60,7 @@ fn facts(node: &str) -> Facts {
 }
 
 async fn start(node: &str, generation: u64, join: &[SocketAddr]) -> Membership {
-    Membership::start(config(node, generation, join), facts(node)).await.unwrap()
+    Membership::start(config(node, generation, join), facts(node), None).await.unwrap()
 }
 
 async fn until(node: &Membership, expected: impl Fn(&Peers) -> bool) -> Arc<Peers> {
@@ -149,7 +149,7 @@ async fn a_departure_is_seen_at_once() {
     // The heartbeat timeout is longer than the test.
     let hour = Duration::from_secs(3600);
     let patient = GossipConfig { heartbeat_timeout: hour, grace: 2 * hour, ..config("a", 1, &[]) };
-    let first = Membership::start(patient, facts("a")).await.unwrap();
+    let first = Membership::start(patient, facts("a"), None).await.unwrap();
     let second = start("b", 1, &[first.address()]).await;
     until(&first, |peers| alive(peers) == ["a", "b"]).await;
     second.leave().await;
@@ -169,13 +169,15 @@ async fn foreign_packets_are_counted_and_ignored() {
         keys: Some(keys),
         ..config(node, 1, join)
     };
-    let first = Membership::start(with("a", keys(1, None), &[]), facts("a")).await.unwrap();
+    let first = Membership::start(with("a", keys(1, None), &[]), facts("a"), None).await.unwrap();
     let seed = [first.address()];
-    let second = Membership::start(with("b", keys(1, None), &seed), facts("b")).await.unwrap();
-    let wrong_key = Membership::start(with("c", keys(2, None), &seed), facts("c")).await.unwrap();
+    let second =
+        Membership::start(with("b", keys(1, None), &seed), facts("b"), None).await.unwrap();
+    let wrong_key =
+        Membership::start(with("c", keys(2, None), &seed), facts("c"), None).await.unwrap();
     let mut other = with("d", keys(1, None), &seed);
     other.cluster = Uuid::from_u128(8);
-    let wrong_cluster = Membership::start(other, facts("d")).await.unwrap();
+    let wrong_cluster = Membership::start(other, facts("d"), None).await.unwrap();
     let keyless = start("e", 1, &seed).await;
     let stranger = UdpSocket::bind(loopback(0)).await.unwrap();
     stranger.send_to(b"GET / HTTP/1.1\r\n\r\n", first.address()).await.unwrap();
@@ -214,9 +216,9 @@ async fn keys_are_replaced_while_nodes_run() {
         keys: Some(keys(1, None)),
         ..config(node, 1, join)
     };
-    let first = Membership::start(with("a", &[]), facts("a")).await.unwrap();
+    let first = Membership::start(with("a", &[]), facts("a"), None).await.unwrap();
     let joining = with("b", &[first.address()]);
-    let second = Membership::start(joining, facts("b")).await.unwrap();
+    let second = Membership::start(joining, facts("b"), None).await.unwrap();
     let nodes = [&first, &second];
     // All nodes accept the new key, then all use it, then all drop the old one.
     for step in [keys(1, Some(2)), keys(2, Some(1)), keys(2, None)] {
@@ -235,7 +237,7 @@ async fn keys_are_replaced_while_nodes_run() {
     for node in nodes {
         assert_eq!(node.counters().refused[&Rejection::Key], 0);
     }
-    let late = Membership::start(with("c", &[first.address()]), facts("c")).await.unwrap();
+    let late = Membership::start(with("c", &[first.address()]), facts("c"), None).await.unwrap();
     until_counted(&first, |counters| counters.refused[&Rejection::Key] > 0).await;
     assert_eq!(late.peers().borrow().len(), 1);
 }
@@ -281,7 +283,7 @@ async fn seeds_are_resolved_until_a_peer_is_found() {
     let names = Arc::new(Names::default());
     let join = |node: &str, seed: &str| {
         let config = GossipConfig { join: vec![seed.to_owned()], ..config(node, 1, &[]) };
-        Membership::start_with(config, facts(node), Arc::clone(&names) as Arc<dyn Resolve>)
+        Membership::start_with(config, facts(node), None, Arc::clone(&names) as Arc<dyn Resolve>)
     };
     let by_host = format!("later.test:{}", first.address().port());
     let second = join("b", &by_host).await.unwrap();
@@ -303,7 +305,7 @@ async fn two_halves_find_each_other() {
     let names = Arc::new(Names::default());
     let join = |node: &str, seeds: Vec<String>| {
         let config = GossipConfig { join: seeds, ..config(node, 1, &[]) };
-        Membership::start_with(config, facts(node), Arc::clone(&names) as Arc<dyn Resolve>)
+        Membership::start_with(config, facts(node), None, Arc::clone(&names) as Arc<dyn Resolve>)
     };
     let first = join("a", vec![]).await.unwrap();
     let third = join("c", vec![]).await.unwrap();
@@ -347,12 +349,12 @@ async fn large_facts_arrive_without_ip_fragments() {
     // The first node's call to its seed reveals its real address.
     let hidden =
         GossipConfig { advertise: through, ..config("a", 1, &[unread.local_addr().unwrap()]) };
-    let first = Membership::start(hidden, much("a")).await.unwrap();
+    let first = Membership::start(hidden, much("a"), None).await.unwrap();
     let (_, server) = timeout(PATIENCE, unread.recv_from(&mut [0; 2_000])).await.unwrap().unwrap();
     tokio::spawn(relay_small_datagrams(relay, server));
     let hidden =
         GossipConfig { advertise: unread.local_addr().unwrap(), ..config("b", 1, &[through]) };
-    let second = Membership::start(hidden, much("b")).await.unwrap();
+    let second = Membership::start(hidden, much("b"), None).await.unwrap();
     for node in [&first, &second] {
         let peers = until(node, |peers| alive(peers) == ["a", "b"]).await;
         assert!(peers.values().all(|peer| peer.facts.shard_bytes.len() == 8_192));
@@ -368,7 +370,7 @@ async fn facts_larger_than_a_message_arrive() {
     });
     let much = Facts { shard_bytes: sizes.collect(), ..facts("b") };
     let joining = config("b", 1, &[first.address()]);
-    let second = Membership::start(joining, much.clone()).await.unwrap();
+    let second = Membership::start(joining, much.clone(), None).await.unwrap();
     let peers = until(&first, |peers| alive(peers) == ["a", "b"]).await;
     let published = &peers[&name("b")].facts.shard_bytes;
     assert_eq!(published.len(), much.shard_bytes.len(), "whoever is shown is known whole");
@@ -382,7 +384,7 @@ async fn facts_larger_than_a_message_arrive() {
 #[tokio::test]
 async fn invalid_settings_are_refused_at_the_start() {
     let refused = async |config: GossipConfig, facts: Facts| {
-        Membership::start(config, facts).await.map(|_| ()).unwrap_err()
+        Membership::start(config, facts, None).await.map(|_| ()).unwrap_err()
     };
     let any = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
     let good = || (config("a", 1, &[]), facts("a"));
@@ -396,7 +398,7 @@ async fn invalid_settings_are_refused_at_the_start() {
         assert!(matches!(error, GossipError::NoKey { .. }), "{error}");
     }
     let keyed = GossipConfig { keys: Some(keys(1, None)), listen: any, ..good().0 };
-    assert!(Membership::start(keyed.clone(), good().1).await.is_ok());
+    assert!(Membership::start(keyed.clone(), good().1, None).await.is_ok());
     let error = refused(GossipConfig { advertise: any, ..keyed }, good().1).await;
     assert!(matches!(error, GossipError::Advertise(_)), "{error}");
     let error = change(|config, _| config.join.push("http://a/".into())).await;
@@ -419,7 +421,7 @@ async fn ipv4_and_ipv6_nodes_gossip() {
         keys: Some(keys(1, None)),
         ..config(node, 1, join)
     };
-    let started = Membership::start(over_both("a", &[]), facts("a")).await;
+    let started = Membership::start(over_both("a", &[]), facts("a"), None).await;
     if UdpSocket::bind(any).await.is_err() {
         // On a machine without IPv6, the start must fail.
         assert!(matches!(started, Err(GossipError::Bind { .. })));
@@ -427,9 +429,9 @@ async fn ipv4_and_ipv6_nodes_gossip() {
     }
     let first = started.unwrap();
     let over_ipv4 = GossipConfig { listen: loopback(0), ..over_both("b", &[first.address()]) };
-    let second = Membership::start(over_ipv4, facts("b")).await.unwrap();
+    let second = Membership::start(over_ipv4, facts("b"), None).await.unwrap();
     let joining = over_both("c", &[second.address()]);
-    let third = Membership::start(joining, facts("c")).await.unwrap();
+    let third = Membership::start(joining, facts("c"), None).await.unwrap();
     for node in [&first, &second, &third] {
         until(node, |peers| alive(peers) == ["a", "b", "c"]).await;
         assert_eq!(node.counters().send_failures, 0);
@@ -444,7 +446,7 @@ async fn nodes_gossip_over_ipv6() {
         advertise: local,
         ..config(node, 1, join)
     };
-    let started = Membership::start(over_ipv6("a", &[]), facts("a")).await;
+    let started = Membership::start(over_ipv6("a", &[]), facts("a"), None).await;
     if UdpSocket::bind(local).await.is_err() {
         // On a machine without IPv6, the start must fail.
         assert!(matches!(started, Err(GossipError::Bind { .. })));
@@ -452,7 +454,8 @@ async fn nodes_gossip_over_ipv6() {
     }
     let first = started.unwrap();
     assert!(first.address().is_ipv6());
-    let second = Membership::start(over_ipv6("b", &[first.address()]), facts("b")).await.unwrap();
+    let second =
+        Membership::start(over_ipv6("b", &[first.address()]), facts("b"), None).await.unwrap();
     for node in [&first, &second] {
         until(node, |peers| alive(peers) == ["a", "b"]).await;
         assert_eq!(node.counters().send_failures, 0);

@@ -14,7 +14,7 @@ use aeterna_cluster::peers::ControlService;
 use aeterna_cluster::router::{Router, Target};
 use aeterna_cluster::shard_map::{Command, Member, Shard};
 use aeterna_cluster::supervisor::rules::Rules;
-use aeterna_cluster::supervisor::{MembershipApi, Parts, Supervisor, SupervisorConfig};
+use aeterna_cluster::supervisor::{MembershipApi, Supervisor, SupervisorConfig, SupervisorParts};
 use aeterna_proto::{ProposeRequest, RaftRequest, ShardMapRequest};
 use aeterna_repo::catalog::Fence;
 use aeterna_repo::cold_storage::{ClusterClaim, ColdLimits, ColdProbe, ColdStorage};
@@ -243,7 +243,7 @@ pub async fn run(setup: Setup, begun: Arc<Mutex<Option<RunningNode>>>) {
     let config = SupervisorConfig { rules: rules(*size), ..SupervisorConfig::default() };
     let supervisor = Arc::new(Supervisor::start(
         config,
-        Parts {
+        SupervisorParts {
             consensus: Arc::clone(&consensus) as _,
             membership,
             host: aeterna_host::shard_host(Arc::clone(&host) as _),

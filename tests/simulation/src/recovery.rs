@@ -43,7 +43,7 @@ impl Survivor {
         };
         let (old, new) = (open(&disk)?, open(&made)?);
         runtime.block_on(async {
-            let remains = old.remains(claim.cluster, claim.shards).await?;
+            let remains = old.contents(claim.cluster, claim.shards).await?;
             let on_disk = remains.as_ref().and_then(|remains| remains.map.clone());
             let newest_map = newest_map.map(|map| ShardMap::clone(&map));
             let known = on_disk.into_iter().chain(newest_map).max_by_key(ShardMap::version);

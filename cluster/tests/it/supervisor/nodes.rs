@@ -195,10 +195,8 @@ impl Nodes {
             ..Facts::default()
         };
         let gossip = self.gossip(number);
-        let membership = match self.reports_holdings {
-            true => Membership::start_reporting(gossip, facts.clone(), &holdings([])).await,
-            false => Membership::start(gossip, facts.clone()).await,
-        };
+        let report = self.reports_holdings.then(|| holdings([]));
+        let membership = Membership::start(gossip, facts.clone(), report.as_ref()).await;
         let membership = Arc::new(membership.unwrap());
         self.seed.get_or_insert(membership.address());
         let view = GossipAdapter::new(&membership, 900);

@@ -89,7 +89,7 @@ impl Opening {
             self.take_part(config, gossip_config, &mut facts, &report, &peers).await?;
         peers.admit_previous_release(membership.peers());
         let adapter: Arc<dyn MembershipApi> =
-            GossipAdapter::with_ages(&membership, config.disk_high_percent * 10, false);
+            GossipAdapter::new(&membership, config.disk_high_percent * 10);
         let router = Router::new(
             self.name.clone(),
             id,
@@ -199,8 +199,7 @@ impl Opening {
         let mut started = None;
         if let Some(former) = DiskOwner::read(&self.folder).filter(|owner| owner.name != self.name)
         {
-            let membership =
-                Membership::start_reporting(gossip.clone(), facts.clone(), report).await?;
+            let membership = Membership::start(gossip.clone(), facts.clone(), Some(report)).await?;
             former.check_gone(&membership, &config.data).await?;
             started = Some(membership);
         }
@@ -222,7 +221,7 @@ impl Opening {
         DiskOwner { name: self.name.clone(), raft_id: facts.raft_id }.save(&self.folder);
         let membership = match started {
             Some(membership) => membership,
-            None => Membership::start_reporting(gossip, facts.clone(), report).await?,
+            None => Membership::start(gossip, facts.clone(), Some(report)).await?,
         };
         Ok((consensus, Arc::new(membership)))
     }

@@ -320,7 +320,7 @@ impl RunningNodes {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             ..Facts::default()
         };
-        let membership = Membership::start(gossip, facts).await.map_err(StartError::from)?;
+        let membership = Membership::start(gossip, facts, None).await.map_err(StartError::from)?;
         tokio::time::sleep(GOSSIP_TIME).await;
         peers.admit_previous_release(membership.peers());
         let gossiped = membership.peers().borrow().clone();
