@@ -11,14 +11,13 @@
 //! | 4 | id of the cluster key |
 //! | 8 | id of the cluster |
 //! | 16 | the sender's random number |
-//! | 8 | counter, big endian; its highest bit says that the sender uses pieces |
+//! | 8 | counter, big endian; its highest bit is set |
 //! | 8 | milliseconds since 1970, big endian |
-//! | 1 | whether it is a whole message, a piece or first half, or a last half |
+//! | 1 | whether it is a whole message or a piece |
 //! | … | the sealed message, and a tag of 16 bytes |
 //!
 //! Everything before the message is authenticated too. Many networks drop IP fragments, so a message of more than
-//! 1 KiB is sent in pieces of that size. Nodes of 0.3.0 and earlier send two halves instead. These are read too, so that
-//! a starting node learns the release of such nodes and refuses to join them.
+//! 1 KiB is sent in pieces of that size.
 //!
 //! A process that has just started does not remember earlier packets, so for two minutes it would accept recorded ones.
 //! This is harmless, because heartbeats and the versions of values only grow.
@@ -47,8 +46,8 @@ pub const MAX_SKEW_MS: u64 = 120_000;
 /// Size of the replay window: a packet may arrive this many packets late.
 const WINDOW: u64 = 128;
 
-/// The bit of the counter that is set if the sender divides large messages into pieces instead of halves.
-const USES_PIECES: u64 = 1 << 63;
+/// Nodes of 0.6.0 join pieces only if the highest bit of their counter is set.
+const INITIAL_COUNTER: u64 = 1 << 63;
 
 /// The secret that all nodes of a cluster share. `Debug` does not show it.
 #[derive(Clone, derive_more::Debug)]
@@ -180,11 +179,7 @@ impl Sealer {
         rand::fill(&mut session).map_err(|_| SealError::Library)?;
         let of_session = key.of_session(&session)?;
         let cluster = cluster_tag(cluster);
-        Ok(Self { key: of_session, key_id: key.id, cluster, session, counter: 0 })
-    }
-
-    pub(super) fn in_pieces(key: &ClusterKey, cluster: Uuid) -> Result<Self, SealError> {
-        Ok(Self { counter: USES_PIECES, ..Self::new(key, cluster)? })
+        Ok(Self { key: of_session, key_id: key.id, cluster, session, counter: INITIAL_COUNTER })
     }
 
     /// Seals a message in one packet, or in several if it is large.
@@ -195,13 +190,8 @@ impl Sealer {
         if message.len() <= PIECE_BYTES {
             return Ok(vec![self.packet(message, Fragment::Whole, now_ms)?]);
         }
-        if self.counter & USES_PIECES != 0 {
-            let seal = |piece: Vec<u8>| self.packet(&piece, Fragment::First, now_ms);
-            return pieces::split(message).map(seal).collect();
-        }
-        let (first, last) = message.split_at(message.len() / 2);
-        let first = self.packet(first, Fragment::First, now_ms)?;
-        Ok(vec![first, self.packet(last, Fragment::Last, now_ms)?])
+        let seal = |piece: Vec<u8>| self.packet(&piece, Fragment::Piece, now_ms);
+        pieces::split(message).map(seal).collect()
     }
 
     fn packet(&mut self, text: &[u8], part: Fragment, now_ms: u64) -> Result<Vec<u8>, SealError> {
@@ -233,8 +223,6 @@ pub struct Opener {
 struct Session {
     key: LessSafeKey,
     window: ReplayWindow,
-    /// The first half of a message, and its counter.
-    half: Option<(u64, Vec<u8>)>,
     pieces: Pieces,
 }
 
@@ -287,7 +275,7 @@ impl Opener {
         }
         if let Some(key) = fresh {
             let (window, pieces) = (ReplayWindow::new(WINDOW), Pieces::default());
-            self.sessions.get_or_insert(place, || Session { key, window, half: None, pieces });
+            self.sessions.get_or_insert(place, || Session { key, window, pieces });
         }
         let session = self.sessions.states.get_mut(&place).ok_or(Rejection::Forged)?;
         if !session.window.record(header.counter) {
@@ -302,17 +290,7 @@ impl Session {
         self.pieces.expire(self.window.highest);
         match part {
             Fragment::Whole => Some(text),
-            Fragment::First if counter & USES_PIECES != 0 => self.pieces.add(counter, &text),
-            Fragment::First => {
-                self.half = Some((counter, text));
-                None
-            }
-            // If a half is lost or the halves arrive in the wrong order, the message is lost. Gossip tolerates that.
-            Fragment::Last => {
-                let (_, mut first) = self.half.take_if(|(first, _)| *first + 1 == counter)?;
-                first.extend_from_slice(&text);
-                Some(first)
-            }
+            Fragment::Piece => self.pieces.add(counter, &text),
         }
     }
 }
@@ -320,16 +298,14 @@ impl Session {
 #[derive(Clone, Copy)]
 enum Fragment {
     Whole = 0,
-    First = 1,
-    Last = 2,
+    Piece = 1,
 }
 
 impl Fragment {
     fn of(byte: u8) -> Option<Self> {
         match byte {
             0 => Some(Self::Whole),
-            1 => Some(Self::First),
-            2 => Some(Self::Last),
+            1 => Some(Self::Piece),
             _ => None,
         }
     }
@@ -416,6 +392,13 @@ mod tests {
     }
 
     #[test]
+    fn the_highest_bit_of_the_counter_is_set() {
+        let (mut sealer, _) = pair();
+        let packet = one(&mut sealer, b"x");
+        assert_eq!(Header::read(packet.first_chunk().unwrap()).counter >> 63, 1);
+    }
+
+    #[test]
     fn any_modification_is_refused() {
         let (mut sealer, mut opener) = pair();
         let packet = one(&mut sealer, b"node-1 is alive");
@@ -469,9 +452,9 @@ mod tests {
     }
 
     #[test]
-    fn a_single_fragment_yields_no_message() {
+    fn pieces_of_different_messages_yield_nothing() {
         let (mut sealer, mut opener) = pair();
-        let large = vec![7; MAX_PAYLOAD + 1];
+        let large = vec![7; PIECE_BYTES + 1];
         let [first, _]: [Vec<u8>; 2] = sealer.seal(&large, NOW).unwrap().try_into().unwrap();
         let [_, other_last]: [Vec<u8>; 2] = sealer.seal(&large, NOW).unwrap().try_into().unwrap();
         assert_eq!(opener.open(&first, NOW), Ok(None));

@@ -34,12 +34,12 @@ pub struct Seals {
 
 impl Seals {
     pub fn new(keys: &ClusterKeys, cluster: Uuid) -> Result<Self, SealError> {
-        let sealer = Mutex::new(Sealer::in_pieces(&keys.current, cluster)?);
+        let sealer = Mutex::new(Sealer::new(&keys.current, cluster)?);
         Ok(Self { cluster, sealer, opener: Mutex::new(Opener::new(keys, cluster)) })
     }
 
     pub fn replace(&self, keys: &ClusterKeys) -> Result<(), SealError> {
-        let sealer = Sealer::in_pieces(&keys.current, self.cluster)?;
+        let sealer = Sealer::new(&keys.current, self.cluster)?;
         *self.sealer.lock() = sealer;
         self.opener.lock().replace_keys(keys);
         Ok(())

@@ -56,7 +56,7 @@ mod tests {
 
     fn pair() -> (Sealer, Opener) {
         let keys = ClusterKeys::without_secret(Uuid::nil());
-        (Sealer::in_pieces(&keys.current, Uuid::nil()).unwrap(), Opener::new(&keys, Uuid::nil()))
+        (Sealer::new(&keys.current, Uuid::nil()).unwrap(), Opener::new(&keys, Uuid::nil()))
     }
 
     #[test]
