@@ -5,7 +5,6 @@
 
 mod check;
 mod clients;
-mod compat;
 mod disks;
 mod faults;
 mod final_requests;

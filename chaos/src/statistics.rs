@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use aeterna_index::search::GapReason;
+use aeterna_index::search::{Gap, GapReason};
 
 use crate::check::JUDGE;
-use crate::compat::gap_reason;
 use crate::history::{Answer, Call, Ending, Entry, Micros, Operation, Outage, Span};
 
 /// Gaps that the clients' own additions and pushes cause, also without a fault.
@@ -84,6 +83,12 @@ pub(crate) fn recoveries(entries: &[Entry]) -> Vec<Recovery> {
         recovery(fault, outage, searches.iter().copied().filter(counts))
     };
     outages.iter().zip(ends).map(recovery).collect()
+}
+
+/// Returns the precise reason of a gap that the history has recorded as `code: message`.
+fn gap_reason(recorded: &str) -> Option<GapReason> {
+    let (code, message) = recorded.split_once(": ")?;
+    Gap::decode(code, message, &[]).map(|gap| gap.reason)
 }
 
 fn is_unharmed(answer: &Answer) -> bool {

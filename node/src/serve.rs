@@ -270,7 +270,7 @@ async fn run_opened(
         None => (None, None),
     };
     let cache = Cache::open(&config, Arc::clone(&metrics));
-    let access = Access::open_node(&config, Arc::clone(&manager), Arc::clone(&cache)).await?;
+    let access = Access::open(&config, Arc::clone(&manager), Arc::clone(&cache)).await?;
     let mut tasks = manager.watched_tasks();
     tasks.spawn("policies", Arc::clone(&access).follow());
     tasks.spawn("audit-expiry", Arc::clone(&access).expire_audit());

@@ -262,16 +262,8 @@ impl IdentityStore {
     }
 
     /// Returns the login from the tenant's credential with the most specific prefix for a remote.
+    /// `layouts` are those of the forges on the remote's host.
     pub async fn login(
-        &self,
-        tenant: &str,
-        remote: Remote<'_>,
-    ) -> Result<Option<Login>, CredentialError> {
-        self.login_on(tenant, remote, &[]).await
-    }
-
-    /// Like [`Self::login`], for a remote whose host has forges with these layouts.
-    pub async fn login_on(
         &self,
         tenant: &str,
         remote: Remote<'_>,
@@ -287,9 +279,9 @@ impl IdentityStore {
         Ok(Some(Login { prefix, secret }))
     }
 
-    /// Names the holder of the rate limit that the login of [`Self::login_on`] counts against. The name is the same on all
+    /// Names the holder of the rate limit that the login of [`Self::login`] counts against. The name is the same on all
     /// nodes, outlasts an app's hourly tokens, and changes with [`Self::rotate`].
-    pub async fn account_on(
+    pub async fn account(
         &self,
         tenant: &str,
         remote: Remote<'_>,
@@ -303,16 +295,8 @@ impl IdentityStore {
         Ok(Some(format!("{} {} {port} {owner}", one.id, one.changed_at.unix_timestamp_nanos())))
     }
 
+    /// Returns the prefix of the credential that [`Self::login`] uses.
     pub async fn prefix(
-        &self,
-        tenant: &str,
-        remote: Remote<'_>,
-    ) -> Result<Option<Prefix>, CredentialError> {
-        self.prefix_on(tenant, remote, &[]).await
-    }
-
-    /// Returns the prefix of the credential that [`Self::login_on`] uses.
-    pub async fn prefix_on(
         &self,
         tenant: &str,
         remote: Remote<'_>,

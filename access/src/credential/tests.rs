@@ -63,7 +63,7 @@ fn remote(protocol: Protocol, path: &str) -> Remote<'_> {
 
 /// Returns the secret that a tenant's remote gets.
 async fn given(store: &IdentityStore, tenant: &str, remote: Remote<'_>) -> Option<String> {
-    match store.login(tenant, remote).await.unwrap()?.secret {
+    match store.login(tenant, remote, &[]).await.unwrap()?.secret {
         LoginSecret::Basic { password, .. } => Some(password.expose().to_owned()),
         LoginSecret::SshKey { key, .. } => Some(key.expose().to_owned()),
         LoginSecret::Withheld { reason } => Some(format!("withheld: {reason}")),
@@ -186,7 +186,7 @@ async fn an_access_token_has_the_user_name_that_its_host_wants() {
     changed.await.unwrap();
     for (host, expected) in [("gitlab.com", "oauth2"), ("bitbucket.org", "x-token-auth")] {
         let remote = Remote { host, ..remote(Protocol::Https, "/acme/app") };
-        let login = store.login("acme", remote).await.unwrap().unwrap();
+        let login = store.login("acme", remote, &[]).await.unwrap().unwrap();
         let LoginSecret::Basic { user, password } = login.secret else { panic!("{host}") };
         assert_eq!((&*user, password.expose()), (expected, "access"));
     }
@@ -234,7 +234,7 @@ async fn logins_and_webhooks_outlast_an_outage_of_the_store_and_a_restart() {
     let set = |outage| *documents.1.lock().unwrap() = outage;
     let (other, remote) = (node(&shared), remote(Protocol::Https, "/acme/app"));
     let added = other.add("a", password(remote.host, "hunter2"), "ann").await.unwrap();
-    assert!(start().login("a", remote).await.is_err(), "unknown credentials are not absent");
+    assert!(start().login("a", remote, &[]).await.is_err(), "unknown credentials are not absent");
     assert_eq!(start().derived("webhook").await.unwrap().len(), 1);
 
     set(Outage::None);

@@ -104,19 +104,6 @@ impl GitHubError {
 }
 
 impl GitHubSettings {
-    /// Returns settings without organisations and roles.
-    pub fn new(url: &str, client_id: &str, client_secret: ClientSecret) -> Self {
-        Self {
-            url: url.to_owned(),
-            client_id: client_id.to_owned(),
-            client_secret,
-            organizations: Vec::new(),
-            roles: BTreeSet::new(),
-            group_roles: BTreeMap::new(),
-            allow_private_addresses: false,
-        }
-    }
-
     /// Checks the settings without contacting GitHub, and returns its URL.
     pub fn check(&self) -> Result<Url, GitHubSettingsError> {
         let is_root =
@@ -229,9 +216,15 @@ mod tests {
     use crate::token::Secret;
 
     fn github(change: impl FnOnce(&mut GitHubSettings)) -> Result<GitHub, GitHubSettingsError> {
-        let secret = ClientSecret::Value(Secret::new("secret"));
-        let mut settings = GitHubSettings::new("https://git.test", "aeterna", secret);
-        settings.organizations = vec!["Acme".to_owned()];
+        let mut settings = GitHubSettings {
+            url: "https://git.test".to_owned(),
+            client_id: "aeterna".to_owned(),
+            client_secret: ClientSecret::Value(Secret::new("secret")),
+            organizations: vec!["Acme".to_owned()],
+            roles: BTreeSet::new(),
+            group_roles: BTreeMap::new(),
+            allow_private_addresses: false,
+        };
         change(&mut settings);
         GitHub::new(settings)
     }

@@ -100,21 +100,6 @@ impl Provider {
             None => DeviceLogin::Pending(Duration::from_secs(sign_in.interval)),
         })
     }
-
-    /// Polls at the provider's interval until the person decides or the code expires.
-    pub async fn wait_for_device_login(
-        &self,
-        mut sign_in: DeviceSignIn,
-    ) -> Result<Login, SignInError> {
-        let mut pause = Duration::from_secs(sign_in.interval);
-        loop {
-            tokio::time::sleep(pause).await;
-            match self.poll_device_login(&mut sign_in).await? {
-                DeviceLogin::Pending(interval) => pause = interval,
-                DeviceLogin::Complete(signed_in) => return Ok(*signed_in),
-            }
-        }
-    }
 }
 
 impl DeviceSignIn {
@@ -203,8 +188,8 @@ mod tests {
         fake.answer(TOKENS, 400, r#"{"error":"authorization_pending"}"#);
         assert_eq!(pause(&provider, &mut sign_in).await, 1);
         fake.answer(TOKENS, 200, &json!({"id_token": fake.token("ann")}).to_string());
-        sign_in.interval = 0;
-        let done = provider.wait_for_device_login(sign_in).await.unwrap();
+        let polled = provider.poll_device_login(&mut sign_in).await.unwrap();
+        let DeviceLogin::Complete(done) = polled else { panic!("the sign-in is still pending") };
         assert_eq!(done.caller.principal, "ann");
         let request = fake.requests(TOKENS).remove(0);
         assert_eq!(request.form("grant_type"), GRANT);

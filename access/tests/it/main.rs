@@ -99,7 +99,7 @@ async fn a_device_sign_in_is_confirmed_in_a_browser() {
             assert_eq!(bob.caller.groups, names(&["backend"]));
             provider.refresh_login(&bob.tokens).await.unwrap();
         }
-        _ => panic!("the provider does not know of the confirmation"),
+        DeviceLogin::Pending(_) => panic!("the provider does not know of the confirmation"),
     }
 }
 

@@ -65,7 +65,7 @@ impl Forges {
         let path = address.decoded_path();
         let (remote, layout) = remote(address, &path);
         let signed = match self.manager.identities().filter(|_| may_sign_in) {
-            Some(identities) => identities.account_on(tenant, remote, layout.as_slice()).await?,
+            Some(identities) => identities.account(tenant, remote, layout.as_slice()).await?,
             None => None,
         };
         let origin = address.server.origin().ascii_serialization();
@@ -81,7 +81,7 @@ impl Forges {
         let path = address.decoded_path();
         let (remote, layout) = remote(address, &path);
         let found = match self.manager.identities().filter(|_| may_sign_in) {
-            Some(identities) => identities.login_on(tenant, remote, layout.as_slice()).await,
+            Some(identities) => identities.login(tenant, remote, layout.as_slice()).await,
             None => Ok(None),
         };
         let login = match found.map_err(ManagerError::from)?.map(|login| login.secret) {

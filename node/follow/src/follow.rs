@@ -189,7 +189,7 @@ impl Forges {
         let operations = self.manager.for_caller(&caller);
         let choice = operations.choose_shard(&listed.url, Some(&listed.name), relatives).await?;
         let Some(cluster) = &self.cluster else { return Ok(Some(choice.id(self.manager.index()))) };
-        let served = cluster.served_location_in(&choice);
+        let served = cluster.served_location(&choice);
         Ok(served.filter(|(_, location)| matches!(location, Location::Here)).map(|(id, _)| id))
     }
 

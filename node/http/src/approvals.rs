@@ -109,7 +109,7 @@ async fn finish(
         let operations = manager.for_caller(&node);
         let choice =
             operations.choose_shard(&request.url, request.name.as_deref(), relatives).await?;
-        let id = match cluster.map(|cluster| cluster.served_location_in(&choice)) {
+        let id = match cluster.map(|cluster| cluster.served_location(&choice)) {
             None => choice.id(manager.index()),
             Some(Some((id, Location::Here))) => id,
             // The owner of the shard finishes this approval.

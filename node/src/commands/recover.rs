@@ -8,7 +8,7 @@ use aeterna_node_api::cluster::{RecoverPlan, RecoverRequest};
 use aeterna_node_cli::client::Client;
 use aeterna_node_cli::terminal::printable;
 use aeterna_node_cli::{CommandError, Exit};
-use aeterna_node_service::cluster::recover::{MapSource, PlanError, PreparedRecovery};
+use aeterna_node_service::cluster::recover::{MapSource, PreparedRecovery, RecoverError};
 use aeterna_repo::SERVER_MARK;
 use reqwest::Method;
 
@@ -27,15 +27,15 @@ pub async fn run(args: &ClusterRecoverArgs) -> Result<Exit, CommandError> {
         )));
     }
     let failed =
-        |error: PlanError| CommandError::Other(format!("cannot recover the cluster: {error}"));
-    let recovering = PreparedRecovery::plan(&loaded.config).await.map_err(failed)?;
+        |error: RecoverError| CommandError::Other(format!("cannot recover the cluster: {error}"));
+    let recovering = PreparedRecovery::prepare(&loaded.config).await.map_err(failed)?;
     let shown = io::stdout().write_all(describe_recovery(&recovering).as_bytes());
     let agreed = shown.map_err(CommandError::from).and_then(|()| confirm(args));
     if !matches!(agreed, Ok(true)) {
         recovering.abandon().await;
         return agreed.map(|_| report_unchanged(args));
     }
-    recovering.carry_out().await.map_err(|error| failed(error.into()))?;
+    recovering.carry_out().await.map_err(failed)?;
     println!("Done. Start this node, then the others, which will join the new group.");
     Ok(Exit::Success)
 }

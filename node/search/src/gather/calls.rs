@@ -143,7 +143,7 @@ impl Gathering<'_> {
             let node = (&**self.cluster, self.access, self.pages);
             return part::start(node, self.caller, request, &assignment.shards, None);
         }
-        if let Some(left) = self.cluster.busy().left_for(&assignment.node, request.caller) {
+        if let Some(left) = self.cluster.busy().left(&assignment.node, request.caller) {
             let busy = GatherFailure::Busy { node: assignment.node.clone(), left };
             return PartStream::failed(NodeFailure::Refused(busy));
         }
@@ -260,7 +260,7 @@ impl Gathering<'_> {
         if let NodeFailure::Refused(error @ GatherFailure::Refused(_)) = &failed
             && let Some(again_after) = error.busy_for()
         {
-            self.cluster.busy().pause_for(&node, self.request.caller, again_after);
+            self.cluster.busy().pause(&node, self.request.caller, again_after);
         }
         if !self.calls[source].hedges.is_empty() {
             return self.take_over(source);

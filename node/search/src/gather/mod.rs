@@ -231,7 +231,7 @@ fn unaccounted(cluster: &Cluster, plan: &mut Plan) -> Option<Gap> {
 /// Refuses a search early if it needs a node that has just had no slot for its caller.
 fn shed(cluster: &Arc<Cluster>, plan: &Plan, caller: u64) -> Result<(), GatherFailure> {
     for assignment in &plan.assignments {
-        let Some(left) = cluster.busy().left_for(&assignment.node, caller) else { continue };
+        let Some(left) = cluster.busy().left(&assignment.node, caller) else { continue };
         if !plan::replacements(cluster, assignment).1.is_empty() {
             cluster.metrics().part("shed");
             return Err(GatherFailure::Busy { node: assignment.node.clone(), left });

@@ -8,12 +8,13 @@
 use std::collections::BTreeMap;
 
 use aeterna_access::policy::{DEFAULT_DOCUMENT, DEFAULT_POLICIES, PolicyEvaluator};
-use aeterna_repo::catalog::CatalogError;
-use aeterna_repo::catalog::PolicyVersion;
+use aeterna_repo::catalog::{CatalogError, PolicyVersion};
 
 use super::Access;
 use super::policies::PolicyChangeError;
 
+/// Maximum number of attempts to store a change that conflicts with concurrent changes.
+const ATTEMPTS: usize = 10;
 /// Begins the stored comment of each version of the policies that a client of a Cedar Agent has made.
 const AGENT_COMMENT: &str = "Cedar Agent API: ";
 
@@ -21,9 +22,6 @@ const AGENT_COMMENT: &str = "Cedar Agent API: ";
 pub(super) fn may_be_incomplete(version: &PolicyVersion) -> bool {
     version.comment.starts_with(AGENT_COMMENT)
 }
-
-/// Maximum number of attempts to store a change that conflicts with concurrent changes.
-const ATTEMPTS: usize = 10;
 
 impl Access {
     /// Returns the newest documents, which may not be in force yet.

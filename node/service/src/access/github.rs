@@ -63,12 +63,17 @@ pub(crate) fn github_settings(config: &Config) -> Result<Option<GitHubSettings>,
     }
     let missing = || bad("github.client_secret_file", "`github.client_id` needs it");
     let secret = ClientSecret::File(PathBuf::from(secret.as_ref().ok_or_else(missing)?));
-    let mut settings = GitHubSettings::new(&config.github_url, client_id, secret);
-    settings.organizations = words(organizations.as_deref().unwrap_or_default());
-    settings.roles = words(&config.github_roles).into_iter().collect();
-    settings.group_roles = group_roles(config.github_group_roles.0.as_deref().unwrap_or_default())
+    let group_roles = group_roles(config.github_group_roles.0.as_deref().unwrap_or_default())
         .map_err(|_| bad("github.group_roles", "expected GROUP=ROLE pairs separated by commas"))?;
-    settings.allow_private_addresses = config.github_allow_private_addresses;
+    let settings = GitHubSettings {
+        url: config.github_url.to_string(),
+        client_id: client_id.to_string(),
+        client_secret: secret,
+        organizations: words(organizations.as_deref().unwrap_or_default()),
+        roles: words(&config.github_roles).into_iter().collect(),
+        group_roles,
+        allow_private_addresses: config.github_allow_private_addresses,
+    };
     settings.check().map_err(|error| bad(error.setting(), &error.to_string()))?;
     Ok(Some(settings))
 }

@@ -84,10 +84,6 @@ pub struct InProgress {
     _counted: [Permit; 2],
 }
 
-// The released type has these traits. It can only be dropped, so no state can be seen after a panic.
-impl std::panic::UnwindSafe for InProgress {}
-impl std::panic::RefUnwindSafe for InProgress {}
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Exceeded {
     /// See [`Consumer::words`].

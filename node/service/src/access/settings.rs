@@ -47,7 +47,7 @@ pub enum AccessError {
 }
 
 impl Access {
-    pub async fn open_node(
+    pub async fn open(
         config: &Config,
         manager: Arc<RepoManager>,
         cache: Arc<Cache>,

@@ -385,17 +385,12 @@ impl Cluster {
         }
     }
 
-    /// Returns an id for a new repository whose shard is served. A new cluster serves no shard in
-    /// its first seconds, so this waits up to `FIRST_SHARD_TIMEOUT`.
-    pub async fn id_for_new(&self, tenant: &str, name: &str) -> RepositoryId {
-        self.id_in(&ShardChoice::by_name(tenant, name)).await
-    }
-
-    /// Like [`Self::id_for_new`], in the chosen shard if that is served.
+    /// Returns an id for a new repository whose shard is served, if possible in the chosen shard. A new cluster serves no
+    /// shard in its first seconds, so this waits up to `FIRST_SHARD_TIMEOUT`.
     pub async fn id_in(&self, choice: &ShardChoice) -> RepositoryId {
         let until = Instant::now() + FIRST_SHARD_TIMEOUT;
         loop {
-            if let Some((id, _)) = self.served_location_in(choice) {
+            if let Some((id, _)) = self.served_location(choice) {
                 return id;
             }
             if Instant::now() >= until || self.lacks_majority() && !self.has_map() {
@@ -405,13 +400,8 @@ impl Cluster {
         }
     }
 
-    /// Like [`Self::id_for_new`], but with the location, and returns `None` instead of waiting.
-    pub fn served_location(&self, tenant: &str, name: &str) -> Option<(RepositoryId, Location)> {
-        self.served_location_in(&ShardChoice::by_name(tenant, name))
-    }
-
-    /// Like [`Self::served_location`], in the chosen shard if that is served.
-    pub fn served_location_in(&self, choice: &ShardChoice) -> Option<(RepositoryId, Location)> {
+    /// Like [`Self::id_in`], but with the location, and returns `None` instead of waiting.
+    pub fn served_location(&self, choice: &ShardChoice) -> Option<(RepositoryId, Location)> {
         let ids = choice.ids(self.manager.index()).take(ID_TRIES);
         ids.map(|id| (id, self.location_of(id))).find(|(_, location)| match location {
             Location::Here => true,

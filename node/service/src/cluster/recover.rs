@@ -26,7 +26,6 @@ use time::OffsetDateTime;
 
 pub use self::request::{RecoverRefusal, recover_if_requested};
 use super::start::{self, SavedIdentity, StartError};
-pub use super::witnesses::PlanError;
 use super::witnesses::Witnesses;
 use super::{FOLDER, RAFT_FOLDER, registry, restore_guard};
 use crate::config::Config;
@@ -56,6 +55,13 @@ pub enum RecoverError {
         "{by} has already recovered the group (recovery {number}): start this node as usual, and it joins"
     )]
     Done { by: String, number: u32 },
+    #[error(
+        "running nodes that this one cannot reach ({nodes}) use {stores}. A recovery would stop their cluster. Give a copy \
+         of a cluster its own database and bucket (`aeterna docs recovery`); to recover the original, first stop those nodes"
+    )]
+    InUse { nodes: String, stores: String },
+    #[error("another `aeterna cluster recover` uses this cold storage; run it on one node only")]
+    Concurrent,
     #[error("cannot read the catalog: {0}")]
     Catalog(#[from] aeterna_repo::catalog::CatalogError),
 }
@@ -105,16 +111,8 @@ pub struct PreparedRecovery {
 impl PreparedRecovery {
     /// Checks whether recovery is necessary and possible, without changing anything.
     pub async fn prepare(config: &Config) -> Result<Self, RecoverError> {
-        Self::plan(config).await.map_err(|error| match error {
-            PlanError::Other(error) => error,
-            refusal => StartError::Recover(refusal.to_string()).into(),
-        })
-    }
-
-    /// Like [`Self::prepare`], with the refusals that [`RecoverError`] cannot express.
-    pub async fn plan(config: &Config) -> Result<Self, PlanError> {
         if config.cluster_join.0.is_empty() {
-            return Err(RecoverError::Alone.into());
+            return Err(RecoverError::Alone);
         }
         let name = start::name(config)?;
         let cold = ColdStorage::open_shared(&start::cold_config(config)?, ColdLimits::default())?;
@@ -134,7 +132,7 @@ impl PreparedRecovery {
             let (around, epochs) = survey(config, &name, &cold, &claim, remains.as_ref()).await?;
             // Another node may have recovered the group meanwhile, and not lead yet.
             let last = last_recovery(&cold, remains.as_ref(), token).await?;
-            Ok::<_, PlanError>((token, remains, around, epochs, last))
+            Ok::<_, RecoverError>((token, remains, around, epochs, last))
         };
         let inspected = inspected.await;
         let (token, remains, around, epochs, (number, begun)) = match inspected {
@@ -212,13 +210,13 @@ async fn survey(
     cold: &ColdStorage,
     claim: &ClusterClaim,
     remains: Option<&DiskContents>,
-) -> Result<(RunningNodes, BTreeMap<ShardId, Epoch>), PlanError> {
+) -> Result<(RunningNodes, BTreeMap<ShardId, Epoch>), RecoverError> {
     let catalog = restore_guard::open_catalog(config).await?;
     let surveyed = async {
         let witnesses = Witnesses::watch(&catalog, cold).await?;
         let found = RunningNodes::find(config, name, claim, remains, &witnesses).await;
         witnesses.end().await;
-        Ok::<_, PlanError>((found?, epochs(&catalog, cold).await?))
+        Ok::<_, RecoverError>((found?, epochs(&catalog, cold).await?))
     };
     let surveyed = surveyed.await;
     catalog.close().await;
@@ -279,7 +277,7 @@ impl RunningNodes {
         claim: &ClusterClaim,
         remains: Option<&DiskContents>,
         witnesses: &Witnesses<'_>,
-    ) -> Result<Self, PlanError> {
+    ) -> Result<Self, RecoverError> {
         tokio::time::sleep(registry::WRITE_EVERY).await;
         // Gossip under the name of a running node would make that node stop.
         witnesses.rule_out(|node| node.name == name.as_str()).await?;

@@ -18,25 +18,6 @@ const ROLL_CALL_INTERVAL: Duration = Duration::from_secs(4);
 const ROLL_CALL_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_NAMED: usize = 5;
 
-#[derive(Debug, thiserror::Error)]
-pub enum PlanError {
-    #[error(
-        "running nodes that this one cannot reach ({nodes}) use {stores}. A recovery would stop their cluster. Give a copy \
-         of a cluster its own database and bucket (`aeterna docs recovery`); to recover the original, first stop those nodes"
-    )]
-    InUse { nodes: String, stores: String },
-    #[error("another `aeterna cluster recover` uses this cold storage; run it on one node only")]
-    Concurrent,
-    #[error(transparent)]
-    Other(RecoverError),
-}
-
-impl<E: Into<RecoverError>> From<E> for PlanError {
-    fn from(error: E) -> Self {
-        Self::Other(error.into())
-    }
-}
-
 pub(super) struct Witnesses<'a> {
     catalog: &'a Catalog,
     cold: &'a ColdStorage,
@@ -56,7 +37,7 @@ impl<'a> Witnesses<'a> {
     pub(super) async fn rule_out(
         &self,
         is_obstacle: impl Fn(&RunningNode) -> bool,
-    ) -> Result<(), PlanError> {
+    ) -> Result<(), RecoverError> {
         let rows = self.catalog.nodes().await?;
         let answers = self.cold.roll_call_answers(self.call).await?;
         let (mut names, mut stores) = (BTreeSet::new(), Vec::new());
@@ -64,7 +45,7 @@ impl<'a> Witnesses<'a> {
             ("this database".to_owned(), with_new_heartbeat(&self.rows, rows)),
             (
                 format!("this cold storage ({})", self.cold.describe()),
-                answers.ok_or(PlanError::Concurrent)?,
+                answers.ok_or(RecoverError::Concurrent)?,
             ),
         ] {
             nodes.retain(&is_obstacle);
@@ -76,7 +57,7 @@ impl<'a> Witnesses<'a> {
         }
         let more = if names.len() > MAX_NAMED { " and more" } else { "" };
         let nodes = Vec::from_iter(names.into_iter().take(MAX_NAMED)).join(", ") + more;
-        Err(PlanError::InUse { nodes, stores: stores.join(" and ") })
+        Err(RecoverError::InUse { nodes, stores: stores.join(" and ") })
     }
 
     pub(super) async fn end(self) {

@@ -38,7 +38,7 @@ impl Operations<'_> {
         let Some(address) = url.address() else { return Ok(None) };
         let layouts =
             self.manager.inner.remotes.layouts(self.tenant, &url, &KnownForges::default()).await?;
-        Ok(identities.prefix_on(self.tenant, address.remote(), &layouts).await?)
+        Ok(identities.prefix(self.tenant, address.remote(), &layouts).await?)
     }
 
     pub async fn list_by_prefix(

@@ -96,7 +96,7 @@ impl RemoteCaller<'_> {
         let Some(identities) = &self.remotes.access.identities else { return Ok(None) };
         let Some(address) = self.url.address() else { return Ok(None) };
         let (runtime, layouts) = (&self.remotes.runtime, self.layouts()?);
-        Ok(runtime.block_on(identities.login_on(self.tenant, address.remote(), &layouts))?)
+        Ok(runtime.block_on(identities.login(self.tenant, address.remote(), &layouts))?)
     }
 
     /// Calls the remote with the tenant's credential.
@@ -151,6 +151,6 @@ impl RemoteCaller<'_> {
         let identities = self.remotes.access.identities.as_ref()?;
         let (runtime, layouts) = (&self.remotes.runtime, self.layouts().ok()?);
         let address = self.url.address()?;
-        runtime.block_on(identities.account_on(self.tenant, address.remote(), &layouts)).ok()?
+        runtime.block_on(identities.account(self.tenant, address.remote(), &layouts)).ok()?
     }
 }

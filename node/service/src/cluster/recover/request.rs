@@ -10,7 +10,7 @@ use aeterna_files::write_durably;
 use aeterna_node_api::json;
 use futures_util::future::join_all;
 
-use super::{ANSWER_TIMEOUT, PlanError, PreparedRecovery, RecoverError};
+use super::{ANSWER_TIMEOUT, PreparedRecovery, RecoverError};
 use crate::cluster::start::{StartError, read_json};
 use crate::cluster::{Cluster, FOLDER};
 use crate::config::Config;
@@ -151,7 +151,7 @@ pub async fn recover_if_requested(config: &Config) -> Result<(), RecoverError> {
     let Some(lost) = read_json::<Vec<String>>(&path)? else { return Ok(()) };
     match recover_unless_back(config, &lost).await {
         Ok(()) => {}
-        Err(PlanError::Other(error @ (RecoverError::Start(_) | RecoverError::Catalog(_)))) => {
+        Err(error @ (RecoverError::Start(_) | RecoverError::Catalog(_))) => {
             return Err(error);
         }
         Err(error) => tracing::warn!(%error, "the Raft group is not recovered"),
@@ -159,8 +159,8 @@ pub async fn recover_if_requested(config: &Config) -> Result<(), RecoverError> {
     std::fs::remove_file(&path).map_err(|source| StartError::File { path, source }.into())
 }
 
-async fn recover_unless_back(config: &Config, lost: &[String]) -> Result<(), PlanError> {
-    let found = PreparedRecovery::plan(config).await?;
+async fn recover_unless_back(config: &Config, lost: &[String]) -> Result<(), RecoverError> {
+    let found = PreparedRecovery::prepare(config).await?;
     let is_lost = |name: &&NodeName| lost.iter().any(|lost| lost == name.as_str());
     let back = found.running.difference(&found.without_vote).find(is_lost).cloned();
     if let Some(name) = back {

@@ -18,7 +18,7 @@ fn reason_of(cause: Cause) -> &'static str {
         Cause::Incomplete => "still downloading or catching up",
         Cause::CannotWrite => "the node cannot write to its disk",
         Cause::Down => "the node is down",
-        _ => "no node is assigned",
+        Cause::Unassigned => "no node is assigned",
     }
 }
 
