@@ -356,18 +356,6 @@ pub struct Checked {
     pub allowed: bool,
     /// The policies that determined the decision.
     pub policies: Vec<String>,
-    /// A human-readable sentence that explains the decision.
-    pub explanation: String,
-}
-
-/// The access decision for a hypothetical request.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-#[schema(as = Checked)]
-pub struct CheckReport {
-    pub allowed: bool,
-    /// The policies that determined the decision.
-    pub policies: Vec<String>,
     /// A human-readable explanation of the decision.
     pub explanation: String,
     /// Whether only the repository's name was decided, because you find no such repository.

@@ -151,6 +151,7 @@ pub struct AlertList {
 /// The new matches of one change of a repository.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
+#[schema(as = AlertEventReport)]
 pub struct AlertEvent {
     pub id: String,
     pub created_at: String,
@@ -172,6 +173,9 @@ pub struct AlertEvent {
     pub withheld: Option<String>,
     /// The first 20 matches.
     pub matches: Vec<AlertMatch>,
+    /// Present if the alert's query has `pr:`. The title and the author of a closed pull request are empty.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pull_request: Option<PullRequest>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
@@ -198,8 +202,16 @@ pub struct AlertMatch {
 
 impl AlertEvent {
     /// `server` is the URL of this server, without a trailing slash.
-    pub fn new(event: stored::AlertEvent, withheld: Option<String>, server: &str) -> Self {
+    pub fn new(
+        event: stored::AlertEvent,
+        withheld: Option<String>,
+        mut pull_request: Option<PullRequest>,
+        server: &str,
+    ) -> Self {
         let content = event.content;
+        if let Some(one) = &mut pull_request {
+            one.url = page_on_forge(&one.url, &content.repository, server);
+        }
         let described = |one: &stored::AlertMatch| AlertMatch {
             url: page_of(&content, one, server),
             path: one.path.clone(),
@@ -225,6 +237,7 @@ impl AlertEvent {
             cut: content.cut,
             withheld,
             matches,
+            pull_request,
         }
     }
 }
@@ -254,46 +267,13 @@ fn page_on_forge(url: &str, repository: &str, server: &str) -> String {
     }
 }
 
-/// An event with the pull request that it is about.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct AlertEventReport {
-    #[serde(flatten)]
-    pub event: AlertEvent,
-    /// Present if the alert's query has `pr:`. The title and the author of a closed pull request are empty.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub pull_request: Option<PullRequest>,
-}
-
-impl AlertEventReport {
-    pub fn new(event: AlertEvent, mut pull_request: Option<PullRequest>, server: &str) -> Self {
-        if let Some(one) = &mut pull_request {
-            one.url = page_on_forge(&one.url, &event.repository, server);
-        }
-        Self { event, pull_request }
-    }
-}
-
 /// Events, the newest first.
 #[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = AlertEventList)]
-pub struct AlertEventReports {
-    pub events: Vec<AlertEventReport>,
+pub struct AlertEventList {
+    pub events: Vec<AlertEvent>,
     /// A sentence that names the watched repositories whose updates fail, so that they cause no events.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stale: Option<String>,
-}
-
-impl From<Vec<AlertEventReport>> for AlertEventReports {
-    fn from(events: Vec<AlertEventReport>) -> Self {
-        Self { events, stale: None }
-    }
-}
-
-/// Events without their pull requests, the newest first.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-pub struct AlertEventList {
-    pub events: Vec<AlertEvent>,
 }
 
 /// The message about one event to one channel.

@@ -24,6 +24,7 @@ named_enum! {
 /// The cluster as the answering node sees it.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
+#[schema(as = ClusterReport)]
 pub struct ClusterStatus {
     /// Unique id of the cluster, which never changes.
     pub cluster_id: String,
@@ -53,21 +54,13 @@ pub struct ClusterStatus {
     /// The most recent failure on the answering node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_failure: Option<Failure>,
-}
-
-/// The status, with what the nodes report about their disks.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct ClusterReport {
-    #[serde(flatten)]
-    pub status: ClusterStatus,
     /// Findings that do not affect the colour, such as a dead node whose copies have all been replaced.
     #[serde(default)]
     pub notes: Vec<String>,
     /// The running nodes that have stepped aside, ordered by name.
     #[serde(default)]
     pub impaired: Vec<ImpairedNode>,
-    /// The reports of the running nodes, ordered by name. Nodes of earlier releases have none.
+    /// The reports of the running nodes, ordered by name.
     #[serde(default)]
     pub holdings: Vec<NodeHoldings>,
     /// The copies that `cluster.replicas` asks for and that do not exist, ordered by shard.
@@ -79,16 +72,7 @@ pub struct ClusterReport {
     pub last_upkeep: Option<String>,
 }
 
-impl ClusterReport {
-    pub fn new(
-        status: ClusterStatus,
-        holdings: Vec<NodeHoldings>,
-        missing_copies: Vec<MissingCopy>,
-    ) -> Self {
-        let (notes, impaired, last_upkeep) = Default::default();
-        Self { status, notes, impaired, holdings, missing_copies, last_upkeep }
-    }
-
+impl ClusterStatus {
     pub fn holdings_of(&self, node: &str) -> Option<&NodeHoldings> {
         self.holdings.iter().find(|held| held.node == node)
     }
@@ -108,12 +92,6 @@ pub struct ImpairedNode {
     pub cause: String,
     /// What fails and what to check, for people.
     pub reason: String,
-}
-
-impl ImpairedNode {
-    pub fn new(node: String, cause: String, reason: String) -> Self {
-        Self { node, cause, reason }
-    }
 }
 
 /// What a node has on its disk.

@@ -143,6 +143,7 @@ pub struct ConnectionFilter {
 /// A connection to a forge.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
+#[schema(as = ConnectionReport)]
 pub struct Connection {
     pub id: String,
     /// URL of the forge, or of the organisation, group or user whose repositories are added.
@@ -197,6 +198,30 @@ pub struct Connection {
     /// Settings for a webhook on the forge. Missing in lists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub webhook: Option<Webhook>,
+    /// Globs of the branches and tags that are indexed besides the default branch.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub branches: Vec<String>,
+    /// Whether the server's configuration has the connection, and replaces its settings at each start.
+    #[serde(default)]
+    pub configured: bool,
+    /// Whether the files that open pull requests change are indexed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub pull_requests: bool,
+    /// Why the open pull requests of a repository cannot be indexed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pull_requests_error: Option<String>,
+    /// Why only the administrator token finds some private repositories, and what to do about it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waiting: Option<String>,
+    /// Needs the action `ChangePolicies`, because its numbers include repositories that the caller may not find.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub budget: Option<ConnectionBudget>,
+    /// The first repositories that the connection no longer has. Missing in lists.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hidden: Vec<HiddenRepository>,
+    /// The first repositories that it does not add, because a person has removed them. Missing in lists.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub excluded: Vec<ExcludedRepository>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
@@ -266,54 +291,8 @@ impl Connection {
             created_at: time_of(connection.created_at),
             created_by: connection.created_by,
             webhook: None,
-        }
-    }
-}
-
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-pub struct ConnectionList {
-    /// All connections of the caller's tenant, ordered by URL.
-    pub connections: Vec<Connection>,
-}
-
-/// A connection with all its settings.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct ConnectionReport {
-    #[serde(flatten)]
-    pub connection: Connection,
-    /// Globs of the branches and tags that are indexed besides the default branch.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub branches: Vec<String>,
-    /// Whether the server's configuration has the connection, and replaces its settings at each start.
-    #[serde(default)]
-    pub configured: bool,
-    /// Whether the files that open pull requests change are indexed.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub pull_requests: bool,
-    /// Why the open pull requests of a repository cannot be indexed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub pull_requests_error: Option<String>,
-    /// Why only the administrator token finds some private repositories, and what to do about it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub waiting: Option<String>,
-    /// Needs the action `ChangePolicies`, because its numbers include repositories that the caller may not find.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub budget: Option<ConnectionBudget>,
-    /// The first repositories that the connection no longer has. Missing in lists.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub hidden: Vec<HiddenRepository>,
-    /// The first repositories that it does not add, because a person has removed them. Missing in lists.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub excluded: Vec<ExcludedRepository>,
-}
-
-impl ConnectionReport {
-    pub fn new(connection: Connection, branches: Vec<String>, configured: bool) -> Self {
-        Self {
-            connection,
-            branches,
-            configured,
+            branches: Vec::new(),
+            configured: false,
             pull_requests: false,
             pull_requests_error: None,
             waiting: None,
@@ -325,36 +304,15 @@ impl ConnectionReport {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = ConnectionList)]
-pub struct ConnectionReports {
+pub struct ConnectionList {
     /// All connections of the caller's tenant, ordered by URL.
-    pub connections: Vec<ConnectionReport>,
-}
-
-impl ConnectionReports {
-    pub fn new(connections: Vec<ConnectionReport>) -> Self {
-        Self { connections }
-    }
-}
-
-/// What connecting a forge would add, and which branches would be indexed.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct PreviewReport {
-    #[serde(flatten)]
-    pub preview: ConnectionPreview,
-    /// Globs of the branches and tags that would be indexed besides the default branch.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub branches: Vec<String>,
-    /// The source of permissions that the connection would have.
-    pub permissions: Permissions,
-    /// A sentence that says who would find the repositories.
-    pub notice: String,
+    pub connections: Vec<Connection>,
 }
 
 /// What connecting a forge would add.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
+#[schema(as = PreviewReport)]
 pub struct ConnectionPreview {
     /// The URL that the connection would have.
     pub url: String,
@@ -368,6 +326,13 @@ pub struct ConnectionPreview {
     pub shows_private: bool,
     /// Whether the forge reports who may read its repositories.
     pub has_permissions: bool,
+    /// Globs of the branches and tags that would be indexed besides the default branch.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub branches: Vec<String>,
+    /// The source of permissions that the connection would have.
+    pub permissions: Permissions,
+    /// A sentence that says who would find the repositories.
+    pub notice: String,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]

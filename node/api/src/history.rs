@@ -122,27 +122,15 @@ pub struct PreviousLine {
 /// For each line of a file, the commit that last changed it.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
+#[schema(as = BlameReport)]
 pub struct FileBlame {
     /// The lines, from the first to the last.
     pub lines: Vec<BlamedLines>,
     /// The commits that `lines` refers to, without duplicates.
     pub commits: Vec<Commit>,
-}
-
-/// For each line of a file, the commit that last changed it, as far as the time limit allowed.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-pub struct BlameReport {
-    #[serde(flatten)]
-    pub blame: FileBlame,
     /// Whether the time limit has left lines without a commit. Repeating the request continues the work.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unfinished: bool,
-}
-
-impl From<Blame> for BlameReport {
-    fn from(blame: Blame) -> Self {
-        Self { unfinished: blame.is_unfinished, blame: blame.into() }
-    }
 }
 
 impl From<Blame> for FileBlame {
@@ -164,6 +152,7 @@ impl From<Blame> for FileBlame {
         // A commit appears several times if it contributed lines under several paths.
         let mut seen = HashSet::new();
         let commits = blame.origins.into_iter().map(|origin| Commit::from(origin.commit));
-        Self { lines, commits: commits.filter(|commit| seen.insert(commit.id.clone())).collect() }
+        let commits = commits.filter(|commit| seen.insert(commit.id.clone())).collect();
+        Self { lines, commits, unfinished: blame.is_unfinished }
     }
 }

@@ -77,6 +77,7 @@ impl AddRequest {
 /// A repository and the state of its index.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
+#[schema(as = RepositoryReport)]
 pub struct Repository {
     /// Stays the same when the repository is renamed.
     pub id: String,
@@ -146,6 +147,18 @@ pub struct Repository {
     /// Whether the repository is exempt from automatic archiving when unused.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub pinned: bool,
+    /// The git bundle in cold storage; only while the history is archived and the text is still searched.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub history_archive: Option<Archive>,
+    /// Why only the administrator token finds the repository, if the forge that decides does not list its URL.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hidden: Option<String>,
+    /// For how long its updates or its connection have failed, if that is longer than `search.stale_after_seconds`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stale: Option<String>,
+    /// Whether it is no longer followed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unfollowed: bool,
 }
 
 /// An archived repository in cold storage.
@@ -171,7 +184,14 @@ impl Repository {
         shown.pinned = keeping.is_pinned;
         let archive = keeping.archive.as_ref().filter(|_| stage == repo::Stage::Archived);
         shown.archive = archive.map(Archive::of);
+        let history_archive = keeping.archive.as_ref().filter(|archive| archive.keeps_text());
+        shown.history_archive = history_archive.map(Archive::of);
         shown
+    }
+
+    /// Returns the archive of the whole repository or of its history.
+    pub fn any_archive(&self) -> Option<&Archive> {
+        self.archive.as_ref().or(self.history_archive.as_ref())
     }
 }
 
@@ -185,45 +205,11 @@ impl Archive {
     }
 }
 
-/// A repository, the state of its index, and its archived history.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema, derive_more::Deref)]
-#[serde(rename_all = "camelCase")]
-pub struct RepositoryReport {
-    #[serde(flatten)]
-    #[deref]
-    pub repository: Repository,
-    /// The git bundle in cold storage; only while the history is archived and the text is still searched.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub history_archive: Option<Archive>,
-    /// Why only the administrator token finds the repository, if the forge that decides does not list its URL.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub hidden: Option<String>,
-    /// For how long its updates or its connection have failed, if that is longer than `search.stale_after_seconds`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub stale: Option<String>,
-    /// Whether it is no longer followed.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub unfollowed: bool,
-}
-
-impl RepositoryReport {
-    pub fn new(repository: Repository, archive: Option<&repo::catalog::Archive>) -> Self {
-        let history_archive = archive.filter(|archive| archive.keeps_text()).map(Archive::of);
-        Self { repository, history_archive, hidden: None, stale: None, unfollowed: false }
-    }
-
-    /// Returns the archive of the whole repository or of its history.
-    pub fn any_archive(&self) -> Option<&Archive> {
-        self.archive.as_ref().or(self.history_archive.as_ref())
-    }
-}
-
 /// A page of repositories, by name.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[schema(as = RepositoryList)]
-pub struct RepositoryReports {
-    pub repositories: Vec<RepositoryReport>,
+pub struct RepositoryList {
+    pub repositories: Vec<Repository>,
     /// Cursor of the next page; null on the last one.
     pub next_cursor: Option<String>,
     /// The link to an account that the caller lacks, and for an empty list also the sign-in, role or scope.
@@ -279,15 +265,6 @@ pub struct Revision {
     pub commit: String,
 }
 
-/// A page of repositories, by name.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct RepositoryList {
-    pub repositories: Vec<Repository>,
-    /// Cursor of the next page; null on the last one.
-    pub next_cursor: Option<String>,
-}
-
 fn readiness(of: repo::Readiness) -> String {
     let word = match of {
         repo::Readiness::Pending => "pending",
@@ -334,6 +311,10 @@ impl From<repo::Repository> for Repository {
             document_count: repository.document_count,
             archive: None,
             pinned: false,
+            history_archive: None,
+            hidden: None,
+            stale: None,
+            unfollowed: false,
         }
     }
 }

@@ -3,7 +3,7 @@
 
 use askama::Template;
 
-use crate::alerts::{AlertEvent, AlertEventReport, AlertMatch};
+use crate::alerts::{AlertEvent, AlertMatch};
 use crate::origin::PullRequest;
 
 /// Maximum number of characters shown of a match's location and title.
@@ -31,17 +31,14 @@ pub struct Item {
 
 impl Summary {
     /// Describes an event with at most `most` of its matches.
+    ///
+    /// The first item is the event's pull request, if it has one. Anyone may choose its title, so the headline, which is
+    /// shown in subjects and notifications, has only its number.
     pub fn new(event: &AlertEvent, most: usize) -> Self {
-        Self::at(event, event.revision.as_deref(), most)
-    }
-
-    /// Like [`Self::new`], with a first item for the event's pull request. Anyone may choose its title, so the headline,
-    /// which is shown in subjects and notifications, has only its number.
-    pub fn of_report(report: &AlertEventReport, most: usize) -> Self {
-        let Some(PullRequest { number, title, author, url, .. }) = &report.pull_request else {
-            return Self::new(&report.event, most);
+        let Some(PullRequest { number, title, author, url }) = &event.pull_request else {
+            return Self::at(event, event.revision.as_deref(), most);
         };
-        let mut summary = Self::at(&report.event, Some(&format!("pull request #{number}")), most);
+        let mut summary = Self::at(event, Some(&format!("pull request #{number}")), most);
         let author = if author.is_empty() { String::new() } else { format!("({author})") };
         let label = one_line(format!("#{number} {title} {author}").trim_end());
         summary.items.insert(0, Item { label, text: String::new(), url: url.clone() });

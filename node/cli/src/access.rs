@@ -5,7 +5,7 @@ use std::io::{self, IsTerminal, Write};
 use std::path::PathBuf;
 
 use aeterna_node_api::access::{
-    AuditEntry, AuditList, AuditVerified, CheckReport, CheckRequest, CreatedToken, Policies,
+    AuditEntry, AuditList, AuditVerified, CheckRequest, Checked, CreatedToken, Policies,
     PolicyChanged, PolicyRequest, PolicyVersionList, SignOutCounts, SignOutRequest, Token,
     TokenList, TokenRequest,
 };
@@ -172,7 +172,7 @@ pub async fn policy(args: &PolicyArgs) -> Result<Exit, CommandError> {
                 resource: resource.clone(),
                 documents: others,
             };
-            let checked: CheckReport =
+            let checked: Checked =
                 client.submit(Method::POST, &["policies", "check"], &request).await?;
             print_answer(args.json, &checked, |_| print_line(&checked.explanation))?;
             return Ok(Exit::found(checked.allowed));

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use aeterna_access::token::Secret;
 use aeterna_node_api::alerts::{
-    AlertChange, AlertDelivery, AlertDeliveryList, AlertEventReports, AlertList, AlertRequest,
+    AlertChange, AlertDelivery, AlertDeliveryList, AlertEventList, AlertList, AlertRequest,
     CreatedAlert, SavedAlert,
 };
 use aeterna_node_api::summary::Summary;
@@ -164,19 +164,13 @@ fn print_list(list: &AlertList) -> io::Result<()> {
     print_headed_table(heading, list.alerts.iter().map(row).collect())
 }
 
-fn print_events(list: &AlertEventReports) -> io::Result<()> {
+fn print_events(list: &AlertEventList) -> io::Result<()> {
     if let Some(stale) = &list.stale {
         note(stale);
     }
-    list.events.iter().try_for_each(|report| {
-        let summary = Summary::of_report(report, usize::MAX);
-        write!(
-            io::stdout(),
-            "{}  {}\n\n{}",
-            report.event.created_at,
-            summary.headline,
-            summary.text()
-        )
+    list.events.iter().try_for_each(|event| {
+        let summary = Summary::new(event, usize::MAX);
+        write!(io::stdout(), "{}  {}\n\n{}", event.created_at, summary.headline, summary.text())
     })
 }
 

@@ -3,9 +3,7 @@
 use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
-use aeterna_node_api::cluster::{
-    ClusterReport, ClusterStatus, Health, Move, Node, Restore, Shard, ShardList,
-};
+use aeterna_node_api::cluster::{ClusterStatus, Health, Move, Node, Restore, Shard, ShardList};
 use aeterna_node_api::cluster_events::ClusterFacts;
 use indicatif::HumanBytes;
 
@@ -29,13 +27,13 @@ pub async fn status(args: &ClusterStatusArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     let mut shown = String::new();
     loop {
-        let text = match fetch_report(&client).await {
-            Ok(report) => {
-                let text = if args.json { json_line(&report)? } else { report_table(&report) };
+        let text = match fetch_status(&client).await {
+            Ok(status) => {
+                let text = if args.json { json_line(&status)? } else { table(&status) };
                 if !args.watch {
                     print!("{text}");
                     io::stdout().flush()?;
-                    return Ok(exit_of(report.status.status));
+                    return Ok(exit_of(status.status));
                 }
                 text
             }
@@ -55,10 +53,6 @@ pub async fn status(args: &ClusterStatusArgs) -> Result<Exit, CommandError> {
 }
 
 pub async fn fetch_status(client: &Client) -> Result<ClusterStatus, ClientError> {
-    Ok(fetch_report(client).await?.status)
-}
-
-async fn fetch_report(client: &Client) -> Result<ClusterReport, ClientError> {
     client.get(&["cluster"], &[]).await
 }
 
@@ -114,15 +108,11 @@ fn fit(text: &str, (width, height): (usize, usize)) -> (String, usize) {
     (lines.join("\n") + "\n", rows)
 }
 
-pub fn table(status: &ClusterStatus) -> String {
-    table_with(status, &columns(NODE_HEADING, node_rows(&status.nodes)), |_| false)
-}
-
-/// Like [`table`], with further columns for what each node has on its disk.
-fn report_table(report: &ClusterReport) -> String {
-    let nodes = &report.status.nodes;
+/// Returns the notes, and the table of the nodes with what each has on its disk.
+fn nodes_section(status: &ClusterStatus) -> String {
+    let nodes = &status.nodes;
     let rows = nodes.iter().zip(node_rows(nodes)).map(|(node, row)| {
-        let held = report.holdings_of(&node.name).map(|held| {
+        let held = status.holdings_of(&node.name).map(|held| {
             let writes = if held.can_write { "yes" } else { "no" };
             [held.copies.len().to_string(), HumanBytes(held.bytes).to_string(), writes.to_owned()]
         });
@@ -130,24 +120,19 @@ fn report_table(report: &ClusterReport) -> String {
     });
     let heading = joined(NODE_HEADING, ["COPIES", "SIZE", "WRITABLE"]);
     let mut lines =
-        Vec::from_iter(report.notes.iter().map(|note| line(&format!("  note: {note}"))));
-    if let Some(at) = &report.last_upkeep {
+        Vec::from_iter(status.notes.iter().map(|note| line(&format!("  note: {note}"))));
+    if let Some(at) = &status.last_upkeep {
         lines.push(line(&format!("  last upkeep of storage ended at {at}")));
     }
     lines.push(columns(heading, rows.collect()));
-    let is_searched = |one: &Restore| report.is_searched_while_restoring(&one.node, one.shard);
-    table_with(&report.status, &lines.concat(), is_searched)
+    lines.concat()
 }
 
 fn joined<T>([a, b, c, d, e, f, g, h]: [T; 8], [i, j, k]: [T; 3]) -> [T; 11] {
     [a, b, c, d, e, f, g, h, i, j, k]
 }
 
-fn table_with(
-    status: &ClusterStatus,
-    nodes: &str,
-    is_searched: impl Fn(&Restore) -> bool,
-) -> String {
+fn table(status: &ClusterStatus) -> String {
     let ClusterStatus { cluster_id, map_version, raft, shards, .. } = status;
     let (health, term) = (status.status.as_str(), raft.term);
     let leader = raft.leader.as_deref().unwrap_or("none");
@@ -160,11 +145,12 @@ fn table_with(
     if let Some(failure) = &status.last_failure {
         text += &line(&format!("  last failure, {}: {}", failure.at, failure.message));
     }
-    text += nodes;
+    text += &nodes_section(status);
     for restore in &status.restores {
         let Restore { shard, node, .. } = restore;
         let done = copied(restore.bytes_done, restore.bytes_total, restore.remaining_ms);
-        let searched = if is_searched(restore) { "; meanwhile it is searched" } else { "" };
+        let is_searched = status.is_searched_while_restoring(node, *shard);
+        let searched = if is_searched { "; meanwhile it is searched" } else { "" };
         text += &line(&format!("shard {shard} is being restored on {node}: {done}{searched}"));
     }
     for Move { shard, from, to, bytes, bytes_done, remaining_ms, .. } in &status.moves {

@@ -4,8 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use aeterna_node_api::connections::{
-    Connection, ConnectionChange, ConnectionReport, ConnectionReports, FilterChange, Permissions,
-    with_masked_secrets,
+    Connection, ConnectionChange, ConnectionList, FilterChange, Permissions, with_masked_secrets,
 };
 use reqwest::Method;
 
@@ -20,35 +19,34 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 pub async fn run(args: &ConnectArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
-    let report = match &args.command {
+    let connection = match &args.command {
         None => {
             let new = request(&args.add)?;
-            let added: ConnectionReport =
-                client.submit(Method::POST, &["connections"], &new).await?;
-            if let Some(notice) = &added.connection.notice {
+            let added: Connection = client.submit(Method::POST, &["connections"], &new).await?;
+            if let Some(notice) = &added.notice {
                 note(notice);
             }
-            if args.add.wait { wait_until_listed(&client, &added.connection).await? } else { added }
+            if args.add.wait { wait_until_listed(&client, &added).await? } else { added }
         }
         Some(ConnectCommand::List) => {
-            let list: ConnectionReports = client.get(&["connections"], &[]).await?;
+            let list: ConnectionList = client.get(&["connections"], &[]).await?;
             return print_answer(args.json, list, |list| print_connections(&list.connections));
         }
         Some(ConnectCommand::Show { which }) => {
             let found = find(&client, which).await?;
-            client.get(&["connections", &found.connection.id], &[]).await?
+            client.get(&["connections", &found.id], &[]).await?
         }
         Some(ConnectCommand::Sync { which, wait }) => {
             let found = find(&client, which).await?;
-            let path = ["connections", &found.connection.id, "sync"];
+            let path = ["connections", &found.id, "sync"];
             client.bytes(client.api(Method::POST, &path)).await?;
-            if *wait { wait_until_listed(&client, &found.connection).await? } else { found }
+            if *wait { wait_until_listed(&client, &found).await? } else { found }
         }
         Some(ConnectCommand::Remove { which }) => {
             let found = find(&client, which).await?;
-            client.delete(&["connections", &found.connection.id]).await?;
+            client.delete(&["connections", &found.id]).await?;
             let kept = "its repositories stay, without issues, pull requests and wikis";
-            print_done(args.json, &format!("disconnected {}; {kept}", found.connection.url))?;
+            print_done(args.json, &format!("disconnected {}; {kept}", found.url))?;
             if found.configured {
                 eprintln!(
                     "note: the server connects it again at its next start, unless you delete its `[[connections]]` entry"
@@ -57,14 +55,13 @@ pub async fn run(args: &ConnectArgs) -> Result<Exit, CommandError> {
             return Ok(Exit::Success);
         }
     };
-    print_answer(args.json, &report, print_details)?;
-    let connection = &report.connection;
+    print_answer(args.json, &connection, print_details)?;
     let has_waited =
         args.add.wait || matches!(args.command, Some(ConnectCommand::Sync { wait: true, .. }));
     if has_waited {
         crate::repos::note_pending(&client).await;
     }
-    if has_waited && connection.added == 0 && report.waiting.is_none() {
+    if has_waited && connection.added == 0 && connection.waiting.is_none() {
         let url = printable(connection.url.as_bytes());
         if connection.failed > 0 {
             let reason = "none of its repositories can be added";
@@ -114,13 +111,12 @@ fn request(args: &AddForgeArgs) -> Result<ConnectionChange, CommandError> {
 async fn wait_until_listed(
     client: &Client,
     before: &Connection,
-) -> Result<ConnectionReport, CommandError> {
+) -> Result<Connection, CommandError> {
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
-        let report: ConnectionReport = client.get(&["connections", &before.id], &[]).await?;
-        let now = &report.connection;
+        let now: Connection = client.get(&["connections", &before.id], &[]).await?;
         if now.listed_at != before.listed_at && now.added + now.failed >= now.repositories {
-            return Ok(report);
+            return Ok(now);
         }
         if let Some(error) =
             now.last_error.clone().filter(|_| now.next_look_at != before.next_look_at)
@@ -131,7 +127,7 @@ async fn wait_until_listed(
 }
 
 /// Finds a connection by its id or URL.
-async fn find(client: &Client, which: &str) -> Result<ConnectionReport, CommandError> {
+async fn find(client: &Client, which: &str) -> Result<Connection, CommandError> {
     let plain = |url: &str| {
         let url = url.trim().trim_end_matches('/');
         url.split_once("://")
@@ -141,11 +137,11 @@ async fn find(client: &Client, which: &str) -> Result<ConnectionReport, CommandE
             .replace("/projects/", "/scm/")
             .replace("/users/", "/scm/~")
     };
-    let list: ConnectionReports = client.get(&["connections"], &[]).await?;
+    let list: ConnectionList = client.get(&["connections"], &[]).await?;
     let url = plain(&with_masked_secrets(which));
     let is_meant =
         |one: &Connection| one.id == which || plain(&with_masked_secrets(&one.url)) == url;
-    list.connections.into_iter().find(|one| is_meant(&one.connection)).ok_or_else(|| {
+    list.connections.into_iter().find(is_meant).ok_or_else(|| {
         let which = aeterna_access::without_secrets(which);
         let which = printable(which.as_bytes());
         CommandError::Other(format!(
@@ -170,8 +166,7 @@ fn webhook_of(connection: &Connection) -> String {
     }
 }
 
-fn state_of(report: &ConnectionReport) -> String {
-    let connection = &report.connection;
+fn state_of(connection: &Connection) -> String {
     match (&connection.last_error, &connection.listed_at) {
         (Some(error), _) if connection.permissions_outdated => format!(
             "private repositories are hidden, because the forge does not report their permissions: {error}"
@@ -182,17 +177,19 @@ fn state_of(report: &ConnectionReport) -> String {
         (Some(error), _) => error.clone(),
         (None, None) => "being listed".to_owned(),
         (None, Some(_)) if connection.failed > 0 => {
-            let waiting = report.waiting.iter().map(|reason| format!("; {reason}"));
+            let waiting = connection.waiting.iter().map(|reason| format!("; {reason}"));
             format!("{} cannot be added{}", connection.failed, String::from_iter(waiting))
         }
-        (None, Some(_)) if report.waiting.is_some() => report.waiting.clone().unwrap_or_default(),
+        (None, Some(_)) if connection.waiting.is_some() => {
+            connection.waiting.clone().unwrap_or_default()
+        }
         (None, Some(_)) if connection.untold > 0 => {
             format!("{} with incomplete data from the forge", connection.untold)
         }
         (None, Some(_)) if connection.broken > 0 => {
             format!("{} with errors; see `aeterna repo list --state error`", connection.broken)
         }
-        (None, Some(_)) => match (&connection.issues_error, &report.pull_requests_error) {
+        (None, Some(_)) => match (&connection.issues_error, &connection.pull_requests_error) {
             (Some(error), _) => format!("issues cannot be read: {error}"),
             (None, Some(error)) => format!("pull requests cannot be indexed: {error}"),
             (None, None) => "connected".to_owned(),
@@ -200,35 +197,33 @@ fn state_of(report: &ConnectionReport) -> String {
     }
 }
 
-fn branches_of(report: &ConnectionReport) -> String {
+fn branches_of(connection: &Connection) -> String {
     let all: Vec<&str> =
-        ["default"].into_iter().chain(report.branches.iter().map(String::as_str)).collect();
+        ["default"].into_iter().chain(connection.branches.iter().map(String::as_str)).collect();
     all.join(", ")
 }
 
-fn print_connections(reports: &[ConnectionReport]) -> io::Result<()> {
-    let rows = reports.iter().map(|report| {
-        let one = &report.connection;
+fn print_connections(connections: &[Connection]) -> io::Result<()> {
+    let rows = connections.iter().map(|one| {
         let count = format!("{} of {}", one.added, one.repositories);
-        [one.url.clone(), one.kind.clone(), count, state_of(report), branches_of(report)]
+        [one.url.clone(), one.kind.clone(), count, state_of(one), branches_of(one)]
     });
-    if reports.iter().all(|report| report.branches.is_empty()) {
+    if connections.iter().all(|one| one.branches.is_empty()) {
         let rows = rows.map(|[url, kind, count, state, _]| [url, kind, count, state]);
         return print_headed_table(["URL", "KIND", "REPOSITORIES", "STATE"], rows.collect());
     }
     print_headed_table(["URL", "KIND", "REPOSITORIES", "STATE", "BRANCHES"], rows.collect())
 }
 
-fn print_details(report: &ConnectionReport) -> io::Result<()> {
-    let connection = &report.connection;
+fn print_details(connection: &Connection) -> io::Result<()> {
     let filter = serde_json::to_string(&connection.filter).unwrap_or_default();
     let facts = [
         ("url", Some(connection.url.clone())),
         ("id", Some(connection.id.clone())),
         ("kind", Some(connection.kind.clone())),
         ("filter", Some(filter).filter(|filter| filter != "{}")),
-        ("branches", (!report.branches.is_empty()).then(|| branches_of(report))),
-        ("pull requests", report.pull_requests.then(|| "open ones are indexed".to_owned())),
+        ("branches", (!connection.branches.is_empty()).then(|| branches_of(connection))),
+        ("pull requests", connection.pull_requests.then(|| "open ones are indexed".to_owned())),
         (
             "excluded paths",
             Some(connection.exclude_paths.join(", ")).filter(|paths| !paths.is_empty()),
@@ -244,26 +239,26 @@ fn print_details(report: &ConnectionReport) -> io::Result<()> {
         ),
         (
             "configured",
-            report
+            connection
                 .configured
                 .then(|| "in `[[connections]]`, which replaces changes at each start".to_owned()),
         ),
-        ("state", Some(state_of(report))),
+        ("state", Some(state_of(connection))),
         ("listed at", connection.listed_at.clone()),
         ("next listing", Some(connection.next_look_at.clone())),
         ("webhook", Some(webhook_of(connection))),
     ];
     let errors =
         connection.errors.iter().map(|one| ("error", Some(format!("{}: {}", one.name, one.error))));
-    let budget = report.budget.iter().flat_map(|budget| {
+    let budget = connection.budget.iter().flat_map(|budget| {
         let warnings = budget.warnings.iter().map(|text| ("warning", text.clone()));
         budget.facts().into_iter().chain(warnings).map(|(name, text)| (name, Some(text)))
     });
-    let hidden = report
+    let hidden = connection
         .hidden
         .iter()
         .map(|one| ("hidden", Some(format!("{}: it is deleted {}", one.name, one.deletion()))));
-    let excluded = report.excluded.iter().map(|one| {
+    let excluded = connection.excluded.iter().map(|one| {
         ("removed", Some(format!("{}: `aeterna repo add {}` brings it back", one.name, one.url)))
     });
     print_facts(facts.into_iter().chain(budget).chain(errors).chain(hidden).chain(excluded))

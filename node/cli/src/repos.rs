@@ -10,9 +10,7 @@ mod submodules;
 
 use std::io::{self, IsTerminal, Write};
 
-use aeterna_node_api::repos::{
-    AddRequest, ChangeRequest, EXCLUDED_HEADER, Repository, RepositoryReport,
-};
+use aeterna_node_api::repos::{AddRequest, ChangeRequest, EXCLUDED_HEADER, Repository};
 use reqwest::Method;
 
 use self::add::AddOptions;
@@ -54,7 +52,7 @@ pub async fn run(args: &RepoArgs) -> Result<Exit, CommandError> {
 /// Shows the progress of a repository's job until it ends.
 pub async fn follow(client: &Client, repository: Repository) -> Result<Exit, CommandError> {
     let commands = RepoCommands { client: client.clone(), json: false };
-    commands.wait(RepositoryReport::new(repository, None), None).await
+    commands.wait(repository, None).await
 }
 
 struct RepoCommands {
@@ -115,7 +113,7 @@ impl RepoCommands {
         change: &ChangeRequest,
         wait: bool,
     ) -> Result<Exit, CommandError> {
-        let after: RepositoryReport =
+        let after: Repository =
             self.client.submit(Method::PATCH, &["repos", &before.id], change).await?;
         // No job starts if nothing has changed.
         let is_changed = (&before.name, &before.branches, &before.exclude_paths)
@@ -133,11 +131,11 @@ impl RepoCommands {
         state: &str,
     ) -> Result<Exit, CommandError> {
         let request = self.client.api(method, &["repos", repository, flag]);
-        let repository: RepositoryReport = self.client.json(request).await?;
+        let repository: Repository = self.client.json(request).await?;
         print_answer(self.json, repository, |one| print_line(&format!("{}  {state}", one.name)))
     }
 
-    async fn get(&self, repository: &str) -> Result<RepositoryReport, ClientError> {
+    async fn get(&self, repository: &str) -> Result<Repository, ClientError> {
         self.client.get(&["repos", repository], &[]).await
     }
 

@@ -1,7 +1,7 @@
 //! Routes that archive, restore, pin and unfollow repositories, and report their usage.
 
 use aeterna_access::Action;
-use aeterna_node_api::repos::{Repository, RepositoryReport, Transition, TransitionList};
+use aeterna_node_api::repos::{Repository, Transition, TransitionList};
 use aeterna_node_api::usage::{DayUsage, RepositoryUsage, Usage};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::{ForwardingErrors, Problem};
@@ -23,7 +23,7 @@ const MAX_REPOSITORIES: u32 = 1000;
 pub async fn shown(
     call: &Call,
     mut repositories: Vec<aeterna_repo::Repository>,
-) -> Result<Vec<RepositoryReport>, Problem> {
+) -> Result<Vec<Repository>, Problem> {
     recount_queue_positions(call, &mut repositories).await?;
     let keepings = call.operations().archive_statuses(&repositories).await?;
     let ids = Vec::from_iter(repositories.iter().map(|repository| repository.id.0));
@@ -33,13 +33,14 @@ pub async fn shown(
         let exclude_paths = exclusions.remove(&repository.id.0).unwrap_or_default();
         let hidden = call.state.access.why_hidden(repository.id);
         let stale = call.state.manager.staleness_of(repository.id);
-        let is_unfollowed = call.state.manager.is_unfollowed(repository.id);
-        let shown = Repository { exclude_paths, ..Repository::kept(repository, keeping) };
-        let mut report =
-            RepositoryReport::new(shown, keeping.and_then(|status| status.archive.as_ref()));
-        report.hidden = hidden;
-        (report.stale, report.unfollowed) = (stale, is_unfollowed);
-        report
+        let unfollowed = call.state.manager.is_unfollowed(repository.id);
+        Repository {
+            exclude_paths,
+            hidden,
+            stale,
+            unfollowed,
+            ..Repository::kept(repository, keeping)
+        }
     });
     Ok(shown.collect())
 }
@@ -47,7 +48,7 @@ pub async fn shown(
 pub async fn shown_one(
     call: &Call,
     repository: aeterna_repo::Repository,
-) -> Result<Json<RepositoryReport>, Problem> {
+) -> Result<Json<Repository>, Problem> {
     let shown = shown(call, vec![repository]).await?.pop();
     shown.map(Json).ok_or_else(Problem::internal)
 }
@@ -55,7 +56,7 @@ pub async fn shown_one(
 /// Archives a repository: it moves to cold storage, and searches leave it out until it is restored.
 #[utoipa::path(post, path = "/api/v1/repos/{id}/archive", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
-    (status = 202, description = "The repository is being archived, and stays searchable until that ends", body = RepositoryReport),
+    (status = 202, description = "The repository is being archived, and stays searchable until that ends", body = Repository),
     (status = 404),
     (status = 409, description = "The repository was never indexed"),
     ForwardingErrors,
@@ -71,7 +72,7 @@ pub async fn archive(call: Call, _: NoParameters) -> Queued {
 /// counts as added by a person.
 #[utoipa::path(post, path = "/api/v1/repos/{id}/restore", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
-    (status = 202, description = "The repository is being restored", body = RepositoryReport),
+    (status = 202, description = "The repository is being restored", body = Repository),
     (status = 404),
     (status = 409, description = "The repository is hidden, and another one has its name or URL"),
     ForwardingErrors,
@@ -94,10 +95,10 @@ pub async fn restore(call: Call, _: NoParameters) -> Queued {
 /// Exempts a repository from being archived when it is unused.
 #[utoipa::path(put, path = "/api/v1/repos/{id}/pin", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
-    (status = 200, body = RepositoryReport),
+    (status = 200, body = Repository),
     (status = 404),
 ))]
-pub async fn pin(call: Call, _: NoParameters) -> Result<Json<RepositoryReport>, Problem> {
+pub async fn pin(call: Call, _: NoParameters) -> Result<Json<Repository>, Problem> {
     let repository = call.repository().await?;
     repository.pin(true).await?;
     shown_one(&call, repository.into_inner()).await
@@ -106,10 +107,10 @@ pub async fn pin(call: Call, _: NoParameters) -> Result<Json<RepositoryReport>, 
 /// Allows a pinned repository to be archived when it is unused.
 #[utoipa::path(delete, path = "/api/v1/repos/{id}/pin", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
-    (status = 200, body = RepositoryReport),
+    (status = 200, body = Repository),
     (status = 404),
 ))]
-pub async fn unpin(call: Call, _: NoParameters) -> Result<Json<RepositoryReport>, Problem> {
+pub async fn unpin(call: Call, _: NoParameters) -> Result<Json<Repository>, Problem> {
     let repository = call.repository().await?;
     repository.pin(false).await?;
     shown_one(&call, repository.into_inner()).await
@@ -118,10 +119,10 @@ pub async fn unpin(call: Call, _: NoParameters) -> Result<Json<RepositoryReport>
 /// Follows a repository again.
 #[utoipa::path(put, path = "/api/v1/repos/{id}/follow", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
-    (status = 200, body = RepositoryReport),
+    (status = 200, body = Repository),
     (status = 404),
 ))]
-pub async fn follow(call: Call, _: NoParameters) -> Result<Json<RepositoryReport>, Problem> {
+pub async fn follow(call: Call, _: NoParameters) -> Result<Json<Repository>, Problem> {
     let repository = call.repository().await?;
     repository.set_followed(true).await?;
     shown_one(&call, repository.into_inner()).await
@@ -130,10 +131,10 @@ pub async fn follow(call: Call, _: NoParameters) -> Result<Json<RepositoryReport
 /// Stops following a repository: it stays searchable, is not polled, and never counts as stale.
 #[utoipa::path(delete, path = "/api/v1/repos/{id}/follow", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
-    (status = 200, body = RepositoryReport),
+    (status = 200, body = Repository),
     (status = 404),
 ))]
-pub async fn unfollow(call: Call, _: NoParameters) -> Result<Json<RepositoryReport>, Problem> {
+pub async fn unfollow(call: Call, _: NoParameters) -> Result<Json<Repository>, Problem> {
     let repository = call.repository().await?;
     repository.set_followed(false).await?;
     shown_one(&call, repository.into_inner()).await

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_node_api::cluster::{
-    ClusterReport, Health, NodeList, Rebalance, RecoverPlan, RecoverRequest, Shard, ShardList,
+    ClusterStatus, Health, NodeList, Rebalance, RecoverPlan, RecoverRequest, Shard, ShardList,
 };
 use aeterna_node_api::cluster_events::ClusterEventList;
 use aeterna_node_request::extract::JsonBody;
@@ -64,29 +64,29 @@ fn cluster_of(call: &Call) -> Result<&Arc<Cluster>, Problem> {
 
 /// Shows the cluster status as this node sees it, without waiting for other nodes.
 #[utoipa::path(get, path = "/api/v1/cluster", tag = "cluster", responses(
-    (status = 200, body = ClusterReport),
+    (status = 200, body = ClusterStatus),
     (status = 404, description = "The server is not in a cluster"),
 ))]
-pub async fn status(call: Call, _: NoParameters) -> Result<Json<ClusterReport>, Problem> {
+pub async fn status(call: Call, _: NoParameters) -> Result<Json<ClusterStatus>, Problem> {
     let manager = &call.state.manager;
     let (upkeep, forgotten) =
         tokio::join!(manager.without_upkeep_since(), manager.forgotten_git_data());
-    let mut report = cluster_of(&call)?.report();
+    let mut status = cluster_of(&call)?.status();
     // An unavailable database is a reason of its own.
     if let Ok((since, has_ended)) = upkeep {
-        report.last_upkeep = has_ended.then(|| aeterna_node_api::time_of(since));
+        status.last_upkeep = has_ended.then(|| aeterna_node_api::time_of(since));
         let hours = (time::OffsetDateTime::now_utc() - since).whole_hours();
         if is_upkeep_late(hours, call.state.started.elapsed().as_secs() / 3600) {
-            report.status.status = report.status.status.max(Health::Yellow);
-            report.status.reasons.push(format!(
+            status.status = status.status.max(Health::Yellow);
+            status.reasons.push(format!(
                 "a shard has had no upkeep for {hours} hours, so removed text is not erased; \
                  search the nodes' logs for `cannot finish the upkeep`"
             ));
         }
     }
-    report.notes.extend(forgotten);
-    report.status.policy_version = call.state.access.policy_version();
-    Ok(Json(report))
+    status.notes.extend(forgotten);
+    status.policy_version = call.state.access.policy_version();
+    Ok(Json(status))
 }
 
 /// Applies the limits of the alert `AeternaUpkeepLate`. A cluster that was switched off first gets time to catch up.

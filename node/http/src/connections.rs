@@ -5,8 +5,7 @@ mod audience;
 use aeterna_access::policy::Resource;
 use aeterna_forge::{Kind, Visibility};
 use aeterna_node_api::connections::{
-    Connection, ConnectionChange, ConnectionPreview, ConnectionReport, ConnectionReports,
-    PreviewReport, PreviewedRepository, Webhook,
+    Connection, ConnectionChange, ConnectionList, ConnectionPreview, PreviewedRepository, Webhook,
 };
 use aeterna_node_follow::{ChangedBy, ConnectError, ConnectOutcome, Preview, WIDEN, webhook_path};
 use aeterna_node_request::extract::JsonBody;
@@ -28,7 +27,7 @@ fn requester(call: &Call) -> ChangedBy<'_> {
     ChangedBy::new(&call.caller, may_widen(call))
 }
 
-async fn shown(call: &Call, found: catalog::Connection) -> Result<ConnectionReport, Problem> {
+async fn shown(call: &Call, found: catalog::Connection) -> Result<Connection, Problem> {
     let counts = Connected::read(call, &found).await?.counts();
     described(call, found, counts).await
 }
@@ -37,7 +36,7 @@ async fn described(
     call: &Call,
     mut found: catalog::Connection,
     counts: catalog::ConnectedCounts,
-) -> Result<ConnectionReport, Problem> {
+) -> Result<Connection, Problem> {
     if let Some(problem) = call.forges.owner_problem(found.id).await? {
         let errors: Vec<String> = [problem].into_iter().chain(found.last_error).collect();
         found.last_error = Some(errors.join("; "));
@@ -51,12 +50,16 @@ async fn described(
     let budget = if may_widen(call) { call.forges.budget(&found).await? } else { None };
     let is_waiting = counts.waiting > 0 && found.by_forge && call.state.access.is_on();
     let waiting = is_waiting.then(|| audience::waiting(&found.kind, &found.url));
-    let connection = Connection { exclude_paths, ..Connection::new(found, counts) };
-    let mut report = ConnectionReport::new(connection, branches, is_configured);
-    (report.pull_requests, report.pull_requests_error) = (pull_requests, error);
-    report.waiting = waiting;
-    report.budget = budget;
-    Ok(report)
+    Ok(Connection {
+        exclude_paths,
+        branches,
+        configured: is_configured,
+        pull_requests,
+        pull_requests_error: error,
+        waiting,
+        budget,
+        ..Connection::new(found, counts)
+    })
 }
 
 /// Finds the connection of the caller's tenant whose id is in the path.
@@ -72,16 +75,16 @@ async fn find(call: &Call) -> Result<catalog::Connection, Problem> {
 
 /// Lists the connections to forges. Counts include only repositories that the caller may find.
 #[utoipa::path(get, path = "/api/v1/connections", tag = "repositories", operation_id = "list_connections", responses(
-    (status = 200, body = ConnectionReports),
+    (status = 200, body = ConnectionList),
     (status = 403),
 ))]
-pub async fn list(call: Call, _: NoParameters) -> Result<Json<ConnectionReports>, Problem> {
+pub async fn list(call: Call, _: NoParameters) -> Result<Json<ConnectionList>, Problem> {
     let found = call.catalog().connections(Some(&call.caller.tenant)).await;
     let mut connections = Vec::new();
     for connection in found? {
         connections.push(shown(&call, connection).await?);
     }
-    Ok(Json(ConnectionReports::new(connections)))
+    Ok(Json(ConnectionList { connections }))
 }
 
 /// Connects a forge: adds its repositories that pass the filter and keeps them up to date. For a
@@ -89,8 +92,8 @@ pub async fn list(call: Call, _: NoParameters) -> Result<Json<ConnectionReports>
 /// With access control, a new connection applies the forge's permissions. Declining or lifting them also needs the action
 /// `ChangePolicies`.
 #[utoipa::path(post, path = "/api/v1/connections", tag = "repositories", operation_id = "connect", request_body = ConnectionChange, responses(
-    (status = 201, body = ConnectionReport),
-    (status = 200, description = "The existing connection was changed", body = ConnectionReport),
+    (status = 201, body = Connection),
+    (status = 200, description = "The existing connection was changed", body = Connection),
     (status = 400),
     (status = 403),
     (status = 422, description = "The forge does not answer, or cannot be read with the credential"),
@@ -99,22 +102,22 @@ pub async fn add(
     call: Call,
     _: NoParameters,
     JsonBody(body): JsonBody<ConnectionChange>,
-) -> Result<(StatusCode, Json<ConnectionReport>), Problem> {
+) -> Result<(StatusCode, Json<Connection>), Problem> {
     let ConnectOutcome { connection, is_new } =
         call.forges.connect_with(requester(&call), &body).await.map_err(problem_of)?;
     call.state.access.refresh_readers().await?;
     let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
-    let mut report = shown(&call, connection).await?;
-    let Connection { kind, permissions, .. } = &report.connection;
-    let notice = audience::notice(call.state.access.is_on(), kind, *permissions);
-    report.connection.notice = Some(notice);
-    Ok((status, Json(report)))
+    let mut connection = shown(&call, connection).await?;
+    let notice =
+        audience::notice(call.state.access.is_on(), &connection.kind, connection.permissions);
+    connection.notice = Some(notice);
+    Ok((status, Json(connection)))
 }
 
 /// Lists the first repositories that connecting a forge would add, and changes nothing. For a connected forge, missing
 /// fields have their stored values.
 #[utoipa::path(post, path = "/api/v1/connections/preview", tag = "repositories", operation_id = "preview_connection", request_body = ConnectionChange, responses(
-    (status = 200, body = PreviewReport),
+    (status = 200, body = ConnectionPreview),
     (status = 400),
     (status = 403),
     (status = 422, description = "The forge does not answer, or cannot be read with the credential"),
@@ -123,7 +126,7 @@ pub async fn preview(
     call: Call,
     _: NoParameters,
     JsonBody(body): JsonBody<ConnectionChange>,
-) -> Result<Json<PreviewReport>, Problem> {
+) -> Result<Json<ConnectionPreview>, Problem> {
     let Preview { address, page, branches, permissions, .. } =
         call.forges.preview_with(&call.caller, &body).await.map_err(problem_of)?;
     // The forge's permissions may hide a private repository from the caller.
@@ -133,16 +136,19 @@ pub async fn preview(
         public: one.shown_to == Visibility::Everyone,
         name: one.name,
     });
-    let preview = ConnectionPreview {
+    let kind = address.kind.to_string();
+    let notice = audience::notice(call.state.access.is_on(), &kind, permissions);
+    Ok(Json(ConnectionPreview {
         url: address.to_string(),
-        kind: address.kind.to_string(),
+        kind,
         repositories: found.filter(|one| shows_private || one.public).collect(),
         has_more: shows_private && page.next.is_some(),
         shows_private,
         has_permissions: address.kind.reveals_readers(),
-    };
-    let notice = audience::notice(call.state.access.is_on(), &preview.kind, permissions);
-    Ok(Json(PreviewReport { preview, branches, permissions, notice }))
+        branches,
+        permissions,
+        notice,
+    }))
 }
 
 fn problem_of(error: ConnectError) -> Problem {
@@ -162,10 +168,10 @@ fn problem_of(error: ConnectError) -> Problem {
 /// Shows a connection.
 #[utoipa::path(get, path = "/api/v1/connections/{id}", tag = "repositories", operation_id = "show_connection",
     params(("id" = String, Path, description = "Id of the connection")), responses(
-    (status = 200, body = ConnectionReport),
+    (status = 200, body = Connection),
     (status = 404),
 ))]
-pub async fn show(call: Call, _: NoParameters) -> Result<Json<ConnectionReport>, Problem> {
+pub async fn show(call: Call, _: NoParameters) -> Result<Json<Connection>, Problem> {
     let found = find(&call).await?;
     let secrets = call.forges.webhook_secrets(found.id).await?;
     let path = webhook_path(&found.kind, found.id);
@@ -175,12 +181,12 @@ pub async fn show(call: Call, _: NoParameters) -> Result<Json<ConnectionReport>,
     let errors = connected.errors(&call, &found).await?;
     let hidden = hidden_by(&call, found.id).await?;
     let excluded = Connected::excluded(&call, &found).await?;
-    let mut report = described(&call, found, connected.counts()).await?;
-    report.connection.webhook = webhook;
-    report.connection.errors = errors;
-    report.hidden = hidden;
-    report.excluded = excluded;
-    Ok(Json(report))
+    let mut connection = described(&call, found, connected.counts()).await?;
+    connection.webhook = webhook;
+    connection.errors = errors;
+    connection.hidden = hidden;
+    connection.excluded = excluded;
+    Ok(Json(connection))
 }
 
 /// Lists the forge's repositories again immediately. The comments of their issues are read again too.

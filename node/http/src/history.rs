@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use aeterna_access::Actor;
 use aeterna_node_admission::{Admission, Permit};
-use aeterna_node_api::history::{BlameReport, FileHistory};
+use aeterna_node_api::history::{FileBlame, FileHistory};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::{ForwardingErrors, Problem};
 use aeterna_node_request::search::number_of;
@@ -93,7 +93,7 @@ pub async fn history(
 /// Shows the commit of each line of a file, across renames, within a time limit of a few seconds.
 #[utoipa::path(get, path = "/api/v1/repos/{id}/blame", tag = "repositories", operation_id = "file_blame",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), PathParameters), responses(
-    (status = 200, body = BlameReport),
+    (status = 200, body = FileBlame),
     (status = 400, description = "The path is outside of the repository, or is not a file"),
     (status = 404),
     (status = 422, description = "The file is too large"),
@@ -103,7 +103,7 @@ pub async fn blame(
     call: Call,
     State(histories): State<HistorySlots>,
     Parameters(parameters): Parameters<PathParameters>,
-) -> Result<Json<BlameReport>, Problem> {
+) -> Result<Json<FileBlame>, Problem> {
     let repository = call.repository().await?;
     let (path, revision) = parameters.file()?;
     let _permit = histories.take(&call.caller).await?;

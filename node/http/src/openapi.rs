@@ -37,7 +37,15 @@ use utoipa::{OpenApi, ToSchema};
 struct Base;
 
 /// The schemas that clients know under two names, and their second names.
-const SECOND_NAMES: &[(&str, &str)] = &[("SearchReport", "SearchAnswer")];
+const SECOND_NAMES: &[(&str, &str)] = &[
+    ("AlertEventReport", "AlertEvent"),
+    ("BlameReport", "FileBlame"),
+    ("ClusterReport", "ClusterStatus"),
+    ("ConnectionReport", "Connection"),
+    ("PreviewReport", "ConnectionPreview"),
+    ("RepositoryReport", "Repository"),
+    ("SearchReport", "SearchAnswer"),
+];
 
 /// Returns the document without its routes.
 pub fn document() -> utoipa::openapi::OpenApi {

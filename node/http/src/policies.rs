@@ -11,7 +11,7 @@ use aeterna_access::policy::{
 };
 use aeterna_access::{Action, Actor};
 use aeterna_node_api::access::{
-    CheckReport, CheckRequest, DecisionChange, PermissionChange, Policies, PolicyChanged,
+    CheckRequest, Checked, DecisionChange, PermissionChange, Policies, PolicyChanged,
     PolicyPreview, PolicyRequest, PolicyVersion, PolicyVersionList,
 };
 use aeterna_node_api::time_of;
@@ -206,7 +206,7 @@ fn may_resolve_sets(call: &Call, policies: &PolicyEvaluator) -> bool {
 ///
 /// A name under which you find no repository is decided as that of a new one.
 #[utoipa::path(post, path = "/api/v1/policies/check", tag = "access", operation_id = "check_policies", request_body = CheckRequest, responses(
-    (status = 200, body = CheckReport),
+    (status = 200, body = Checked),
     (status = 400),
     (status = 404, description = "You find no repository with this id or URL; with the administrator token, also for a name"),
 ))]
@@ -214,7 +214,7 @@ pub async fn check(
     call: Call,
     _: NoParameters,
     JsonBody(request): JsonBody<CheckRequest>,
-) -> Result<Json<CheckReport>, Problem> {
+) -> Result<Json<Checked>, Problem> {
     let action: Action =
         request.action.parse().map_err(|error| Problem::parameter("action", format!("{error}")))?;
     let caller = if request.principal != VISITOR {
@@ -273,7 +273,7 @@ pub async fn check(
              topics, a description or a forge's permissions. The administrator token can check any repository."
         );
     }
-    Ok(Json(CheckReport {
+    Ok(Json(Checked {
         allowed: decision.allowed,
         policies: decision.policies,
         explanation,

@@ -6,8 +6,8 @@ use aeterna_access::policy::Resource;
 use aeterna_index::RepositoryId;
 use aeterna_node_api::encode_cursor;
 use aeterna_node_api::repos::{
-    AddRequest, ChangeRequest, EXCLUDED_HEADER, Event, EventList, NotIndexedList, RepositoryReport,
-    RepositoryReports,
+    AddRequest, ChangeRequest, EXCLUDED_HEADER, Event, EventList, NotIndexedList, Repository,
+    RepositoryList,
 };
 use aeterna_node_api::visitors::HIDDEN_FROM_VISITORS;
 use aeterna_node_request::access::{absence_hint, object_of};
@@ -39,7 +39,7 @@ const DEFAULT_LIMIT: i64 = 100;
 const MAX_LIMIT: u64 = 1000;
 
 /// The response to a change that a job completes later.
-pub type Queued = Result<(StatusCode, Json<RepositoryReport>), Problem>;
+pub type Queued = Result<(StatusCode, Json<Repository>), Problem>;
 
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -92,19 +92,19 @@ fn decode_cursor(cursor: &str) -> Result<Vec<u8>, Problem> {
 
 /// Lists repositories by name.
 #[utoipa::path(get, path = "/api/v1/repos", tag = "repositories", params(ListParameters), responses(
-    (status = 200, body = RepositoryReports),
+    (status = 200, body = RepositoryList),
     (status = 400),
 ))]
 pub async fn list(
     call: Call,
     Parameters(parameters): Parameters<ListParameters>,
-) -> Result<Json<RepositoryReports>, Problem> {
+) -> Result<Json<RepositoryList>, Problem> {
     let limit = limit_of(parameters.limit)?;
     let stage = parameters.state.map(|word| word.parse::<Stage>()).transpose();
     let stage = stage.map_err(|error| Problem::parameter("state", error.to_string()))?;
     if stage == Some(Stage::Removing) {
         // The list omits repositories that are being removed.
-        return Ok(Json(RepositoryReports::default()));
+        return Ok(Json(RepositoryList::default()));
     }
     let after = parameters.cursor.as_deref().map(decode_cursor).transpose()?;
     let after = after.map(String::from_utf8).transpose().map_err(invalid_cursor)?;
@@ -126,7 +126,7 @@ pub async fn list(
         (!unlinked.is_empty()).then(|| unlinked.join("; "))
     };
     let repositories = shown(&call, found).await?;
-    Ok(Json(RepositoryReports { repositories, next_cursor, note }))
+    Ok(Json(RepositoryList { repositories, next_cursor, note }))
 }
 
 /// Recomputes queue positions, counting only the repositories that the caller may find.
@@ -155,7 +155,7 @@ pub async fn load_readers_of_new(call: &Call, id: RepositoryId) -> Result<(), Pr
 /// Adds a repository and starts to index it. For a known URL, returns the existing repository if
 /// the caller may find it.
 #[utoipa::path(post, path = "/api/v1/repos", tag = "repositories", request_body = AddRequest, responses(
-    (status = 202, description = "The repository is being indexed", body = RepositoryReport),
+    (status = 202, description = "The repository is being indexed", body = Repository),
     (status = 400),
     (status = 409, description = "The name is taken, the URL belongs to a repository that the caller may not find, or the repository exists with another name or other branches"),
     (status = 422, description = "The URL has no readable git repository"),
@@ -213,11 +213,11 @@ async fn warn_of_visitors(
 /// Shows a repository.
 #[utoipa::path(get, path = "/api/v1/repos/{id}", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
-    (status = 200, body = RepositoryReport),
+    (status = 200, body = Repository),
     (status = 404),
     ForwardingErrors,
 ))]
-pub async fn show(call: Call, _: NoParameters) -> Result<Json<RepositoryReport>, Problem> {
+pub async fn show(call: Call, _: NoParameters) -> Result<Json<Repository>, Problem> {
     let repository = call.repository().await?;
     shown_one(&call, repository.into_inner()).await
 }
@@ -226,7 +226,7 @@ pub async fn show(call: Call, _: NoParameters) -> Result<Json<RepositoryReport>,
 /// until another repository takes it.
 #[utoipa::path(patch, path = "/api/v1/repos/{id}", tag = "repositories", request_body = ChangeRequest,
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
-    (status = 202, description = "The repository was changed, and new branches are being indexed", body = RepositoryReport),
+    (status = 202, description = "The repository was changed, and new branches are being indexed", body = Repository),
     (status = 400),
     (status = 404),
     (status = 409, description = "Another repository has the name, or a connected forge determines the name"),
@@ -337,7 +337,7 @@ pub async fn remove(call: Call, _: NoParameters) -> Result<(StatusCode, HeaderMa
 /// Fetches a repository and indexes what changed. The comments of its issues are read again too.
 #[utoipa::path(post, path = "/api/v1/repos/{id}/sync", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
-    (status = 202, body = RepositoryReport),
+    (status = 202, body = Repository),
     (status = 404),
     ForwardingErrors,
 ))]
@@ -352,7 +352,7 @@ pub async fn sync(call: Call, _: NoParameters) -> Queued {
 /// Indexes a repository from scratch.
 #[utoipa::path(post, path = "/api/v1/repos/{id}/reindex", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
-    (status = 202, body = RepositoryReport),
+    (status = 202, body = Repository),
     (status = 404),
     ForwardingErrors,
 ))]

@@ -2,7 +2,7 @@
 
 use aeterna_access::Action;
 use aeterna_access::audit::Object;
-use aeterna_node_api::repos::{PinnedCommits, RepositoryReport, SubmoduleEntry, SubmoduleList};
+use aeterna_node_api::repos::{PinnedCommits, Repository, SubmoduleEntry, SubmoduleList};
 use aeterna_node_api::text_of;
 use aeterna_node_request::access::object_of;
 use aeterna_node_request::extract::{JsonBody, Parameters};
@@ -62,7 +62,7 @@ pub async fn submodules(
 /// Each can be read by its id as long as a branch or tag of the remote contains it. No branch or tag is indexed for it.
 #[utoipa::path(post, path = "/api/v1/repos/{id}/pinned-commits", tag = "repositories", request_body = PinnedCommits,
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL of the submodule's repository")), responses(
-    (status = 202, body = RepositoryReport),
+    (status = 202, body = Repository),
     (status = 400),
     (status = 404),
     (status = 409, description = "The repository is archived"),

@@ -12,8 +12,7 @@ const MAX_BYTES: usize = 24_000;
 
 /// Returns the message with as many matches as fit.
 pub(super) fn body(message: &Message, format: fn(&Message, &Summary) -> Value) -> Vec<u8> {
-    let with =
-        |most| aeterna_node_api::json(&format(message, &Summary::of_report(&message.event, most)));
+    let with = |most| aeterna_node_api::json(&format(message, &Summary::new(&message.event, most)));
     let fitting = (1..=MAX_MATCHES).rev().map(with).find(|body| body.len() <= MAX_BYTES);
     fitting.unwrap_or_else(|| with(0))
 }

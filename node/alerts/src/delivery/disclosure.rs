@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
 use aeterna_index::RepositoryId;
-use aeterna_node_api::alerts::{AlertEvent, AlertEventReport};
+use aeterna_node_api::alerts::AlertEvent;
 use aeterna_node_api::origin::PullRequest;
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::alerts as stored;
@@ -27,7 +27,7 @@ const UNCHECKED: &str = "Matches are withheld: the server cannot check now wheth
 type Readability = BTreeMap<String, bool>;
 
 pub(super) struct DisclosedEvent {
-    pub(super) event: AlertEventReport,
+    pub(super) event: AlertEvent,
     /// False if matches are withheld only because their commit could not be checked.
     pub(super) is_checked: bool,
 }
@@ -39,14 +39,6 @@ impl Alerts {
         &self,
         events: Vec<stored::AlertEvent>,
     ) -> Result<Vec<AlertEvent>, ManagerError> {
-        Ok(self.reports(events).await?.into_iter().map(|one| one.event).collect())
-    }
-
-    /// Like [`Self::disclose`], with the events' pull requests.
-    pub async fn reports(
-        &self,
-        events: Vec<stored::AlertEvent>,
-    ) -> Result<Vec<AlertEventReport>, ManagerError> {
         Ok(self.check(events).await?.into_iter().map(|one| one.event).collect())
     }
 
@@ -65,11 +57,8 @@ impl Alerts {
             let reason = if is_unchecked { UNCHECKED } else { gone };
             let withheld = content.lacks_matches().then(|| reason.to_owned());
             let is_checked = !is_unchecked || withheld.is_none();
-            let event = AlertEvent::new(event, withheld, &self.server);
-            DisclosedEvent {
-                event: AlertEventReport::new(event, pull_request, &self.server),
-                is_checked,
-            }
+            let event = AlertEvent::new(event, withheld, pull_request, &self.server);
+            DisclosedEvent { event, is_checked }
         };
         let mut disclosed = Vec::new();
         for event in events {

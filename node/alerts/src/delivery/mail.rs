@@ -126,7 +126,7 @@ fn password(config: &Config) -> Result<Secret, String> {
 
 fn compose(from: Mailbox, to: Address, message: &Message) -> Result<lettre::Message, String> {
     let Message { id, alert, event, page } = message;
-    let summary = Summary::of_report(event, usize::MAX);
+    let summary = Summary::new(event, usize::MAX);
     let body = format!(
         "{}\nQuery: {}\n\n{}-- \n{} created this alert, and can pause or remove it:\n{page}\n",
         summary.headline,

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_access::credential::ClientGrant;
-use aeterna_node_api::alerts::AlertEventReport;
+use aeterna_node_api::alerts::AlertEvent;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::access::Access;
 use aeterna_node_service::cluster::Cluster;
@@ -60,7 +60,7 @@ struct Message {
     /// The delivery's id, by which a receiver can detect a repeated message.
     id: Uuid,
     alert: Alert,
-    event: AlertEventReport,
+    event: AlertEvent,
     page: String,
 }
 

@@ -93,13 +93,13 @@ impl Clients {
 }
 
 pub(super) fn body(message: &Message) -> Vec<u8> {
-    let Message { alert, event: report, page, .. } = message;
+    let Message { alert, event, page, .. } = message;
     aeterna_node_api::json(&json!({
-        "type": if report.event.test { "alert.test" } else { "alert.matched" },
-        "timestamp": report.event.created_at,
+        "type": if event.test { "alert.test" } else { "alert.matched" },
+        "timestamp": event.created_at,
         "data": {
             "alert": {"id": alert.id, "name": alert.name, "query": alert.query, "owner": alert.owner, "url": page},
-            "event": report,
+            "event": event,
         },
     }))
 }

@@ -1,7 +1,7 @@
 //! `aeterna repo add`.
 
 use aeterna_access::without_secrets;
-use aeterna_node_api::repos::{AddRequest, ChangeRequest, RepositoryReport};
+use aeterna_node_api::repos::{AddRequest, ChangeRequest, Repository};
 use aeterna_node_api::visitors::HIDDEN_FROM_VISITORS;
 use reqwest::Method;
 
@@ -64,9 +64,9 @@ impl RepoCommands {
                 }
                 return self.add_submodules(&known.id).await;
             }
-            request.url = known.repository.url;
+            request.url = known.url;
             if !has_options {
-                request.branches = known.repository.branches;
+                request.branches = known.branches;
             }
         }
         let wait = options.wait || submodules;
@@ -86,7 +86,7 @@ impl RepoCommands {
         request: &AddRequest,
         AddOptions { wait, public, .. }: AddOptions,
     ) -> Result<(String, Exit), CommandError> {
-        let added: Result<RepositoryReport, _> =
+        let added: Result<Repository, _> =
             self.client.submit(Method::POST, &["repos"], request).await;
         let earlier = match &added {
             Ok(repository) => Some(repository.clone()),
@@ -104,15 +104,15 @@ impl RepoCommands {
                 // A change needs more permissions than an addition.
                 Err(CommandError::Client(ClientError::Problem(problem)))
                     if problem.status == 403 => {}
-                changed => return Ok((earlier.repository.id, changed?)),
+                changed => return Ok((earlier.id, changed?)),
             }
         }
         let mut repository = added?;
         if public {
             let change = ChangeRequest { public: Some(true), ..ChangeRequest::default() };
-            let marked: RepositoryReport =
+            let marked: Repository =
                 self.client.submit(Method::PATCH, &["repos", &repository.id], &change).await?;
-            repository.repository.public = marked.public;
+            repository.public = marked.public;
         }
         if let Some(text) = clones::enclosing(&request.url, &repository.url) {
             note(&text);

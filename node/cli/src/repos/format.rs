@@ -2,7 +2,7 @@
 
 use std::io::{self, IsTerminal};
 
-use aeterna_node_api::repos::{Repository, RepositoryReport};
+use aeterna_node_api::repos::Repository;
 use serde_json::Value;
 
 use crate::terminal::{print_table, printable};
@@ -19,7 +19,7 @@ pub fn ready_line(repository: &Repository) -> String {
 }
 
 /// Formats the state with the job's progress.
-pub(super) fn state_of(repository: &RepositoryReport) -> String {
+pub(super) fn state_of(repository: &Repository) -> String {
     let percent = repository
         .progress
         .and_then(|progress| progress.percent)
@@ -39,7 +39,7 @@ pub(super) fn state_of(repository: &RepositoryReport) -> String {
     }
 }
 
-pub(super) fn table(repositories: &[RepositoryReport]) -> io::Result<()> {
+pub(super) fn table(repositories: &[Repository]) -> io::Result<()> {
     let rows = repositories.iter().map(|one| {
         let unindexed = if one.archive.is_some() { "-" } else { "never" };
         let indexed = one.indexed_at.clone().unwrap_or_else(|| unindexed.to_owned());
@@ -48,7 +48,7 @@ pub(super) fn table(repositories: &[RepositoryReport]) -> io::Result<()> {
     print_table(["NAME", "STATE", "FILES", "INDEXED", "URL"], rows.collect())
 }
 
-pub(super) fn details(repository: &RepositoryReport) -> String {
+pub(super) fn details(repository: &Repository) -> String {
     let Ok(Value::Object(facts)) = serde_json::to_value(repository) else { return String::new() };
     let order = [
         "name",

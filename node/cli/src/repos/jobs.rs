@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use aeterna_node_api::repos::{EventList, RepositoryReport};
+use aeterna_node_api::repos::{EventList, Repository};
 use aeterna_node_api::visitors::HIDDEN_FROM_VISITORS;
 use reqwest::Method;
 
@@ -49,7 +49,7 @@ impl RepoCommands {
 
     pub(super) async fn archive(&self, repository: &str, wait: bool) -> Result<Exit, CommandError> {
         let request = self.client.api(Method::POST, &["repos", repository, "archive"]);
-        let mut repository: RepositoryReport = self.client.json(request).await?;
+        let mut repository: Repository = self.client.json(request).await?;
         let mut follower = ProgressDisplay::new();
         // The state also changes when archiving fails or a restore is requested.
         while wait && repository.state == "archiving" {
@@ -73,7 +73,7 @@ impl RepoCommands {
 
     pub(super) async fn started(
         &self,
-        repository: RepositoryReport,
+        repository: Repository,
         before: Option<&str>,
         wait: bool,
     ) -> Result<Exit, CommandError> {
@@ -85,11 +85,7 @@ impl RepoCommands {
     }
 
     /// Prints the repository, unless `--wait` has already printed the outcome.
-    fn print_result(
-        &self,
-        repository: &RepositoryReport,
-        has_waited: bool,
-    ) -> Result<(), CommandError> {
+    fn print_result(&self, repository: &Repository, has_waited: bool) -> Result<(), CommandError> {
         if self.json {
             print_json(repository)?;
         } else if !has_waited {
@@ -101,7 +97,7 @@ impl RepoCommands {
 
     pub(super) async fn wait(
         &self,
-        mut repository: RepositoryReport,
+        mut repository: Repository,
         before: Option<&str>,
     ) -> Result<Exit, CommandError> {
         let mut follower = ProgressDisplay::new();
@@ -131,7 +127,7 @@ impl RepoCommands {
         Ok(exit)
     }
 
-    async fn poll(&self, id: &str) -> Result<RepositoryReport, ClientError> {
+    async fn poll(&self, id: &str) -> Result<Repository, ClientError> {
         let until = Instant::now() + UNAVAILABLE_TIMEOUT;
         loop {
             tokio::time::sleep(POLL_INTERVAL).await;

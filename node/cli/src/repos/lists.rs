@@ -1,7 +1,7 @@
 //! Lists of repositories, and of their events, transitions and files that are not indexed.
 
 use aeterna_node_api::repos::{
-    EventList, HiddenRepositories, NotIndexedList, RepositoryReports, TransitionList,
+    EventList, HiddenRepositories, NotIndexedList, RepositoryList, TransitionList,
 };
 
 use super::format::table;
@@ -19,7 +19,7 @@ impl RepoCommands {
         let query = [("name", name), ("state", state)];
         let list = self
             .client
-            .get_all(&["repos"], &query, |list: &mut RepositoryReports| {
+            .get_all(&["repos"], &query, |list: &mut RepositoryList| {
                 (&mut list.repositories, &mut list.next_cursor)
             })
             .await?;

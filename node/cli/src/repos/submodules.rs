@@ -6,7 +6,7 @@ use std::collections::{HashSet, VecDeque};
 use std::path::Path;
 
 use aeterna_node_api::repos::{
-    AddRequest, PinnedCommits, RepositoryReport, SubmoduleEntry, SubmoduleList,
+    AddRequest, PinnedCommits, Repository, SubmoduleEntry, SubmoduleList,
 };
 use reqwest::Method;
 
@@ -206,7 +206,7 @@ impl RepoCommands {
     /// Asks for a commit that no indexed branch contains, together with the queued ones of the same URL.
     async fn fetch_pin(
         &self,
-        repository: &RepositoryReport,
+        repository: &Repository,
         one: &SubmoduleEntry,
         walk: &mut Walk,
     ) -> Result<Option<SubmoduleList>, CommandError> {

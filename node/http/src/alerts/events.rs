@@ -8,7 +8,7 @@ use aeterna_access::Actor;
 use aeterna_index::RepositoryId;
 use aeterna_index::search::new_query;
 use aeterna_node_alerts::delivery::{Alerts, SEND_TIMEOUT, TESTS_PER_HOUR};
-use aeterna_node_api::alerts::{AlertDeliveryList, AlertEventReports};
+use aeterna_node_api::alerts::{AlertDeliveryList, AlertEventList};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::Purpose;
@@ -67,28 +67,28 @@ pub(super) async fn visible<T>(
 /// Lists the newest events of an alert, without those in repositories that the caller may not see.
 #[utoipa::path(get, path = "/api/v1/alerts/{id}/events", tag = "alerts", operation_id = "list_alert_events",
     params(("id" = String, Path, description = "Id or name of the alert"), NewestParameters), responses(
-    (status = 200, body = AlertEventReports),
+    (status = 200, body = AlertEventList),
     (status = 404, description = "The caller has no such alert"),
 ))]
 pub async fn events(
     call: Call,
     State(alerts): State<Arc<Alerts>>,
     Parameters(parameters): Parameters<NewestParameters>,
-) -> Result<Json<AlertEventReports>, Problem> {
+) -> Result<Json<AlertEventList>, Problem> {
     let alert = own(&call).await?;
     let found = call.catalog().alert_events(alert.id, limit_of(parameters.limit)?).await?;
     let found = visible(&call.state, &call.caller, found, |event| event.repository).await?;
-    let mut reports = AlertEventReports::from(alerts.reports(found).await?);
+    let mut list = AlertEventList { events: alerts.disclose(found).await?, stale: None };
     if !call.state.manager.stale().is_empty() {
         match stale_note(&call, &alert.query).await {
-            Ok(note) => reports.stale = note,
+            Ok(note) => list.stale = note,
             Err(problem) => tracing::debug!(
                 detail = problem.detail(),
                 "cannot name the stale repositories of an alert"
             ),
         }
     }
-    Ok(Json(reports))
+    Ok(Json(list))
 }
 
 async fn stale_note(call: &Call, query: &str) -> Result<Option<String>, Problem> {

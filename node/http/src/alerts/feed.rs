@@ -5,7 +5,7 @@ use std::sync::Arc;
 use aeterna_access::audit::Digest;
 use aeterna_access::token::Secret;
 use aeterna_node_alerts::delivery::Alerts;
-use aeterna_node_api::alerts::AlertEventReport;
+use aeterna_node_api::alerts::AlertEvent;
 use aeterna_node_api::summary::{Summary, one_line};
 use aeterna_node_api::time_of;
 use aeterna_node_request::extract::Parameters;
@@ -107,15 +107,15 @@ pub async fn feed(
     let events = visible_events(&state, &alert, &hash).await?;
     let page = format!("{}/alerts/{id}", state.url);
     let updated = time_of(events.first().map_or(alert.created_at, |event| event.created_at));
-    let events = alerts.reports(events).await?;
-    let entry = |report: AlertEventReport| -> Result<Entry, askama::Error> {
-        let summary = Summary::of_report(&report, usize::MAX);
+    let events = alerts.disclose(events).await?;
+    let entry = |event: AlertEvent| -> Result<Entry, askama::Error> {
+        let summary = Summary::new(&event, usize::MAX);
         Ok(Entry {
             html: summary.render()?,
             url: summary.items.first().map_or(&page, |item| &item.url).clone(),
             title: summary.headline,
-            id: report.event.id,
-            updated: report.event.created_at,
+            id: event.id,
+            updated: event.created_at,
         })
     };
     let entries = events.into_iter().map(entry).collect::<Result<_, _>>().map_err(unrendered)?;

@@ -91,7 +91,11 @@ impl Cluster {
                 None if self.key_mismatch().is_some() => OTHER_KEY,
                 None => CUT_OFF,
             };
-            Some(ImpairedNode::new(name.to_string(), cause.to_owned(), reason.to_owned()))
+            Some(ImpairedNode {
+                node: name.to_string(),
+                cause: cause.to_owned(),
+                reason: reason.to_owned(),
+            })
         });
         causes.collect()
     }

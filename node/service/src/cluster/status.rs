@@ -17,9 +17,7 @@ use aeterna_cluster::gossip::{HoldingsView, Liveness, Peer};
 use aeterna_cluster::name::{NodeName, ShardId};
 use aeterna_cluster::peers::Refusal;
 use aeterna_cluster::shard_map::{self, ShardMap};
-use aeterna_node_api::cluster::{
-    ClusterReport, ClusterStatus, Move, Node, Raft, Restore, Shard, ShardList,
-};
+use aeterna_node_api::cluster::{ClusterStatus, Move, Node, Raft, Restore, Shard, ShardList};
 use aeterna_node_api::cluster_events::ClusterFacts;
 use aeterna_repo::ShardStatus;
 
@@ -61,25 +59,22 @@ impl Cluster {
         }
     }
 
-    pub fn status(&self) -> ClusterStatus {
-        let view = self.view();
-        self.status_of(&view, &self.summary.get(&view))
-    }
-
     pub(super) fn timeline_facts(&self) -> ClusterFacts {
         let view = self.view();
         let summary = self.summary.get(&view);
         ClusterFacts::new(&self.status_of(&view, &summary), &summary.shards)
     }
 
-    pub fn report(&self) -> ClusterReport {
+    pub fn status(&self) -> ClusterStatus {
         let view = self.view();
-        let status = self.status_of(&view, &self.summary.get(&view));
-        let mut report = ClusterReport::new(status, view.node_holdings(), view.missing_copies());
-        (report.notes, report.impaired) = (reasons::notes(&report.status.nodes), self.impaired());
-        report.notes.extend(votes::note(&report.status));
-        report.notes.extend(self.other_keys().filter(|_| self.hears_leader()));
-        report
+        let mut status = self.status_of(&view, &self.summary.get(&view));
+        status.holdings = view.node_holdings();
+        status.missing_copies = view.missing_copies();
+        status.impaired = self.impaired();
+        status.notes = reasons::notes(&status.nodes);
+        status.notes.extend(votes::note(&status));
+        status.notes.extend(self.other_keys().filter(|_| self.hears_leader()));
+        status
     }
 
     /// Sets the metrics of the cluster's state.
@@ -92,6 +87,7 @@ impl Cluster {
         self.metrics.missing_copies.set(self.view().missing_copies().len() as i64);
     }
 
+    /// Fills only the fields that the timeline needs too.
     fn status_of(&self, view: &StatusInputs, summary: &ShardSummary) -> ClusterStatus {
         let raft = self.raft();
         let nodes = view.nodes();
@@ -112,6 +108,11 @@ impl Cluster {
             unhealthy_shards: summary.unhealthy.clone(),
             restores: view.restores(),
             last_failure: self.last_failure(),
+            notes: Vec::new(),
+            impaired: Vec::new(),
+            holdings: Vec::new(),
+            missing_copies: Vec::new(),
+            last_upkeep: None,
         }
     }
 

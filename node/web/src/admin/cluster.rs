@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use aeterna_access::Action;
-use aeterna_node_api::cluster::{ClusterReport, Node, Restore, Shard, ShardList};
+use aeterna_node_api::cluster::{ClusterStatus, Node, Restore, Shard, ShardList};
 use aeterna_node_api::cluster_events::{ClusterEvent, ClusterEventList};
 use aeterna_node_api::repos::Repository;
 use aeterna_node_request::problem::Problem;
@@ -40,7 +40,7 @@ struct NodeView {
 #[derive(Template)]
 #[template(path = "cluster.html")]
 struct ClusterPage {
-    report: ClusterReport,
+    status: ClusterStatus,
     nodes: Vec<NodeView>,
     /// Numbers of the shards that have no owner.
     unassigned: Vec<u32>,
@@ -48,10 +48,10 @@ struct ClusterPage {
     events: Vec<ClusterEvent>,
 }
 
-fn tile(report: &ClusterReport, shard: &Shard, about: &Node) -> Option<Tile> {
+fn tile(status: &ClusterStatus, shard: &Shard, about: &Node) -> Option<Tile> {
     let node = about.name.as_str();
     let is_here = |name: &Option<String>| name.as_deref() == Some(node);
-    let is_searched = report.is_searched_while_restoring(node, shard.shard);
+    let is_searched = status.is_searched_while_restoring(node, shard.shard);
     let (kind, role) = if is_searched && is_here(&shard.owner) {
         ("searched", "restoring, and searched meanwhile".to_owned())
     } else if is_here(&shard.owner) {
@@ -61,7 +61,7 @@ fn tile(report: &ClusterReport, shard: &Shard, about: &Node) -> Option<Tile> {
         ("arriving", "moves here".to_owned())
     } else if shard.replicas.iter().any(|replica| replica == node) {
         let lacks_copy =
-            report.holdings_of(node).is_some_and(|held| !held.copies.contains(&shard.shard));
+            status.holdings_of(node).is_some_and(|held| !held.copies.contains(&shard.shard));
         if matches!(about.state.as_str(), "dead" | "left") {
             ("missing", "the node of the copy is down".to_owned())
         } else if lacks_copy {
@@ -72,8 +72,7 @@ fn tile(report: &ClusterReport, shard: &Shard, about: &Node) -> Option<Tile> {
     } else {
         return None;
     };
-    let restore =
-        report.status.restores.iter().find(|one| one.shard == shard.shard && one.node == node);
+    let restore = status.restores.iter().find(|one| one.shard == shard.shard && one.node == node);
     Some(Tile {
         number: shard.shard,
         kind: kind.to_owned(),
@@ -90,12 +89,12 @@ pub async fn holders(visitor: &Visitor, repository: &Repository) -> Vec<(String,
     }
     let asked = async {
         tokio::try_join!(
-            visitor.get::<ClusterReport>("/api/v1/cluster"),
+            visitor.get::<ClusterStatus>("/api/v1/cluster"),
             visitor.get::<ShardList>("/api/v1/cluster/shards"),
         )
     };
     let unknown = |reason: &str| vec![("unknown".to_owned(), reason.to_owned())];
-    let (report, list) = match tokio::time::timeout(HOLDERS_DEADLINE, asked).await {
+    let (status, list) = match tokio::time::timeout(HOLDERS_DEADLINE, asked).await {
         Ok(Ok(answers)) => answers,
         Ok(Err(problem)) => return unknown(problem.detail()),
         Err(_) => return unknown("the cluster did not answer in time"),
@@ -108,10 +107,10 @@ pub async fn holders(visitor: &Visitor, repository: &Repository) -> Vec<(String,
         if shard.owner.is_none() {
             holders.push(("no owner".to_owned(), format!("Shard {}", shard.shard)));
         }
-        let mut nodes = Vec::from_iter(&report.status.nodes);
+        let mut nodes = Vec::from_iter(&status.nodes);
         nodes.sort_by_key(|node| shard.owner.as_ref() != Some(&node.name));
         for node in nodes {
-            holders.extend(tile(&report, shard, node).map(|tile| (node.name.clone(), tile.title)));
+            holders.extend(tile(&status, shard, node).map(|tile| (node.name.clone(), tile.title)));
         }
     }
     holders
@@ -124,7 +123,7 @@ fn progress(restore: &Restore) -> String {
 }
 
 impl NodeView {
-    fn new(mut about: Node, report: &ClusterReport, shards: &[Shard], is_silent: bool) -> Self {
+    fn new(mut about: Node, status: &ClusterStatus, shards: &[Shard], is_silent: bool) -> Self {
         if is_silent && about.state == "alive" {
             "suspected".clone_into(&mut about.state);
         }
@@ -134,18 +133,18 @@ impl NodeView {
             facts.push(format!("{} free", text::size(about.disk_free)));
         }
         let mut holdings = Vec::new();
-        if let Some(held) = report.holdings_of(&about.name) {
+        if let Some(held) = status.holdings_of(&about.name) {
             holdings.push(format!("{} in {} copies", text::size(held.bytes), held.copies.len()));
             holdings.extend((!held.can_write).then(|| "cannot write".to_owned()));
             holdings.extend((!held.reaches_database).then(|| "no database".to_owned()));
         }
-        let is_impaired = report.impaired.iter().any(|one| one.node == about.name);
+        let is_impaired = status.impaired.iter().any(|one| one.node == about.name);
         holdings.extend(is_impaired.then(|| "has stepped aside".to_owned()));
         facts.retain(|fact| !fact.is_empty());
-        let mut tiles = Vec::from_iter(shards.iter().filter_map(|one| tile(report, one, &about)));
+        let mut tiles = Vec::from_iter(shards.iter().filter_map(|one| tile(status, one, &about)));
         tiles.sort_by_key(|tile| matches!(&*tile.kind, "copy" | "missing"));
-        let is_leader = report.status.raft.leader.as_ref() == Some(&about.name);
-        let restores = report.status.restores.iter();
+        let is_leader = status.raft.leader.as_ref() == Some(&about.name);
+        let restores = status.restores.iter();
         let restores = restores.filter(|one| one.node == about.name && one.bytes_total > 0);
         let restores = restores.map(progress).collect();
         let (facts, holdings) = (facts.join(" · "), holdings.join(" · "));
@@ -154,17 +153,17 @@ impl NodeView {
 }
 
 pub async fn show(visitor: Visitor) -> Result<Response, Problem> {
-    let (report, ShardList { shards, .. }, ClusterEventList { events }) = tokio::try_join!(
-        visitor.get::<ClusterReport>("/api/v1/cluster"),
+    let (status, ShardList { shards, .. }, ClusterEventList { events }) = tokio::try_join!(
+        visitor.get::<ClusterStatus>("/api/v1/cluster"),
         visitor.get("/api/v1/cluster/shards"),
         visitor.get("/api/v1/cluster/events"),
     )?;
     let silent = visitor.state.cluster.as_ref().map(|cluster| cluster.unreachable());
     let is_silent =
         |node: &Node| silent.iter().flatten().any(|(name, _)| name.as_str() == node.name);
-    let view = |node: &Node| NodeView::new(node.clone(), &report, &shards, is_silent(node));
-    let nodes = report.status.nodes.iter().map(view).collect();
+    let view = |node: &Node| NodeView::new(node.clone(), &status, &shards, is_silent(node));
+    let nodes = status.nodes.iter().map(view).collect();
     let unassigned = shards.iter().filter(|one| one.owner.is_none()).map(|one| one.shard).collect();
     let frame = visitor.frame("Cluster").at("/cluster").live(true);
-    frame.send(&ClusterPage { report, nodes, unassigned, shards, events })
+    frame.send(&ClusterPage { status, nodes, unassigned, shards, events })
 }

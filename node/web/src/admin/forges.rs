@@ -8,7 +8,7 @@ mod token;
 
 use aeterna_access::{Action, without_secrets};
 use aeterna_node_api::connections::{
-    Connection, ConnectionChange, ConnectionReport, ConnectionReports, Permissions, PreviewReport,
+    Connection, ConnectionChange, ConnectionList, ConnectionPreview, Permissions,
 };
 use aeterna_node_api::repos::RepositoryList;
 use aeterna_node_request::problem::Problem;
@@ -34,7 +34,7 @@ const MAX_COUNTED: usize = 1_000;
 /// A connection that the API has shown to the visitor.
 struct Connected {
     id: Uuid,
-    report: ConnectionReport,
+    connection: Connection,
     /// The URL that changes the connection. That of a list may hold a secret, so pages show `address` instead.
     url: String,
     address: String,
@@ -43,10 +43,10 @@ struct Connected {
 impl Connected {
     async fn read(visitor: &Visitor, id: &str) -> Result<Self, Problem> {
         let id = Uuid::parse_str(id).map_err(|_| nothing())?;
-        let report: ConnectionReport = visitor.get(&format!("/api/v1/connections/{id}")).await?;
+        let connection: Connection = visitor.get(&format!("/api/v1/connections/{id}")).await?;
         let stored = visitor.state.manager.catalog().connection_and_owner(id).await?;
         let (stored, _) = stored.ok_or_else(nothing)?;
-        Ok(Self { id, report, address: without_secrets(&stored.url), url: stored.url })
+        Ok(Self { id, connection, address: without_secrets(&stored.url), url: stored.url })
     }
 
     fn link(&self) -> String {
@@ -56,7 +56,7 @@ impl Connected {
     /// Returns a request that changes no option.
     fn request(&self) -> ConnectionChange {
         let mut request = ConnectionChange::new(self.url.clone());
-        let Connection { kind, permissions, .. } = &self.report.connection;
+        let Connection { kind, permissions, .. } = &self.connection;
         request.kind = Some(kind.clone());
         // If the connection has just been removed, the request creates it again, and must not open its repositories.
         request.permissions = Some(*permissions).filter(|source| *source == Permissions::Forge);
@@ -67,7 +67,7 @@ impl Connected {
 #[derive(Template)]
 #[template(path = "forges.html")]
 struct ForgesPage {
-    connections: Vec<ConnectionReport>,
+    connections: Vec<Connection>,
     /// Number of repositories that are fetched or indexed, or wait for that.
     busy: usize,
     /// What the visitor lacks to store a token.
@@ -82,7 +82,7 @@ struct ForgesPage {
 #[derive(Template)]
 #[template(path = "forge_preview.html")]
 struct PreviewPage<'a> {
-    report: PreviewReport,
+    preview: ConnectionPreview,
     address: String,
     /// `None` for a new connection.
     changed: Option<&'a Connected>,
@@ -99,17 +99,14 @@ struct PreviewPage<'a> {
 }
 
 /// A forge also says that an owner does not exist if the token may not see it.
-fn may_need_token(report: &ConnectionReport) -> bool {
-    matches!(
-        report.connection.last_error_code.as_deref(),
-        Some("forge-sign-in" | "forge-owner-not-found")
-    )
+fn may_need_token(connection: &Connection) -> bool {
+    matches!(connection.last_error_code.as_deref(), Some("forge-sign-in" | "forge-owner-not-found"))
 }
 
 /// Leaves out how soon changes are noticed while the connection fails.
-fn budget_facts(report: &ConnectionReport) -> Vec<(&'static str, String)> {
-    let mut facts: Vec<_> = report.budget.iter().flat_map(|budget| budget.facts()).collect();
-    if report.connection.last_error.is_some() {
+fn budget_facts(connection: &Connection) -> Vec<(&'static str, String)> {
+    let mut facts: Vec<_> = connection.budget.iter().flat_map(|budget| budget.facts()).collect();
+    if connection.last_error.is_some() {
         facts.retain(|(label, _)| matches!(*label, "requests" | "paused until"));
     }
     facts
@@ -139,10 +136,10 @@ async fn shown(
     draft: Draft,
     is_watching: bool,
 ) -> Result<Response, Problem> {
-    let ConnectionReports { mut connections, .. } = visitor.get("/api/v1/connections").await?;
+    let ConnectionList { mut connections, .. } = visitor.get("/api/v1/connections").await?;
     // The URL of a list may have a token as a parameter.
     for one in &mut connections {
-        one.connection.url = without_secrets(&one.connection.url);
+        one.url = without_secrets(&one.url);
     }
     let mut busy = 0;
     for state in BUSY_STATES {
@@ -153,7 +150,7 @@ async fn shown(
         one.last_error.is_none()
             && (one.listed_at.is_none() || one.added + one.failed < one.repositories)
     };
-    let is_adding = connections.iter().any(|one| is_adding(&one.connection));
+    let is_adding = connections.iter().any(is_adding);
     let is_live = busy > 0 || is_adding || is_watching;
     let frame = visitor.frame("Forges").at("/forges").live(is_live).with_status(draft.status());
     let lacks = visitor.lacks(Action::ManageCredentials);
@@ -183,30 +180,30 @@ async fn preview(
     request: &ConnectionChange,
     changed: Option<&Connected>,
 ) -> Result<Response, Problem> {
-    let asked = visitor.post::<PreviewReport>("/api/v1/connections/preview", request);
-    let (report, sealed_token, replaces) = match ForgeToken::typed(visitor, form, &request.url)? {
+    let asked = visitor.post::<ConnectionPreview>("/api/v1/connections/preview", request);
+    let (preview, sealed_token, replaces) = match ForgeToken::typed(visitor, form, &request.url)? {
         None => (asked.await?, String::new(), None),
         Some(mut token) => {
-            let report = token.trial(visitor)?.run(asked).await?;
+            let preview = token.trial(visitor)?.run(asked).await?;
             let replaces = token.plan_replacement(visitor).await?;
-            let url = changed.map_or(&report.preview.url, |one| &one.url);
+            let url = changed.map_or(&preview.url, |one| &one.url);
             let sealed = token.seal(visitor, url).await?;
-            (report, sealed, replaces)
+            (preview, sealed, replaces)
         }
     };
     let (title, carried, mut warnings) = match changed {
-        None => ("Connect a forge", form.carried_to_connect(&report.preview), Vec::new()),
+        None => ("Connect a forge", form.carried_to_connect(&preview), Vec::new()),
         Some(one) => {
             ("Change a connection", form.carried_to_change(request), change::warnings(one, request))
         }
     };
-    if report.preview.has_permissions && (changed.is_none() || form.by_forge) {
-        warnings.extend(visitor.state.access.names_warning(&visitor.caller, &report.preview.url));
+    if preview.has_permissions && (changed.is_none() || form.by_forge) {
+        warnings.extend(visitor.state.access.names_warning(&visitor.caller, &preview.url));
     }
     let shown = PreviewPage {
-        offers_policies: report.preview.shows_private && report.permissions == Permissions::Forge,
-        address: without_secrets(&report.preview.url),
-        report,
+        offers_policies: preview.shows_private && preview.permissions == Permissions::Forge,
+        address: without_secrets(&preview.url),
+        preview,
         changed,
         carried,
         warnings: warnings.iter().map(|text| message(text)).collect(),

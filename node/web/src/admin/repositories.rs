@@ -3,8 +3,8 @@
 use aeterna_access::{Action, without_secrets};
 use aeterna_node_api::indexing::{DiskBytes, DiskUsage, IndexingStatus, LACKS_SHARDS};
 use aeterna_node_api::repos::{
-    AddRequest, ChangeRequest, Event, EventList, NotIndexedFile, NotIndexedList, RepositoryReport,
-    RepositoryReports,
+    AddRequest, ChangeRequest, Event, EventList, NotIndexedFile, NotIndexedList, Repository,
+    RepositoryList,
 };
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
@@ -56,7 +56,7 @@ enum Order {
 /// A repository, formatted for lists and for its own pages.
 pub struct RepositoryView {
     pub link: String,
-    pub about: RepositoryReport,
+    pub about: Repository,
     /// Branch names with their commits.
     pub branches: String,
     /// Topics, each with a link to the other repositories that have it.
@@ -66,7 +66,7 @@ pub struct RepositoryView {
 }
 
 impl RepositoryView {
-    pub fn new(about: RepositoryReport) -> Self {
+    pub fn new(about: Repository) -> Self {
         let progress = about.progress.map(|progress| {
             let done = match progress.percent {
                 Some(percent) => format!("{percent:.0} %"),
@@ -160,7 +160,7 @@ pub async fn list(
     let asked = format!("/api/v1/repos{filter}&limit={limit}");
     let (mut found, mut next) = (Vec::new(), wanted.cursor.clone());
     for _ in 0..requests {
-        let page: RepositoryReports = visitor.get(&links::page_of(&asked, next.as_deref())).await?;
+        let page: RepositoryList = visitor.get(&links::page_of(&asked, next.as_deref())).await?;
         found.extend(page.repositories);
         next = page.next_cursor;
         if next.is_none() {
@@ -176,9 +176,7 @@ pub async fn list(
     let is_partly_sorted = next.take_if(|_| is_sorted).is_some();
     let pages =
         Pages::new(&format!("/repositories{filter}"), wanted.cursor.as_deref(), next.as_deref());
-    let overviews =
-        overview::describe(&visitor, &Vec::from_iter(found.iter().map(|one| &one.repository)), 0)
-            .await;
+    let overviews = overview::describe(&visitor, &Vec::from_iter(&found), 0).await;
     let repositories = Vec::from_iter(found.into_iter().map(RepositoryView::new).zip(overviews));
     // Visitors get no progress, and the list does not depend on it.
     let indexing: Option<IndexingStatus> =
@@ -247,13 +245,10 @@ fn globs_of(field: &str) -> Vec<String> {
     globs.map(str::to_owned).collect()
 }
 
-async fn add_or_correct(
-    visitor: &Visitor,
-    request: &AddRequest,
-) -> Result<RepositoryReport, Problem> {
+async fn add_or_correct(visitor: &Visitor, request: &AddRequest) -> Result<Repository, Problem> {
     let added = visitor.post("/api/v1/repos", request).await;
     let earlier = links::api(&without_secrets(&request.url), "");
-    if let Ok(earlier) = visitor.get::<RepositoryReport>(&earlier).await
+    if let Ok(earlier) = visitor.get::<Repository>(&earlier).await
         && let Some(change) = request.correction_of(&earlier)
         && visitor.may_with(Action::RemoveRepository, &earlier)
     {
@@ -300,7 +295,7 @@ pub async fn change(visitor: Visitor, uri: Uri, request: Request) -> Result<Resp
             exclude_paths: form.excluded.as_ref().map(|text| entries_of(text, &['\n'])),
             public: None,
         };
-        return match visitor.patch::<RepositoryReport>(&links::api(&name, ""), &change).await {
+        return match visitor.patch::<Repository>(&links::api(&name, ""), &change).await {
             Ok(changed) => Ok(Redirect::to(&links::repository(&changed.name)).into_response()),
             Err(problem) => {
                 let values = [
@@ -365,7 +360,7 @@ struct Overview {
 const MAX_BRANCHES: usize = 100;
 
 pub async fn overview(visitor: &Visitor, name: &str, draft: Draft) -> Result<Response, Problem> {
-    let repository: RepositoryReport = visitor.get(&links::api(name, "")).await?;
+    let repository: Repository = visitor.get(&links::api(name, "")).await?;
     let folder = match repository.revisions.is_empty() || repository.any_archive().is_some() {
         true => None,
         // While the shard moves to another node, the page omits the folder.
@@ -376,7 +371,7 @@ pub async fn overview(visitor: &Visitor, name: &str, draft: Draft) -> Result<Res
 
 /// Asks whether to remove a repository.
 pub async fn removal(visitor: &Visitor, name: &str) -> Result<Response, Problem> {
-    let repository: RepositoryReport = visitor.get(&links::api(name, "")).await?;
+    let repository: Repository = visitor.get(&links::api(name, "")).await?;
     if !visitor.may_with(Action::RemoveRepository, &repository) {
         return Err(visitor.forbidden(Action::RemoveRepository));
     }
@@ -384,7 +379,7 @@ pub async fn removal(visitor: &Visitor, name: &str) -> Result<Response, Problem>
 }
 
 pub async fn events(visitor: &Visitor, name: &str) -> Result<Response, Problem> {
-    let repository: RepositoryReport = visitor.get(&links::api(name, "")).await?;
+    let repository: Repository = visitor.get(&links::api(name, "")).await?;
     let events = links::api(name, &format!("/events?limit={LISTED}"));
     let EventList { events } = visitor.get(&events).await?;
     tab_page(visitor, repository, Tab::Events(events), Draft::default()).await
@@ -395,7 +390,7 @@ pub async fn not_indexed(
     name: &str,
     cursor: Option<&str>,
 ) -> Result<Response, Problem> {
-    let repository: RepositoryReport = visitor.get(&links::api(name, "")).await?;
+    let repository: Repository = visitor.get(&links::api(name, "")).await?;
     let files = links::api(name, &format!("/not-indexed?limit={LISTED}"));
     let files = links::page_of(&files, cursor);
     let NotIndexedList { files, next_cursor } = visitor.get(&files).await?;
@@ -412,7 +407,7 @@ pub async fn not_indexed(
 
 async fn tab_page(
     visitor: &Visitor,
-    repository: RepositoryReport,
+    repository: Repository,
     tab: Tab,
     draft: Draft,
 ) -> Result<Response, Problem> {

@@ -1,7 +1,6 @@
 //! The pages for repository requests and their approval.
 
 use aeterna_access::{Action, without_secrets};
-use aeterna_node_api::repos::RepositoryReport;
 use aeterna_node_api::requests::{CreateRequest, DecisionRequest, RepositoryRequest, RequestList};
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
@@ -95,8 +94,7 @@ pub async fn show(
     let [may_approve, may_reject] = [Action::ApproveRepository, Action::RejectRepository]
         .map(|action| visitor.may_decide(action, &request));
     let is_own = request.requested_by == visitor.caller.principal;
-    let repository =
-        request.repository.clone().map(|one| RepositoryView::new(RepositoryReport::new(one, None)));
+    let repository = request.repository.clone().map(RepositoryView::new);
     let may_sync = request
         .repository
         .as_ref()

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use aeterna_index::search::new_query;
-use aeterna_node_api::repos::{File, Repository, RepositoryReport, Tree};
+use aeterna_node_api::repos::{File, Repository, Tree};
 use aeterna_node_request::blocking;
 use aeterna_node_request::extract::Parameters;
 use aeterna_node_request::problem::Problem;
@@ -316,7 +316,7 @@ async fn file(
 ) -> Result<Response, Problem> {
     let (name, path, revision) = (at.repository.as_str(), at.path.as_slice(), at.revision.as_str());
     let (about, asked) = (links::api(name, ""), at.api("/file"));
-    let answers: Result<(RepositoryReport, File), Problem> =
+    let answers: Result<(Repository, File), Problem> =
         tokio::try_join!(visitor.get(&about), visitor.get(&asked));
     let (repository, file) = match answers {
         Err(problem) if problem.body().code == "revision-not-indexed" && !revision.is_empty() => {

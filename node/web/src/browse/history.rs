@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::fmt::Write;
 
-use aeterna_node_api::history::{BlameReport, Commit, FileBlame, FileHistory, PreviousLine};
+use aeterna_node_api::history::{Commit, FileBlame, FileHistory, PreviousLine};
 use aeterna_node_api::repos::Repository;
 use aeterna_node_request::problem::Problem;
 use askama::Template;
@@ -165,8 +165,7 @@ pub struct Origins {
 }
 
 pub async fn origins(visitor: &Visitor, at: &Location) -> Result<Origins, Problem> {
-    let BlameReport { blame: FileBlame { lines, commits }, unfinished, .. } =
-        visitor.get(&at.api("/blame")).await?;
+    let FileBlame { lines, commits, unfinished } = visitor.get(&at.api("/blame")).await?;
     let (unknown, reason) = match unfinished {
         true => (
             "not found yet",

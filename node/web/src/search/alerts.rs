@@ -3,7 +3,7 @@
 use aeterna_access::Action;
 use aeterna_access::token::Secret;
 use aeterna_node_api::alerts::{
-    AlertChange, AlertDelivery, AlertDeliveryList, AlertEventReports, AlertList, AlertRequest,
+    AlertChange, AlertDelivery, AlertDeliveryList, AlertEventList, AlertList, AlertRequest,
     CreatedAlert, SavedAlert,
 };
 use aeterna_node_api::summary::Summary;
@@ -245,10 +245,10 @@ async fn shown(
     if is_own && secrets.is_empty() {
         deliveries = visitor.get::<AlertDeliveryList>(&newest("deliveries")).await?.deliveries;
         let server = format!("{}/", visitor.state.url);
-        let reports: AlertEventReports = visitor.get(&newest("events")).await?;
-        stale = reports.stale;
-        for report in reports.events {
-            let mut summary = Summary::of_report(&report, usize::MAX);
+        let list: AlertEventList = visitor.get(&newest("events")).await?;
+        stale = list.stale;
+        for event in list.events {
+            let mut summary = Summary::new(&event, usize::MAX);
             // The visitor may reach this server under another host name than its public URL.
             for item in &mut summary.items {
                 if let Some(page) =
@@ -257,7 +257,7 @@ async fn shown(
                     item.url = format!("/{page}");
                 }
             }
-            events.push((text::time(&report.event.created_at), summary));
+            events.push((text::time(&event.created_at), summary));
         }
     }
     let is_locked = alert.held && !visitor.may(Action::ManageTokens);

@@ -32,7 +32,7 @@ struct ChangePage {
 
 pub async fn show(visitor: Visitor, Path(id): Path<String>) -> Result<Response, Problem> {
     let connected = Connected::read(&visitor, &id).await?;
-    let form = ConnectForm::filled(&connected.report);
+    let form = ConnectForm::filled(&connected.connection);
     shown(&visitor, connected, form, Draft::default()).await
 }
 
@@ -51,7 +51,7 @@ async fn shown(
         form.user = stored.user.clone().unwrap_or_default();
         form.allow_http |= stored.allow_http;
     }
-    let connection = &connected.report.connection;
+    let connection = &connected.connection;
     let takes_permissions = connection.permissions == Permissions::Forge || visitor.has_sign_in();
     let (takes_http, credential) = (visitor.state.config.allow_http, stored.map(|one| one.prefix));
     let frame = visitor.frame("Change a connection").at("/forges").with_status(draft.status());
@@ -66,7 +66,7 @@ pub async fn submit(
     Form(form): Form<ConnectForm>,
 ) -> Result<Response, Problem> {
     let connected = Connected::read(&visitor, &id).await?;
-    if connected.report.configured {
+    if connected.connection.configured {
         return Ok(Redirect::to(&connected.link()).into_response());
     }
     let sent = match form.change_of(&connected) {
@@ -87,7 +87,7 @@ pub async fn submit(
 
 /// Returns what a change takes away, or shows to more people.
 pub(super) fn warnings(connected: &Connected, request: &ConnectionChange) -> Vec<String> {
-    let before = &connected.report.connection.filter;
+    let before = &connected.connection.filter;
     let after = request.filter.of(before.clone());
     let all = [
         (
@@ -99,7 +99,7 @@ pub(super) fn warnings(connected: &Connected, request: &ConnectionChange) -> Vec
             "Its issues, pull requests and wikis are removed from the index.",
         ),
         (
-            connected.report.pull_requests && request.pull_requests == Some(false),
+            connected.connection.pull_requests && request.pull_requests == Some(false),
             "The files of its open pull requests are removed from the index.",
         ),
         (

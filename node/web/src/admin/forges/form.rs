@@ -2,7 +2,7 @@
 
 use aeterna_access::token::Secret;
 use aeterna_node_api::connections::{
-    ConnectionChange, ConnectionPreview, ConnectionReport, FilterChange, Permissions,
+    Connection, ConnectionChange, ConnectionPreview, FilterChange, Permissions,
 };
 use aeterna_node_request::problem::Problem;
 use serde::Deserialize;
@@ -56,10 +56,10 @@ impl Separators {
 }
 
 impl ConnectForm {
-    pub(super) fn filled(report: &ConnectionReport) -> Self {
-        let (connection, filter) = (&report.connection, &report.connection.filter);
+    pub(super) fn filled(connection: &Connection) -> Self {
+        let filter = &connection.filter;
         Self {
-            branches: report.branches.join(WORDS.written),
+            branches: connection.branches.join(WORDS.written),
             no_forks: filter.no_forks,
             no_archived: filter.no_archived,
             by_forge: connection.permissions == Permissions::Forge,
@@ -69,7 +69,7 @@ impl ConnectForm {
             excluded: connection.exclude_paths.join(LINES.written),
             max_size: filter.max_megabytes.map(|size| size.to_string()).unwrap_or_default(),
             issues: filter.issues,
-            pull_requests: report.pull_requests,
+            pull_requests: connection.pull_requests,
             ..Self::default()
         }
     }
@@ -103,7 +103,7 @@ impl ConnectForm {
                 )
             })?,
         };
-        let (stored, mut request) = (&connected.report.connection, connected.request());
+        let (stored, mut request) = (&connected.connection, connected.request());
         request.filter = FilterChange {
             include: LINES.edited(&self.include, &stored.filter.include),
             exclude: LINES.edited(&self.exclude, &stored.filter.exclude),
@@ -114,7 +114,7 @@ impl ConnectForm {
             max_megabytes: Some(max_megabytes),
         };
         request.exclude_paths = LINES.edited(&self.excluded, &stored.exclude_paths);
-        request.branches = WORDS.edited(&self.branches, &connected.report.branches);
+        request.branches = WORDS.edited(&self.branches, &connected.connection.branches);
         request.permissions = match (stored.permissions, self.by_forge) {
             (_, true) => Some(Permissions::Forge),
             (Permissions::Forge, false) => Some(Permissions::Policies),

@@ -49,7 +49,7 @@ pub async fn ask(visitor: Visitor, Path(id): Path<String>) -> Result<Response, P
 }
 
 async fn shown(visitor: &Visitor, connected: Connected, draft: Draft) -> Result<Response, Problem> {
-    let connection = &connected.report.connection;
+    let connection = &connected.connection;
     // A repository leaves the count when its removal begins, so this is read after the count. It includes hidden
     // repositories, whose existence the refusal to remove the connection reveals too.
     let is_removing = visitor.state.manager.catalog().has_pending_removals(connected.id).await?;
@@ -68,7 +68,7 @@ pub async fn submit(
 ) -> Result<Response, Problem> {
     let connected = Connected::read(&visitor, &id).await?;
     let (sent, next) = match form.remove {
-        _ if connected.report.configured => (Ok(()), connected.link()),
+        _ if connected.connection.configured => (Ok(()), connected.link()),
         Part::Connection => {
             let path = format!("/api/v1/connections/{}", connected.id);
             (visitor.act(Method::DELETE, &path).await, "/forges".to_owned())
@@ -85,7 +85,7 @@ pub async fn submit(
 
 /// The other globs stay, so that deleting this one restores the filter.
 async fn exclude_all(visitor: &Visitor, connected: &Connected) -> Result<(), Problem> {
-    let (connection, mut request) = (&connected.report.connection, connected.request());
+    let (connection, mut request) = (&connected.connection, connected.request());
     let all = (!is_emptied(connection)).then(|| EVERYTHING.to_owned());
     request.filter.exclude = Some(connection.filter.exclude.iter().cloned().chain(all).collect());
     visitor.post::<Connection>("/api/v1/connections", &request).await.map(drop)
