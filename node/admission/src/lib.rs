@@ -1,4 +1,4 @@
-//! An internal crate with the concurrency limit that the callers of a node share fairly.
+//! The concurrency limit that the callers of a node share fairly.
 //!
 //! An [`Admission`] has a number of slots, and one caller may use them all. Running work cannot be interrupted, so these
 //! slots cannot be taken back for a second caller. Instead, the second caller exceeds the limit: it gets each of its first few

@@ -158,7 +158,7 @@ fn other_owners(state: &ServerState) -> BTreeMap<NodeName, (String, proto::Shard
     owners
 }
 
-/// Returns `None` for any failure, including the refusal by an earlier release.
+/// Returns `None` for any failure.
 async fn ask<T: Figures>(
     state: &ServerState,
     node: NodeName,

@@ -114,7 +114,7 @@ pub async fn read<'a>(
 
 enum Outcome {
     Response(Response),
-    /// The node has not opened the shard yet, or has released it. A replica of an earlier release says this too.
+    /// The node has not opened the shard yet, or has released it.
     NotOpen,
     Failed(Problem),
 }

@@ -1,4 +1,4 @@
-//! An internal crate with the parts that the handlers of all routes share.
+//! The parts that the handlers of all routes share.
 //!
 //! - [`access`] has the table of the permission that each route needs, and [`access::admit`] checks it.
 //! - [`checked::CheckedRepository`] is the only way from a handler to a repository; [`visible`] lists repositories.

@@ -1,4 +1,4 @@
-//! An internal crate that scores functions by BM25, for the words of a question or a bug report.
+//! Scores functions by BM25, for the words of a question or a bug report.
 //!
 //! A caller numbers its terms, and fills one [`Counts`] for each function of a few files. [`rarities`] are measured among
 //! these functions, so the words that have led to the files count little.

@@ -1,7 +1,6 @@
 //! Counts the documents of a query by attribute, exactly or from a sample.
 //!
-//! In a cluster, each node draws its own sample, and the estimates are added up. A node of an earlier release counts
-//! exactly instead.
+//! In a cluster, each node draws its own sample, and the estimates are added up.
 
 use aeterna_access::Actor;
 use aeterna_index::search::{CountMethod, Ranked};
@@ -27,7 +26,6 @@ impl ServerState {
             method = CountMethod::RestrictedEstimate;
         }
         let request = self.request(caller, Purpose::Export, query, SearchParameters::default())?;
-        // Nodes of an earlier release return results regardless.
         let request = request.with_page_size(1).at_most(1).with_chunks(false);
         Ok(request.with_facets(true).with_output(Output::Counts(method)))
     }

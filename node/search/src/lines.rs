@@ -39,7 +39,7 @@ impl Sink for Frames {
     fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
         let results = || ranked.iter().flat_map(|one| &one.results);
         self.0.expect(results().map(Vec::len).sum());
-        // A result is a whole frame already, or JSON. Nodes of earlier releases send only JSON.
+        // A result is a whole frame already, or JSON.
         results().try_for_each(|result| match result.first() {
             Some(&FILE) => self.0.write(result),
             _ => self.frame(RESULT, result),

@@ -1,4 +1,4 @@
-//! An internal crate that reads the answer of a search and prints its results.
+//! Reads the answer of a search and prints its results.
 //!
 //! A pipe can get millions of lines, so it is a hot crate, unlike the commands in `aeterna_node_cli`.
 //! A [`listing::Listing`] takes the results from each [`spool::SpooledAnswer`], and passes them to a

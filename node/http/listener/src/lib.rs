@@ -1,4 +1,4 @@
-//! An internal crate with the HTTP listener and the layers that every request passes.
+//! The HTTP listener and the layers that every request passes.
 //!
 //! It is a hot crate, unlike those of most handlers. [`listener::serve`] accepts connections, and [`layers`] wraps the
 //! routers that answer them. `aeterna_node_http` describes the way of a request.

@@ -1,4 +1,4 @@
-//! An internal crate with the types of Zoekt's JSON API (`POST /api/search`, `POST /api/list`).
+//! The types of Zoekt's JSON API (`POST /api/search`, `POST /api/list`).
 //!
 //! It converts and writes every match of a response, so it is a hot crate. Names and meanings follow `api.go` and
 //! `internal/json` in sourcegraph/zoekt. Go writes bytes as base64 and durations as nanoseconds.

@@ -28,31 +28,28 @@ use super::{Begin, GatherFailure, NodeFailure, NodeMessage, ShardEpochs};
 /// Error text for a node that would ignore the caller's permissions.
 const WITHOUT_ACCESS: &str =
     "it has no access control; upgrade it, or give it the settings of this node";
-/// Metadata of a search call with the maximum number of matches per result. Earlier releases return at most 1,000, and
-/// mark the results that have more.
+/// Metadata of a search call with the maximum number of matches per result.
 const RANGES_METADATA: &str = "aeterna-ranges-per-file";
-/// Metadata of a search call with the maximum length of a line that is returned whole. Earlier releases cut lines of
-/// more than 2,048 bytes, and mark their chunks.
+/// Metadata of a search call with the maximum length of a line that is returned whole.
 const LINE_BYTES_METADATA: &str = "aeterna-line-bytes";
-/// Metadata of a search call whose results may be frames of the lines format. Earlier releases send JSON regardless.
+/// Metadata of a search call whose results may be frames of the lines format.
 const LINES_METADATA: &str = "aeterna-lines";
-/// Metadata of a search call that only counts, with the name of the method. Earlier releases count exactly, but not by folder.
+/// Metadata of a search call that only counts, with the name of the method.
 const COUNT_METADATA: &str = "aeterna-count";
-/// Metadata of a search call in file order, with the encoded position. Earlier releases answer in rank order.
+/// Metadata of a search call in file order, with the encoded position.
 const AFTER_METADATA: &str = "aeterna-after-bin";
-/// Metadata of a search call in which a replica leaves the copies that are behind to their owners. Earlier releases ignore it.
+/// Metadata of a search call in which a replica leaves the copies that are behind to their owners.
 const DECLINE_METADATA: &str = "aeterna-may-decline";
-/// Metadata of a search call with [`SubmoduleStep::Detect`]. Earlier releases search as usual.
+/// Metadata of a search call with [`SubmoduleStep::Detect`].
 const DETECT_METADATA: &str = "aeterna-detect-submodules";
-/// Metadata of a search call with the maximum number of content bytes that the node reads. Earlier releases read until the
-/// deadline.
+/// Metadata of a search call with the maximum number of content bytes that the node reads.
 const BYTES_METADATA: &str = "aeterna-max-bytes";
 /// Metadata of a search call with the number of a caller who has not signed in, which the encoded caller does not
-/// determine. Such callers of earlier releases count as one.
+/// determine.
 const CALLER_METADATA: &str = "aeterna-caller";
-/// Metadata of a search of the history whose oldest results come first. Earlier releases ignore it, which their cursor reveals.
+/// Metadata of a search of the history whose oldest results come first.
 const OLDEST_METADATA: &str = "aeterna-oldest-first";
-/// Metadata of a search call with [`Flag::SimilarNames`]. Earlier releases search for the name as it was typed.
+/// Metadata of a search call with [`Flag::SimilarNames`].
 const SIMILAR_METADATA: &str = "aeterna-similar-names";
 /// Metadata of a search call with [`Flag::Incidental`].
 const INCIDENTAL_METADATA: &str = "aeterna-incidental";

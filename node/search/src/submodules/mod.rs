@@ -141,7 +141,7 @@ pub(crate) fn add_gap(outcome: &mut SearchOutcome, gap: Gap) {
     }
 }
 
-/// Makes the note about submodules and files in Git LFS name their repositories. Nodes of earlier releases name none.
+/// Makes the note about submodules and files in Git LFS name their repositories.
 pub(crate) fn name_unsearched(outcome: &mut SearchOutcome) {
     let (all, count) = (&outcome.submodules.unsearched, outcome.content_elsewhere);
     let has = |kind: bool| all.iter().any(|(_, is_submodule)| *is_submodule == kind);

@@ -1,4 +1,4 @@
-//! An internal crate that turns results, code and diffs into the HTML of the web UI.
+//! Turns results, code and diffs into the HTML of the web UI.
 //!
 //! Its work grows with the size of a page, so it is a hot crate. The handlers and all other templates are in
 //! `aeterna_node_web`.

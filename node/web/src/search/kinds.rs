@@ -183,7 +183,6 @@ fn count(search: Search<'_>, query: &Query, code: Option<&CountedCode>) -> Resul
     let mut files = None;
     if Counting::for_query(&shown) == Counting::Repositories {
         files = code.filter(|code| code.has_files_of(&shown)).map(|code| &code.counts);
-        // Nodes of earlier releases ignore both methods, which leads to the same count.
         let method = files.map_or(CountMethod::Repositories, |_| CountMethod::RepositoryNames);
         probe = probe.with_output(Output::Counts(method));
     }
