@@ -24,7 +24,7 @@
 //!
 //! ```
 //! use aeterna_cluster::name::NodeName;
-//! use aeterna_cluster::placement::{self, Input, Node, NodeState, Shard};
+//! use aeterna_cluster::placement::{self, Context, Input, Node, NodeState, Shard};
 //!
 //! let dead: NodeName = "node-1".parse()?;
 //! let alive: NodeName = "node-2".parse()?;
@@ -32,7 +32,8 @@
 //! let nodes = [(dead.clone(), node(NodeState::Dead)), (alive.clone(), node(NodeState::Active))];
 //! let shard = Shard { owner: Some(dead), replicas: vec![alive.clone()], ..Shard::default() };
 //!
-//! let plan = placement::repair(&Input { nodes: nodes.into(), shards: vec![shard], copies: 2 });
+//! let input = Input { nodes: nodes.into(), shards: vec![shard], copies: 2 };
+//! let plan = placement::repair(&input, &Context::default());
 //! assert_eq!(plan.changes[0].owner, alive);
 //! assert!(plan.changes[0].copied_to.is_empty());
 //! # Ok::<(), Box<dyn std::error::Error>>(())

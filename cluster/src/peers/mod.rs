@@ -29,7 +29,7 @@ use uuid::Uuid;
 pub use channel::PeerChannel;
 pub use guard::{Caller, Guard, Guarded, Refusal};
 pub use listener::{Gate, Listener};
-pub use server::{serve, serve_with_uploads};
+pub use server::serve;
 pub use service::ControlService;
 pub use tls::PeerTls;
 

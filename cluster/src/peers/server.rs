@@ -12,27 +12,21 @@ use tonic::codegen::{BoxFuture, BoxStream, Service};
 
 use super::{Listener, MAX_DATA_BYTES, releases};
 
-/// Passes the calls that the listener's guard accepts to `node`. The future ends when `ended` is cancelled and all
-/// connections have closed.
+/// Passes the calls that the listener's guard accepts to `node` or `uploads`. The future ends when `ended` is
+/// cancelled and all connections have closed.
 pub fn serve(
     node: impl Node,
+    uploads: impl Uploads,
     listener: Listener,
     ended: CancellationToken,
 ) -> BoxFuture<(), tonic::transport::Error> {
-    run(handler_of(node), listener, ended)
-}
-
-/// Like [`serve`], and passes the calls of that service to `uploads`.
-pub fn serve_with_uploads(
-    (node, uploads): (impl Node, impl Uploads),
-    listener: Listener,
-    ended: CancellationToken,
-) -> BoxFuture<(), tonic::transport::Error> {
-    let (Handler(node), uploads) = (handler_of(node), UploadsServer::new(uploads));
+    let Handler(node) = handler_of(node);
+    let uploads = UploadsServer::new(uploads);
     let route = move |request: Request<Body>| -> Answer {
-        match request.uri().path().split('/').nth(1) == Some(uploads_server::SERVICE_NAME) {
-            true => uploads.clone().call(request),
-            false => node(request),
+        if request.uri().path().split('/').nth(1) == Some(uploads_server::SERVICE_NAME) {
+            uploads.clone().call(request)
+        } else {
+            node(request)
         }
     };
     run(Handler(Arc::new(route)), listener, ended)

@@ -25,7 +25,7 @@ impl Space {
 
 /// The default takes the shard map at its word, and sets no limit to a disk.
 #[derive(Debug, Default)]
-pub(crate) struct Context {
+pub struct Context {
     pub holdings: Arc<HoldingsView>,
     pub space: BTreeMap<NodeName, Space>,
     /// The previous owner of each shard that has just changed its owner and lacks a copy. It still has the files.
@@ -45,7 +45,7 @@ pub(crate) struct Context {
 
 /// The node that gets a shard back after its restart. Until then it is a replica, even if one copy is enough.
 #[derive(Debug)]
-pub(crate) struct Return {
+pub struct Return {
     pub to: NodeName,
     /// Whether the node can take the shard now.
     pub is_due: bool,

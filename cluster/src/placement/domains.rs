@@ -49,7 +49,7 @@ mod tests {
 
     use crate::gossip::Holdings;
     use crate::name::NodeName;
-    use crate::placement::{Context, Input, Node, NodeState, Shard, rebalance_limited, repair_in};
+    use crate::placement::{Context, Input, Node, NodeState, Shard, rebalance, repair};
 
     fn name(number: usize) -> NodeName {
         format!("node-{number}").parse().unwrap()
@@ -81,7 +81,7 @@ mod tests {
             shard.owner.iter().chain(&shard.replicas).cloned().collect()
         };
         for _ in 0..100 {
-            let changes = rebalance_limited(input, context, 8).changes;
+            let changes = rebalance(input, context, 8).changes;
             if changes.is_empty() {
                 return input.shards.iter().map(holders).collect();
             }
@@ -145,7 +145,7 @@ mod tests {
         let (mut input, context) = cluster("xxxy", "aabc", 2);
         input.nodes.get_mut(&name(3)).unwrap().state = NodeState::Full;
         input.shards.iter_mut().for_each(|shard| shard.owner = Some(name(0)));
-        let changes = repair_in(&input, &context).changes;
+        let changes = repair(&input, &context).changes;
         assert_eq!(changes.len(), 24);
         assert!(changes.iter().all(|change| change.replicas == [name(2)]), "{changes:?}");
     }

@@ -54,7 +54,7 @@ fn gathered_replicas(planner: &Planner, shard: usize) -> Option<Vec<usize>> {
 #[cfg(test)]
 mod tests {
     use crate::name::NodeName;
-    use crate::placement::{Context, Input, Node, NodeState, Shard, rebalance_limited};
+    use crate::placement::{Context, Input, Node, NodeState, Shard, rebalance};
 
     #[test]
     fn replicas_do_not_chase_the_leftover_node() {
@@ -68,11 +68,11 @@ mod tests {
         let nodes = (0..5).map(|number| (name(number), node.clone())).collect();
         let mut input = Input { nodes, shards: (0..20).map(shard).collect(), copies: 2 };
         for _ in 0..20 {
-            for change in rebalance_limited(&input, &Context::default(), 8).changes {
+            for change in rebalance(&input, &Context::default(), 8).changes {
                 let shard = &mut input.shards[change.shard.0 as usize];
                 (shard.owner, shard.replicas) = (Some(change.owner), change.replicas);
             }
         }
-        assert_eq!(rebalance_limited(&input, &Context::default(), 8).changes, []);
+        assert_eq!(rebalance(&input, &Context::default(), 8).changes, []);
     }
 }

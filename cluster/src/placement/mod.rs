@@ -27,8 +27,7 @@ use std::collections::BTreeMap;
 
 use crate::name::{NodeName, ShardId};
 
-pub use context::Space;
-pub(crate) use context::{Context, Return};
+pub use context::{Context, Return, Space};
 
 /// Upper limit of a node's load after [`rebalance`], in percent of its share. With very large shards, a node may exceed
 /// it.
@@ -114,12 +113,7 @@ pub struct Plan {
 
 /// Finds holders for shards that have too few, and releases surplus replicas. A replica is promoted to owner before
 /// anything is copied. All other shards stay where they are.
-pub fn repair(input: &Input) -> Plan {
-    repair_in(input, &Context::default())
-}
-
-/// Like [`repair`], but goes by what the disks hold and have room for, and waits for restarting nodes.
-pub(crate) fn repair_in(input: &Input, context: &Context) -> Plan {
+pub fn repair(input: &Input, context: &Context) -> Plan {
     let mut planner = planner::Planner::new(input, context);
     repair::run(&mut planner);
     // The first placement may leave shards scattered, and moves cost nothing before it is carried out.
@@ -133,13 +127,10 @@ pub(crate) fn repair_in(input: &Input, context: &Context) -> Plan {
 
 /// Like [`repair`], but also separates copies that share a zone, and moves shards from nodes that own or hold too much
 /// to those with too little. A node with a copy is preferred as the new owner. Scattered shards are gathered in groups.
-pub fn rebalance(input: &Input) -> Plan {
-    rebalance_limited(input, &Context::default(), usize::MAX)
-}
-
-/// Returns at most the first `moves` moves of [`rebalance`]. A prefix of the plan improves the balance by itself; moves
+///
+/// Returns at most the first `moves` moves. A prefix of the plan improves the balance by itself; moves
 /// from the middle of the plan might not, and could be undone by the next plan.
-pub(crate) fn rebalance_limited(input: &Input, context: &Context, moves: usize) -> Plan {
+pub fn rebalance(input: &Input, context: &Context, moves: usize) -> Plan {
     let mut planner = planner::Planner::new(input, context);
     repair::run(&mut planner);
     planner.moves_left = moves;

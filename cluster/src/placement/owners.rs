@@ -193,7 +193,7 @@ impl ShardLists {
 #[cfg(test)]
 mod tests {
     use crate::name::NodeName;
-    use crate::placement::{Context, Input, Node, NodeState, Shard, rebalance_limited};
+    use crate::placement::{Context, Input, Node, NodeState, Shard, rebalance};
 
     fn name(number: usize) -> NodeName {
         format!("node-{number}").parse().unwrap()
@@ -219,7 +219,7 @@ mod tests {
                 let mut input = lopsided(nodes, copies);
                 let mut moves = 0;
                 loop {
-                    let plan = rebalance_limited(&input, &Context::default(), at_once);
+                    let plan = rebalance(&input, &Context::default(), at_once);
                     if plan.changes.is_empty() {
                         break;
                     }

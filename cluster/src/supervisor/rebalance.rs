@@ -43,8 +43,7 @@ impl Supervisor {
     pub fn plan_rebalance(&self) -> RebalancePlan {
         self.with_situation(|situation| {
             let input = decide::placement_input(situation);
-            let plan =
-                placement::rebalance_limited(&input, &decide::context(situation), usize::MAX);
+            let plan = placement::rebalance(&input, &decide::context(situation), usize::MAX);
             let before = loads(&input, None);
             let after = loads(&input, Some(&plan));
             RebalancePlan { plan, before, after }

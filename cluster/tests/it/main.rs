@@ -6,3 +6,4 @@ mod peers;
 mod placement;
 mod shard_map;
 mod supervisor;
+mod uploads;

@@ -34,6 +34,8 @@ use tonic::transport::server::TcpIncoming;
 use tonic::{Code, Request, Response, Status};
 use uuid::Uuid;
 
+use crate::uploads::NoUploads;
+
 const CLUSTER: Uuid = Uuid::from_u128(77);
 const DEADLINE: Duration = Duration::from_secs(60);
 
@@ -200,7 +202,7 @@ impl Running {
             })
         } else {
             let listener = Listener { socket, peers, guard: Arc::clone(&guard), gate: None };
-            let served = serve(service, listener, stop.clone());
+            let served = serve(service, NoUploads, listener, stop.clone());
             tokio::spawn(async move { served.await.unwrap() })
         };
         Self { callee, guard, gossip, address, stop, task }

@@ -74,7 +74,7 @@ pub(super) fn owners(situation: &Situation) -> Vec<Command> {
     let mut plan = Plan::default();
     // Placement is expensive, and usually nothing has to change.
     if !is_settled(situation, &nodes) {
-        plan = placement::repair_in(&input(situation, nodes.clone()), &context(situation));
+        plan = placement::repair(&input(situation, nodes.clone()), &context(situation));
         let Situation { map, peers, memory, .. } = situation;
         let swapped = swaps::successors(map, peers, &memory.reports.holdings);
         let is_left_to_owner = |shard: ShardId| {
@@ -193,7 +193,7 @@ fn balance(situation: &Situation, mut nodes: Nodes) -> Plan {
             node.state = NodeState::Full;
         }
     }
-    placement::rebalance_limited(&input(situation, nodes), &context(situation), BALANCED_AT_ONCE)
+    placement::rebalance(&input(situation, nodes), &context(situation), BALANCED_AT_ONCE)
 }
 
 /// Returns whether every shard has the wanted number of holders, all of them may keep their copies, and no replica may have to

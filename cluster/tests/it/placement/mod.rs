@@ -6,10 +6,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use aeterna_cluster::name::{NodeName, ShardId};
 use aeterna_cluster::placement::{
-    Input, Node, NodeState, OVERLOAD_PERCENT, Plan, Reason, SHARD_OVERHEAD, Shard, rebalance,
-    repair,
+    self, Context, Input, Node, NodeState, OVERLOAD_PERCENT, Plan, Reason, SHARD_OVERHEAD, Shard,
 };
 use proptest::prelude::*;
+
+fn repair(input: &Input) -> Plan {
+    placement::repair(input, &Context::default())
+}
+
+fn rebalance(input: &Input) -> Plan {
+    placement::rebalance(input, &Context::default(), usize::MAX)
+}
 
 fn name(number: usize) -> NodeName {
     format!("node-{number}").parse().unwrap()

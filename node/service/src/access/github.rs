@@ -66,8 +66,8 @@ pub(crate) fn github_settings(config: &Config) -> Result<Option<GitHubSettings>,
     let group_roles = group_roles(config.github_group_roles.0.as_deref().unwrap_or_default())
         .map_err(|_| bad("github.group_roles", "expected GROUP=ROLE pairs separated by commas"))?;
     let settings = GitHubSettings {
-        url: config.github_url.to_string(),
-        client_id: client_id.to_string(),
+        url: config.github_url.clone(),
+        client_id: client_id.clone(),
         client_secret: secret,
         organizations: words(organizations.as_deref().unwrap_or_default()),
         roles: words(&config.github_roles).into_iter().collect(),

@@ -253,8 +253,8 @@ impl Cluster {
             guard: Arc::clone(&self.guard),
             gate,
         };
-        let services = (service, UploadsService(Arc::clone(&self.manager)));
-        let served = peers::serve_with_uploads(services, listener, ended);
+        let uploads = UploadsService(Arc::clone(&self.manager));
+        let served = peers::serve(service, uploads, listener, ended);
         tokio::spawn(async move {
             if let Err(error) = served.await {
                 tracing::error!(%error, "calls of other nodes cannot be answered any more; the node stops");

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::super::{carry_out, context, placement_input};
 use super::disks::Disks;
 use super::*;
-use crate::placement::rebalance_limited;
+use crate::placement::rebalance;
 
 const SHARDS: u32 = 48;
 
@@ -31,8 +31,7 @@ impl Disks {
         if !is_automatic {
             let TestCluster { map, peers, raft, memory, rules, now, .. } = &self.world;
             let situation = Situation { map, peers, raft, memory, rules, now: *now };
-            let plan =
-                rebalance_limited(&placement_input(&situation), &context(&situation), usize::MAX);
+            let plan = rebalance(&placement_input(&situation), &context(&situation), usize::MAX);
             for command in carry_out(&situation, plan) {
                 self.world.carry_out(&Action::Propose(command));
             }
