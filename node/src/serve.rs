@@ -37,7 +37,9 @@ use aeterna_node_service::stop::Stop;
 use aeterna_node_service::telemetry::{self, Metrics};
 use aeterna_repo::cold_storage::ColdStorage;
 use aeterna_repo::git::OwnFiles;
-use aeterna_repo::{ManagerError, Observer, RemoteObserver, RepoManager, is_disk_full};
+use aeterna_repo::{
+    ManagerConfig, ManagerError, Observer, RemoteObserver, RepoManager, is_disk_full,
+};
 use tokio_util::sync::CancellationToken;
 
 use self::database::DatabaseLock;
@@ -390,8 +392,9 @@ async fn open(
     remotes.evidence_lifetime =
         config.visitors.then(|| Duration::from_secs(config.forge_permissions_seconds));
     (remotes.own_files, remotes.allow_folders) = (own_files, config.allow_folders);
+    let manager = ManagerConfig { remotes, sharing: config.sharing(), ..manager };
     let manager = loop {
-        match RepoManager::open_sharing(manager.clone(), remotes.clone(), config.sharing()).await {
+        match RepoManager::open(manager.clone()).await {
             // A cluster keeps running without its database, so wait for the database instead of failing.
             Err(error) if opening.is_some() && error.is_catalog_away() => {
                 starting.waits_for(format!("the database: {error}"));
@@ -412,7 +415,7 @@ async fn open(
 /// Opens the archive of a server without a cluster. A failure only disables archiving.
 fn archive_of(config: &Config) -> Option<Arc<ColdStorage>> {
     let opened = cold_config(config).and_then(|place| {
-        let cold = ColdStorage::open_with(place, config.cold_limits())?;
+        let cold = ColdStorage::open(place, config.cold_limits())?;
         Ok(Arc::new(cold))
     });
     opened.map_err(|error| tracing::warn!(%error, "repositories cannot be archived")).ok()

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_backoff::Backoff;
-use aeterna_index::ShardOptions;
+use aeterna_index::{ShardOptions, Sharing};
 use uuid::Uuid;
 
 use crate::cold_storage::ColdStorage;
 use crate::defaults;
 use crate::disk::DiskProbe;
+use crate::manager::RemoteAccess;
 
 pub use aeterna_repo_model::DatabaseUrl;
 pub use aeterna_repo_model::git::GitConfig;
@@ -33,8 +34,10 @@ pub struct ManagerConfig {
     /// Number of shards of a new index; an existing index keeps its number.
     pub shards: u32,
     pub index: ShardOptions,
+    pub sharing: Sharing,
     pub workers: usize,
     pub git: GitConfig,
+    pub remotes: RemoteAccess,
     pub retry: RetryConfig,
     pub disk_full_pause: Duration,
     /// Disk usage, in percent, at which fetching and indexing stop until space is free.
@@ -132,8 +135,10 @@ impl ManagerConfig {
             database_connections: 8,
             shards: 16,
             index: ShardOptions::default(),
+            sharing: Sharing::default(),
             workers: 2,
             git: GitConfig::default(),
+            remotes: RemoteAccess::default(),
             retry: RetryConfig::default(),
             disk_full_pause: Duration::from_secs(30),
             disk_critical_percent: 98,

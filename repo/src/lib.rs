@@ -40,7 +40,6 @@
 //! ```
 
 mod blocking;
-mod compat;
 pub mod config;
 pub mod defaults;
 mod disk;
@@ -67,11 +66,11 @@ pub use disk::{DiskProbe, DiskSpace};
 pub use error::{ExclusionError, ManagerError, is_disk_full};
 pub use excluded::check_exclusions;
 pub use manager::{
-    ACCOUNT_BRANCHES, Activated, AddRepository, Added, Arrival, CopyStatus, DOCUMENTS,
-    DocumentSink, DocumentSource, Documents, FileContent, ForgeFacts, Health, ISSUE_BRANCHES,
-    IdleDays, ListFilter, NewUrl, NotIndexed, Operations, PartPlacer, Pause, PermissionLoader,
-    RemoteAccess, RemoteCall, RemoteObserver, RepoManager, RestoredMirrors, SearchedCopy,
-    ShardSource, ShardState, ShardStatus, TreeEntry, TreeKind, Wiki,
+    ACCOUNT_BRANCHES, Activated, Added, Arrival, CopyStatus, DocumentSink, DocumentSource,
+    Documents, FileContent, ForgeFacts, Health, ISSUE_BRANCHES, IdleDays, ListFilter, NewUrl,
+    NotIndexed, Operations, PartPlacer, Pause, PermissionLoader, RemoteAccess, RemoteCall,
+    RemoteObserver, RepoManager, RestoredMirrors, SearchedCopy, ShardSource, ShardState,
+    ShardStatus, TreeEntry, TreeKind, Wiki,
 };
 pub use repository::{
     DEFAULT_TENANT, Event, EventKind, PartOfRepository, Phase, Progress, Readiness, Repository,
@@ -79,7 +78,6 @@ pub use repository::{
 };
 pub use stage::{Stage, UnknownStage};
 
-pub use compat::manager::*;
 pub use manager::{
     MAX_LISTED_PULL_REQUESTS, OpenPullRequest, OpenPullRequests, PULL_REQUEST_BRANCHES,
 };

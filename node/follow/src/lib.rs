@@ -315,16 +315,16 @@ impl Forges {
 
     /// Fetches a repository as soon as possible.
     async fn sync(&self, id: RepositoryId) -> Result<(), ManagerError> {
-        match self.is_here(id) {
-            true => match self.manager.sync(id).await {
-                // Restoring the repository fetches it anyway, and one that was just removed needs no fetch.
-                Err(ManagerError::Archived { .. } | ManagerError::NotFound { .. }) => Ok(()),
-                synced => synced,
-            },
-            // An entry still names the rows of a repository that was removed by hand.
-            false if self.current(id).await?.is_none() => Ok(()),
+        // An entry still names the rows of a repository that was removed by hand.
+        let Some(repository) = self.current(id).await? else { return Ok(()) };
+        if !self.is_here(id) {
             // The node that owns the repository finds the job in the catalog.
-            false => Ok(self.manager.catalog().request_job(id, JobKind::Sync).await?),
+            return Ok(self.manager.catalog().request_job(id, JobKind::Sync).await?);
+        }
+        match self.manager.for_tenant(&repository.tenant).sync(id).await {
+            // Restoring the repository fetches it anyway, and one that was just removed needs no fetch.
+            Err(ManagerError::Archived { .. } | ManagerError::NotFound { .. }) => Ok(()),
+            synced => synced,
         }
     }
 

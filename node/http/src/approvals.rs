@@ -32,7 +32,7 @@ pub async fn add(
         name: request.name.clone(),
         branches: request.branches.clone(),
     };
-    match manager.for_caller(caller).add_among(id, new, may_find).await {
+    match manager.for_caller(caller).add_as(id, new, may_find).await {
         Ok(added) => {
             let id = added.repository.id;
             manager.catalog().fulfil_request(request.id, id).await?;
@@ -174,7 +174,8 @@ mod tests {
         finish(&manager, None, false).await.unwrap();
         let request = async |id| manager.catalog().request(DEFAULT_TENANT, id).await.unwrap();
         let fulfilled = request(usable).await.unwrap();
-        let added = manager.get(DEFAULT_TENANT, fulfilled.repository.unwrap()).await.unwrap();
+        let added =
+            manager.for_tenant(DEFAULT_TENANT).get(fulfilled.repository.unwrap()).await.unwrap();
         assert_eq!((added.name.as_str(), fulfilled.failure), ("owner/name", None));
         let index = manager.index();
         let fork = index.new_id(DEFAULT_TENANT, "other/name");

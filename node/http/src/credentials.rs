@@ -68,7 +68,7 @@ pub async fn add(
 /// Retries the repositories that the new secret may give access to.
 async fn changed(call: &Call, credential: Stored) -> Result<Json<CredentialChanged>, Problem> {
     let operations = call.operations();
-    let retried = operations.retry_refused_among(&credential.given.prefix, call.may_find()).await?;
+    let retried = operations.retry_refused(&credential.given.prefix, call.may_find()).await?;
     let connections = call.catalog().connections(Some(&call.caller.tenant)).await;
     let folder = format!("{}/", credential.given.prefix);
     for one in connections? {
@@ -236,7 +236,7 @@ pub async fn test(
     let url = match body.url {
         Some(url) => url,
         None => {
-            let found = operations.list_by_prefix_among(prefix, None, 1, call.may_find()).await?;
+            let found = operations.list_by_prefix(prefix, None, 1, call.may_find()).await?;
             let found = found.into_iter().next().map(|repository| repository.url);
             found.ok_or_else(|| {
                 let detail = format!("found no repository of {prefix}; give the URL of one");

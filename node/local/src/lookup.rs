@@ -87,9 +87,12 @@ impl Answer<'_> {
     ) -> Option<(&'d [u8], Candidates)> {
         let (server, select) = (self.server, self.select);
         let manager = &server.state.manager;
-        let mut caller = GrepCaller::new(&select.start, select.mounts.as_deref());
-        caller.global_rules = select.global_rules.as_deref();
-        caller.suffixes = &select.suffixes;
+        let caller = GrepCaller {
+            start: &select.start,
+            mounts: select.mounts.as_deref(),
+            global_rules: select.global_rules.as_deref(),
+            suffixes: &select.suffixes,
+        };
         for root in directory.ancestors() {
             let folders = server.projects.at(root).into_iter().map(|(_, folder)| folder);
             let Some(folder): Option<Arc<WorkingFolder>> =
@@ -102,7 +105,7 @@ impl Answer<'_> {
                 folder.list_for(inner, caller, |files| self.add_names(files, inner, prefix))
             } else {
                 let shard = manager.index().shard_of(folder.repository()).ok()?;
-                folder.candidates_for(&shard, inner, &select.alternatives, caller)
+                folder.candidates(&shard, inner, &select.alternatives, caller)
             };
             let is_behind = match &found {
                 Ok(Candidates { changed, .. }) | Err(NoCandidates::AnyFile { changed }) => {

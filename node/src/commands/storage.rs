@@ -65,7 +65,7 @@ pub(super) fn open(args: &ConfigArgs) -> Result<ColdStorage, CommandError> {
         );
         return Err(CommandError::Other(text));
     }
-    ColdStorage::open_with(place, loaded.config.cold_limits()).map_err(CommandError::other)
+    ColdStorage::open(place, loaded.config.cold_limits()).map_err(CommandError::other)
 }
 
 fn table(place: &str, audit: &Audit, full: bool) -> String {

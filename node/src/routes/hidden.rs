@@ -12,7 +12,7 @@ use aeterna_index::RepositoryId;
 use aeterna_node_request::access::resource_of;
 use aeterna_node_search::state::ServerState;
 use aeterna_node_service::config::Config;
-use aeterna_repo::{AddRepository, Readiness, State};
+use aeterna_repo::{NewUrl, Readiness, State};
 use axum::Router;
 use axum::body::{Body, to_bytes};
 use axum::http::{Request, header};
@@ -258,16 +258,17 @@ async fn add_repositories(state: &ServerState, folder: &Path, case: &Case, numbe
     let ids = ids(state);
     for number in numbers {
         let (name, _) = REPOSITORIES[*number];
-        let new = AddRepository {
-            tenant: TENANTS[case.tenants[*number]].to_owned(),
+        let new = NewUrl {
             url: folder.join(name).display().to_string(),
             name: Some(name.to_owned()),
             branches: Vec::new(),
         };
-        state.manager.add_as(ids[*number], new).await.unwrap();
+        let operations = state.manager.for_tenant(TENANTS[case.tenants[*number]]);
+        operations.add_as(ids[*number], new, |_| true).await.unwrap();
     }
     for number in numbers {
-        let mut changes = state.manager.watch(ids[*number]).await.unwrap();
+        let operations = state.manager.for_tenant(TENANTS[case.tenants[*number]]);
+        let mut changes = operations.watch(ids[*number]).await.unwrap();
         let is_ready = |repository: &aeterna_repo::Repository| {
             assert_ne!(repository.state, State::Error, "{:?}", repository.last_error);
             let searchable = [repository.symbols, repository.last_changes];
@@ -304,7 +305,7 @@ async fn check(case: &Case, repositories: &Path) {
         if state.access.allows(&ann, Action::SearchRepository, &resource_of(&repository)) {
             visible.extend(all.iter().filter(|number| ids[**number] == repository.id));
         } else {
-            state.manager.remove(repository.id).await.unwrap();
+            state.manager.for_tenant(&repository.tenant).remove(repository.id).await.unwrap();
         }
     }
     // Removed documents stay in a segment until it is merged. Compare with a server that never had

@@ -24,7 +24,7 @@ use std::time::Duration;
 use aeterna_access::Actor;
 use aeterna_access::credential::IdentityStore;
 use aeterna_index::search::{UnindexedRepository, Visible};
-use aeterna_index::{RepositoryId, ShardSet, Sharing};
+use aeterna_index::{RepositoryId, ShardSet};
 use aeterna_repo_boxed::boxed;
 use parking_lot::Mutex;
 
@@ -52,8 +52,7 @@ pub use model::document_source::{
 };
 pub use model::remote_access::{RemoteAccess, RemoteCall, RemoteObserver};
 pub use model::types::{
-    AddRepository, Added, FileContent, Health, IdleDays, NotIndexed, PartPlacer, Pause, TreeEntry,
-    TreeKind,
+    Added, FileContent, Health, IdleDays, NotIndexed, PartPlacer, Pause, TreeEntry, TreeKind,
 };
 pub use model::validation::check_connection_branches;
 pub use reading::commits::{ChangedFile, Comparison, Diff};
@@ -71,12 +70,9 @@ pub use state::rates::StageTotals;
 pub use state::supervisor::WatchedTasks;
 
 pub use crate::catalog::ListFilter;
-pub use crate::compat::DOCUMENTS;
 pub use crate::shards::{
     Activated, CopyStatus, SearchedCopy, ShardSource, ShardState, ShardStatus,
 };
-
-pub use crate::compat::manager::*;
 
 // For `aeterna cluster import` only.
 pub use self::{mirrors::import_mirror, state::attempts::SET_ASIDE};
@@ -92,22 +88,6 @@ impl RepoManager {
     /// # Errors
     /// Fails if a folder cannot be created, the catalog is unavailable, or another process uses the index.
     pub async fn open(config: ManagerConfig) -> Result<Arc<Self>, ManagerError> {
-        Self::open_with(config, RemoteAccess::default()).await
-    }
-
-    pub async fn open_with(
-        config: ManagerConfig,
-        remotes: RemoteAccess,
-    ) -> Result<Arc<Self>, ManagerError> {
-        Self::open_sharing(config, remotes, Sharing::default()).await
-    }
-
-    /// Like [`Self::open_with`], with a choice of the repositories that may share contents.
-    pub async fn open_sharing(
-        config: ManagerConfig,
-        remotes: RemoteAccess,
-        sharing: Sharing,
-    ) -> Result<Arc<Self>, ManagerError> {
         create_folder(&config.base_path)?;
         // SQLite creates its file, but not the folder.
         if let Some(folder) = config.database.sqlite_folder() {
@@ -123,7 +103,7 @@ impl RepoManager {
             let number_of = |id| index.number_of(id);
             catalog.join_cluster(cluster.cluster, cluster.shards, number_of).await?;
         }
-        let inner = Arc::new(Inner::new(config, remotes, sharing, catalog, Arc::new(index)));
+        let inner = Arc::new(Inner::new(config, catalog, Arc::new(index)));
         inner.index.read_revisions_from(Box::new(past::Mirrors(Arc::downgrade(&inner))));
         content_check::check_before_serving(&inner.config, inner.index.shards()).await?;
         match is_emptied {

@@ -41,5 +41,3 @@ pub use self::state::{Activated, SearchedCopy, ShardSource, ShardState, ShardSta
 pub use self::table::{CopyEntry, ShardEntry};
 pub use self::uploads::upload;
 pub(crate) use self::uploads::{repair_and_collect, upload_now};
-
-pub use crate::compat::shards::*;

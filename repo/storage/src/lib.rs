@@ -21,7 +21,7 @@
 //! # #[tokio::main]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! let (bucket, old, new) = (tempfile::tempdir()?, tempfile::tempdir()?, tempfile::tempdir()?);
-//! let storage = ColdStorage::open(ColdStorageConfig::Local { folder: bucket.path().to_owned() })?;
+//! let storage = ColdStorage::open(ColdStorageConfig::Local { folder: bucket.path().to_owned() }, Default::default())?;
 //! let progress: ColdProgress = Arc::new(|_done, _total| {});
 //!
 //! // The owner of shard 0 under epoch 1 uploads a file.
@@ -122,12 +122,8 @@ pub struct ColdStorage {
 }
 
 impl ColdStorage {
-    /// Opens cold storage with the default limits. Does not connect yet.
-    pub fn open(config: ColdStorageConfig) -> Result<Self, ColdError> {
-        Self::open_with(config, ColdLimits::default())
-    }
-
-    pub fn open_with(config: ColdStorageConfig, limits: ColdLimits) -> Result<Self, ColdError> {
+    /// Opens the cold storage of a server without a cluster. Does not connect yet.
+    pub fn open(config: ColdStorageConfig, limits: ColdLimits) -> Result<Self, ColdError> {
         Self::open_as(&config, false, limits)
     }
 

@@ -99,7 +99,7 @@ mod tests {
     async fn only_answers_to_the_open_call_count() {
         let folder = tempfile::tempdir().unwrap();
         let config = ColdStorageConfig::Local { folder: folder.path().to_owned() };
-        let cold = ColdStorage::open(config).unwrap();
+        let cold = ColdStorage::open(config, Default::default()).unwrap();
         let node = RunningNode { name: "search-0.example".to_owned(), generation: 7 };
         assert_eq!(cold.answer_roll_call(&node, None).await.unwrap(), None);
         let first = cold.open_roll_call().await.unwrap();

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use aeterna_access::Actor;
 use aeterna_repo::cold_storage::{ColdStorage, ColdStorageConfig};
-use aeterna_repo::{DEFAULT_TENANT, RemoteAccess, RepoManager, Stage, State};
+use aeterna_repo::{DEFAULT_TENANT, ManagerConfig, RemoteAccess, RepoManager, Stage, State};
 use fail::FailScenario;
 use tempfile::TempDir;
 
@@ -37,7 +37,7 @@ async fn a_repository_is_archived_once_searches_leave_it_out() {
     let operations = manager.for_caller(&caller);
     fail::cfg("archive-recorded", "pause").unwrap();
     operations.archive(id).await.unwrap();
-    let now = async || manager.get(DEFAULT_TENANT, id).await.unwrap();
+    let now = async || manager.for_tenant(DEFAULT_TENANT).get(id).await.unwrap();
     let stage = async || {
         operations.archive_statuses(&[now().await]).await.unwrap()[&id].stage(State::Ready)
     };
@@ -120,9 +120,9 @@ fn damage_bundles(folder: &Path) -> u64 {
 async fn with_archives(data: &TempDir) -> Arc<RepoManager> {
     let folder = data.path().join("cold");
     let mut remotes = RemoteAccess::default();
-    let cold = ColdStorage::open(ColdStorageConfig::Local { folder }).unwrap();
+    let cold = ColdStorage::open(ColdStorageConfig::Local { folder }, Default::default()).unwrap();
     remotes.archive = Some(Arc::new(cold));
-    RepoManager::open_with(config(data), remotes).await.unwrap()
+    RepoManager::open(ManagerConfig { remotes, ..config(data) }).await.unwrap()
 }
 
 /// Archives a repository, and restores it without its remote.

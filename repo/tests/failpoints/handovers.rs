@@ -36,8 +36,7 @@ async fn a_shard_is_written_during_the_uploads_of_its_handover_and_nothing_waits
         // At a byte per second, the uploads take hours.
         let limits = ColdLimits { upload_rate: NonZeroU64::new(1), ..ColdLimits::default() };
         let store = ColdStorageConfig::Local { folder: shared.path().join("cold") };
-        config.cluster.as_mut().unwrap().cold =
-            Arc::new(ColdStorage::open_with(store, limits).unwrap());
+        config.cluster.as_mut().unwrap().cold = Arc::new(ColdStorage::open(store, limits).unwrap());
         let a = RepoManager::open(config).await.unwrap();
         tokio::time::timeout(TIMEOUT, a.activate_shard(0, 1, quiet())).await.unwrap().unwrap();
         index_one(&a, &origins[0]).await;

@@ -20,8 +20,8 @@ use aeterna_index::search::Visible;
 use aeterna_repo::catalog::{Catalog, Fence};
 use aeterna_repo::cold_storage::{ColdProgress, ColdStorage, ColdStorageConfig};
 use aeterna_repo::{
-    AddRepository, ClusterShards, DEFAULT_TENANT, DatabaseUrl, DiskProbe, DiskSpace, EventKind,
-    ManagerConfig, RepoManager, Repository, RetryConfig, ShardSource, ShardState, State,
+    ClusterShards, DEFAULT_TENANT, DatabaseUrl, DiskProbe, DiskSpace, EventKind, ManagerConfig,
+    NewUrl, RepoManager, Repository, RetryConfig, ShardSource, ShardState, State,
 };
 use fail::FailScenario;
 use tempfile::TempDir;
@@ -74,13 +74,12 @@ async fn open(data: &TempDir) -> Arc<RepoManager> {
 }
 
 async fn add(manager: &RepoManager, origin: &TempDir) -> RepositoryId {
-    let add = AddRepository {
-        tenant: DEFAULT_TENANT.to_owned(),
+    let add = NewUrl {
         url: origin.path().to_str().unwrap().to_owned(),
         name: None,
         branches: Vec::new(),
     };
-    manager.add(add).await.unwrap().repository.id
+    manager.for_tenant(DEFAULT_TENANT).add(add).await.unwrap().repository.id
 }
 
 async fn wait(
@@ -88,7 +87,7 @@ async fn wait(
     id: RepositoryId,
     wanted: impl Fn(&Repository) -> bool,
 ) -> Repository {
-    let mut receiver = manager.watch(id).await.unwrap();
+    let mut receiver = manager.for_tenant(DEFAULT_TENANT).watch(id).await.unwrap();
     let waiting = async {
         loop {
             let repository = receiver.borrow_and_update().clone();
@@ -103,7 +102,7 @@ async fn wait(
 }
 
 async fn content(manager: &RepoManager, id: RepositoryId) -> Vec<u8> {
-    manager.file(id, None, b"file").await.unwrap().content
+    manager.for_tenant(DEFAULT_TENANT).file(id, None, b"file").await.unwrap().content
 }
 
 fn assert_only_mirror_remains(data: &TempDir, id: RepositoryId) {
@@ -146,14 +145,14 @@ async fn a_commit_can_be_read_as_soon_as_it_is_searched() {
     let before = wait(&manager, id, |now| now.state == State::Ready).await;
     push(&origin, "second");
     fail::cfg("job-indexed", "pause").unwrap();
-    manager.sync(id).await.unwrap();
+    manager.for_tenant(DEFAULT_TENANT).sync(id).await.unwrap();
     let shard = manager.index().shard_of(id).unwrap();
     let searched = || shard.revisions(id).unwrap()["main"].clone();
     let until = Instant::now() + TIMEOUT;
     while searched() == before.revisions[0].commit && Instant::now() < until {
         std::thread::sleep(Duration::from_millis(10));
     }
-    let file = manager.file(id, Some(&searched()), b"file").await;
+    let file = manager.for_tenant(DEFAULT_TENANT).file(id, Some(&searched()), b"file").await;
     fail::remove("job-indexed");
     assert_eq!(file.unwrap().content, b"second");
     manager.shutdown().await;
@@ -171,12 +170,12 @@ async fn a_failed_sync_leaves_what_was_indexed() {
         let before = wait(&manager, id, |now| now.state == State::Ready).await;
         push(&origin, "second");
         fail::cfg(step, "return").unwrap();
-        manager.sync(id).await.unwrap();
+        manager.for_tenant(DEFAULT_TENANT).sync(id).await.unwrap();
         let given_up = wait(&manager, id, |now| now.attempts == 5).await;
         assert_eq!(given_up.revisions, before.revisions, "{step}");
         assert_eq!(content(&manager, id).await, b"first", "{step}");
         fail::remove(step);
-        manager.sync(id).await.unwrap();
+        manager.for_tenant(DEFAULT_TENANT).sync(id).await.unwrap();
         wait(&manager, id, |now| now.state == State::Ready && now.indexed_at > before.indexed_at)
             .await;
         assert_eq!(content(&manager, id).await, b"second", "{step}");
@@ -203,7 +202,7 @@ async fn a_full_disk_pauses_indexing_and_loses_nothing() {
         assert!(is_paused || began.elapsed() > DISK_FULL_PAUSE, "{step}");
         wait(&manager, id, |now| now.state == State::Ready).await;
         assert!(manager.health().await.paused.is_none());
-        let events = manager.events(id, 100).await.unwrap();
+        let events = manager.for_tenant(DEFAULT_TENANT).events(id, 100).await.unwrap();
         assert!(events.iter().any(|event| event.kind == EventKind::Paused));
         manager.shutdown().await;
         scenario.teardown();
@@ -235,7 +234,7 @@ async fn low_disk_space_cancels_a_running_job_until_space_is_free() {
         let stopped = wait(&manager, id, |now| now.state == State::Error).await;
         assert_eq!(stopped.last_error_code.as_deref(), Some("disk-nearly-full"), "{step}");
         assert_eq!(stopped.attempts, 0, "it is not the repository's failure");
-        let events = manager.events(id, 100).await.unwrap();
+        let events = manager.for_tenant(DEFAULT_TENANT).events(id, 100).await.unwrap();
         assert!(events.iter().any(|event| event.kind == EventKind::Paused), "{events:?}");
         used.store(97, Ordering::Release);
         wait(&manager, id, |now| now.state == State::Ready).await;
@@ -254,7 +253,7 @@ async fn a_panic_fails_only_its_job() {
         let manager = open(&data).await;
         let id = add(&manager, &origin).await;
         wait(&manager, id, |now| now.state == State::Ready).await;
-        let events = manager.events(id, 100).await.unwrap();
+        let events = manager.for_tenant(DEFAULT_TENANT).events(id, 100).await.unwrap();
         let failure = events.iter().find(|event| event.kind == EventKind::Failed).unwrap();
         assert!(failure.message.contains("panicked"), "{failure:?}");
         assert!(manager.health().await.failed_tasks.is_empty());
@@ -272,8 +271,8 @@ async fn a_failed_removal_is_retried() {
         let id = add(&manager, &origin).await;
         wait(&manager, id, |now| now.state == State::Ready).await;
         fail::cfg(step, "return").unwrap();
-        manager.remove(id).await.unwrap();
-        assert!(manager.get(DEFAULT_TENANT, id).await.is_err());
+        manager.for_tenant(DEFAULT_TENANT).remove(id).await.unwrap();
+        assert!(manager.for_tenant(DEFAULT_TENANT).get(id).await.is_err());
         manager.shutdown().await;
         drop(manager);
         fail::remove(step);
@@ -301,17 +300,16 @@ async fn committed_changes_are_finished_though_the_answer_was_lost() {
     let (data, origin) = (TempDir::new().unwrap(), origin());
     let manager = open(&data).await;
     let url = origin.path().to_str().unwrap().to_owned();
-    let tenant = DEFAULT_TENANT.to_owned();
-    let adding = AddRepository { tenant, url: url.clone(), name: None, branches: Vec::new() };
-    manager.add(adding).await.unwrap_err();
+    let adding = NewUrl { url: url.clone(), name: None, branches: Vec::new() };
+    manager.for_tenant(DEFAULT_TENANT).add(adding).await.unwrap_err();
     fail::remove("add-unheard");
-    let id = manager.resolve(DEFAULT_TENANT, &url).await.unwrap().id;
+    let id = manager.for_tenant(DEFAULT_TENANT).resolve(&url).await.unwrap().id;
     wait(&manager, id, |now| now.state == State::Ready).await;
     assert!(is_seen(&manager, id), "what is indexed is found");
     fail::cfg("remove-unheard", "return").unwrap();
-    manager.remove(id).await.unwrap_err();
+    manager.for_tenant(DEFAULT_TENANT).remove(id).await.unwrap_err();
     fail::remove("remove-unheard");
-    assert!(manager.get(DEFAULT_TENANT, id).await.is_err(), "hidden all the same");
+    assert!(manager.for_tenant(DEFAULT_TENANT).get(id).await.is_err(), "hidden all the same");
     tokio::time::timeout(TIMEOUT, async {
         while manager.index().shard_of(id).unwrap().revisions(id).is_some() {
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -327,7 +325,7 @@ async fn committed_changes_are_finished_though_the_answer_was_lost() {
 /// Returns the settings of a cluster's manager. All managers share a catalog and cold storage.
 fn member_config(shared: &TempDir, name: &str, shards: u32) -> ManagerConfig {
     let folder = shared.path().join("cold");
-    let cold = ColdStorage::open(ColdStorageConfig::Local { folder }).unwrap();
+    let cold = ColdStorage::open(ColdStorageConfig::Local { folder }, Default::default()).unwrap();
     let mut config = ManagerConfig::new(shared.path().join(name));
     config.database = DatabaseUrl::sqlite(&shared.path().join("catalog.db"));
     config.cluster = Some(ClusterShards::new(Uuid::from_u128(1), shards, Arc::new(cold)));
@@ -365,13 +363,13 @@ async fn a_job_that_wakes_up_after_its_shard_was_taken_over_changes_nothing() {
         wait(&a, id, |now| now.state == State::Ready).await;
         push(&origin, "second");
         fail::cfg(step, "pause").unwrap();
-        a.sync(id).await.unwrap();
+        a.for_tenant(DEFAULT_TENANT).sync(id).await.unwrap();
         let waits = if step == "job-fetched" { State::Cloning } else { State::Indexing };
         wait(&a, id, |now| now.state == waits).await;
         // The failpoint stops every job of the process, so the successor starts after it is
         // removed.
         let b = member(&shared, "b").await;
-        let before = b.get(DEFAULT_TENANT, id).await.unwrap();
+        let before = b.for_tenant(DEFAULT_TENANT).get(id).await.unwrap();
         let database = DatabaseUrl::sqlite(&shared.path().join("catalog.db"));
         let catalog = Catalog::open(&database, 1, 100).await.unwrap();
         catalog.raise_epoch(Fence { shard: 0, epoch: 2 }).await.unwrap();
@@ -381,7 +379,7 @@ async fn a_job_that_wakes_up_after_its_shard_was_taken_over_changes_nothing() {
             assert!(Instant::now() < deadline, "{:?}", a.shard_states());
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
-        let after = b.get(DEFAULT_TENANT, id).await.unwrap();
+        let after = b.for_tenant(DEFAULT_TENANT).get(id).await.unwrap();
         assert_eq!((after.state, after.indexed_at), (before.state, before.indexed_at), "{step}");
         assert_eq!(after.revisions, before.revisions, "{step}");
         assert!(after.next_attempt_at.is_some(), "{step}: the job is the successor's");
@@ -413,7 +411,7 @@ async fn an_interrupted_first_indexing_is_not_outdated() {
     assert!(b.index().shard_of(id).unwrap().revisions(id).is_some());
     assert_eq!(b.outdated(&[0]), [""; 0]);
     fail::remove("job-indexed");
-    b.sync(id).await.unwrap();
+    b.for_tenant(DEFAULT_TENANT).sync(id).await.unwrap();
     wait(&b, id, |now| now.state == State::Ready).await;
     assert_eq!(b.outdated(&[0]), [""; 0]);
     b.shutdown().await;
@@ -491,9 +489,9 @@ async fn a_restored_shard_is_served_before_it_is_durable_and_restored_again_afte
     assert_eq!((source, b.holds(0)), (ShardSource::ColdStorage, Some(2)), "served unsynced");
     // A commit that is based on unsynced files is lost with them, and made again.
     push(&origin, "second");
-    b.sync(id).await.unwrap();
+    b.for_tenant(DEFAULT_TENANT).sync(id).await.unwrap();
     let ready = |now: &Repository| now.state == State::Ready && now.next_attempt_at.is_none();
-    let before = b.get(DEFAULT_TENANT, id).await.unwrap().indexed_at;
+    let before = b.for_tenant(DEFAULT_TENANT).get(id).await.unwrap().indexed_at;
     wait(&b, id, |now| ready(now) && now.indexed_at >= before).await;
     let uploaded = b.shard_states().remove(0).uploaded_generation;
     assert_ne!(uploaded, Some(b.shard_states().remove(0).generation), "uploads wait for it");

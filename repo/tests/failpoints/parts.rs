@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aeterna_index::RepositoryId;
-use aeterna_repo::{AddRepository, DEFAULT_TENANT, RepoManager, RetryConfig, State};
+use aeterna_repo::{DEFAULT_TENANT, NewUrl, RepoManager, RetryConfig, State};
 use fail::FailScenario;
 use tempfile::TempDir;
 
@@ -37,7 +37,7 @@ fn push_files(origin: &TempDir, prefix: &str, bytes: usize) {
 
 /// Syncs a repository, and returns the number of its documents once it is ready.
 async fn documents_after_sync(manager: &RepoManager, id: RepositoryId) -> usize {
-    manager.sync(id).await.unwrap();
+    manager.for_tenant(DEFAULT_TENANT).sync(id).await.unwrap();
     let ready = wait(manager, id, |now| now.state == State::Ready).await;
     assert_eq!(ready.part.map(|part| part.of), Some(SHARDS));
     usize::try_from(ready.document_count).unwrap()
@@ -71,18 +71,17 @@ async fn a_split_that_stops_between_two_branches_leaves_no_file_in_two_parts() {
     push_files(&origin, "small", 10);
     git(origin.path(), &["branch", "release"]);
     let manager = owner(&shared, "a", 1).await;
-    let adding = AddRepository {
-        tenant: DEFAULT_TENANT.to_owned(),
+    let adding = NewUrl {
         url: origin.path().to_str().unwrap().to_owned(),
         name: None,
         branches: vec!["main".to_owned(), "release".to_owned()],
     };
-    let id = manager.add(adding).await.unwrap().repository.id;
+    let id = manager.for_tenant(DEFAULT_TENANT).add(adding).await.unwrap().repository.id;
     assert_eq!(wait(&manager, id, |now| now.state == State::Ready).await.part, None);
 
     push_files(&origin, "large", 100);
     fail::cfg("index-apply", "1*off->1*return").unwrap();
-    manager.sync(id).await.unwrap();
+    manager.for_tenant(DEFAULT_TENANT).sync(id).await.unwrap();
     wait(&manager, id, |now| now.attempts == 1).await;
     assert_eq!(documents_after_sync(&manager, id).await, 2 * FILES + 1);
     manager.shutdown().await;

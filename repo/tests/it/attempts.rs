@@ -35,7 +35,7 @@ async fn a_new_owner_sets_a_repository_aside_and_only_a_person_resumes_it() {
     // A webhook requests a sync in this way.
     origins[0].write("b.rs", b"needle three");
     origins[0].commit("second");
-    b.sync(fatal).await.unwrap();
+    b.for_tenant(DEFAULT_TENANT).sync(fatal).await.unwrap();
     let refused = wait(&b, fatal, |now| now.next_attempt_at.is_none()).await;
     assert_eq!(refused.last_error_code.as_deref(), Some("set-aside"));
 

@@ -1,4 +1,4 @@
-use aeterna_repo::{Repository, TreeKind};
+use aeterna_repo::{DEFAULT_TENANT, Repository, TreeKind};
 use sqlx::sqlite::SqlitePool;
 
 use crate::support::{Node, Origin, add, sync};
@@ -20,20 +20,21 @@ async fn files_and_folders_are_read_and_nothing_else() {
     let repository: Repository = add(&manager, &origin.url(), &["HEAD", "old"]).await;
     let id = repository.id;
 
-    let file = manager.file(id, None, b"dir/file.txt").await.unwrap();
+    let file = manager.for_tenant(DEFAULT_TENANT).file(id, None, b"dir/file.txt").await.unwrap();
     assert_eq!((file.content.as_slice(), file.revision.as_str()), (b"newer".as_slice(), "main"));
     assert_eq!((file.commit.as_str(), file.kind), (new.as_str(), TreeKind::File));
     for rev in ["old", "main~1", "HEAD^", &old, &old[..7], &old.to_uppercase()] {
-        let file = manager.file(id, Some(rev), b"dir/file.txt").await.unwrap();
+        let file =
+            manager.for_tenant(DEFAULT_TENANT).file(id, Some(rev), b"dir/file.txt").await.unwrap();
         assert_eq!(file.content, b"content", "{rev}");
     }
-    let link = manager.file(id, Some("main"), b"link").await.unwrap();
+    let link = manager.for_tenant(DEFAULT_TENANT).file(id, Some("main"), b"link").await.unwrap();
     assert_eq!(
         (link.content.as_slice(), link.kind),
         (b"dir/file.txt".as_slice(), TreeKind::Symlink)
     );
 
-    let root = manager.tree(id, None, b"").await.unwrap();
+    let root = manager.for_tenant(DEFAULT_TENANT).tree(id, None, b"").await.unwrap();
     let names: Vec<_> = root.iter().map(|entry| (entry.name.as_slice(), entry.kind)).collect();
     assert_eq!(
         names,
@@ -44,21 +45,31 @@ async fn files_and_folders_are_read_and_nothing_else() {
         ]
     );
     assert_eq!(root[0].size, Some(2000));
-    let folder = manager.tree(id, None, b"dir/").await.unwrap();
+    let folder = manager.for_tenant(DEFAULT_TENANT).tree(id, None, b"dir/").await.unwrap();
     assert_eq!(folder[0].path, b"dir/file.txt");
 
     for path in
         ["../etc/passwd", "/etc/passwd", "dir/../../x", "dir//x", "./big", "a\0b", "/", ".."]
     {
         for error in [
-            manager.file(id, None, path.as_bytes()).await.map(drop).unwrap_err(),
-            manager.tree(id, None, path.as_bytes()).await.map(drop).unwrap_err(),
+            manager
+                .for_tenant(DEFAULT_TENANT)
+                .file(id, None, path.as_bytes())
+                .await
+                .map(drop)
+                .unwrap_err(),
+            manager
+                .for_tenant(DEFAULT_TENANT)
+                .tree(id, None, path.as_bytes())
+                .await
+                .map(drop)
+                .unwrap_err(),
         ] {
             assert_eq!(error.code(), "path-outside-repository", "{path:?}");
         }
     }
     let code = async |rev: Option<&str>, path: &str| {
-        manager.file(id, rev, path.as_bytes()).await.unwrap_err().code()
+        manager.for_tenant(DEFAULT_TENANT).file(id, rev, path.as_bytes()).await.unwrap_err().code()
     };
     assert_eq!(code(None, "nothing").await, "path-not-found");
     assert_eq!(code(None, "big/nothing").await, "path-not-found");
@@ -67,7 +78,10 @@ async fn files_and_folders_are_read_and_nothing_else() {
     for rev in ["not-indexed", "refs/heads/main", "main~9", "--all", "abc", &"0".repeat(40)] {
         assert_eq!(code(Some(rev), "big").await, "revision-not-indexed", "{rev}");
     }
-    assert_eq!(manager.tree(id, None, b"big").await.unwrap_err().code(), "not-a-folder");
+    assert_eq!(
+        manager.for_tenant(DEFAULT_TENANT).tree(id, None, b"big").await.unwrap_err().code(),
+        "not-a-folder"
+    );
     manager.shutdown().await;
 }
 
@@ -105,8 +119,14 @@ async fn a_push_stays_readable_when_the_database_loses_it() {
         UPDATE codesearch_revisions SET commit_id = (SELECT commit_id FROM saved)";
     sqlx::raw_sql(go_back).execute(&pool).await.unwrap();
     for revision in [None, Some("main"), Some(pushed.as_str())] {
-        assert_eq!(manager.file(id, revision, b"file").await.unwrap().content, b"second");
+        assert_eq!(
+            manager.for_tenant(DEFAULT_TENANT).file(id, revision, b"file").await.unwrap().content,
+            b"second"
+        );
     }
-    assert_eq!(manager.file(id, Some("main~1"), b"file").await.unwrap().content, b"first");
+    assert_eq!(
+        manager.for_tenant(DEFAULT_TENANT).file(id, Some("main~1"), b"file").await.unwrap().content,
+        b"first"
+    );
     manager.shutdown().await;
 }

@@ -59,7 +59,7 @@ async fn all_deferred_work_is_done_although_one_repository_fails() {
     };
     for id in &ids {
         wait(&manager, *id, |repository| repository.symbols == Readiness::Ready).await;
-        let events = async || manager.events(*id, 50).await.unwrap();
+        let events = async || manager.for_tenant(DEFAULT_TENANT).events(*id, 50).await.unwrap();
         while !events().await.iter().any(|event| event.kind == EventKind::HistoryReady) {
             pause("an event").await;
         }

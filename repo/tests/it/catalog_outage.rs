@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use aeterna_repo::{Activated, RepoManager, ShardSource, ShardState};
+use aeterna_repo::{Activated, DEFAULT_TENANT, RepoManager, ShardSource, ShardState};
 use sqlx::{Connection, Executor, SqliteConnection};
 
 use crate::shared::{
@@ -67,14 +67,17 @@ async fn a_dead_nodes_shards_are_searched_during_a_catalog_outage() {
     let shard = number_of(b.index(), repositories[0].1);
     let newest = shared.cold.newest(shard).await.unwrap().unwrap();
     assert_eq!(newest.position.epoch, 1);
-    assert_eq!(b.sync(repositories[0].1).await.unwrap_err().code(), "shard-not-held");
+    assert_eq!(
+        b.for_tenant(DEFAULT_TENANT).sync(repositories[0].1).await.unwrap_err().code(),
+        "shard-not-held"
+    );
 
     drop(locked);
     let all = activated(&b, 2).await;
     assert!(all.iter().all(|activated| activated.source == ShardSource::Local), "{all:?}");
     assert_eq!(search(&b, "needle count:all"), before);
     assert_eq!(b.holds(shard), Some(2));
-    assert!(a.sync(repositories[0].1).await.unwrap_err().is_fenced());
+    assert!(a.for_tenant(DEFAULT_TENANT).sync(repositories[0].1).await.unwrap_err().is_fenced());
     let (origin, id) = &repositories[0];
     origin.write("src/more.rs", b"needle once more");
     origin.commit("more");

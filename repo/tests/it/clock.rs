@@ -53,7 +53,7 @@ async fn jobs_start_though_the_clock_was_ahead() {
     let head = origin.commit("later");
     let manager = node.open().await;
     wait(&manager, repository.id, |one| one.revisions[0].commit == head).await;
-    let now = manager.get(DEFAULT_TENANT, repository.id).await.unwrap();
+    let now = manager.for_tenant(DEFAULT_TENANT).get(repository.id).await.unwrap();
     assert_eq!(now.next_attempt_at, None);
     manager.shutdown().await;
 }

@@ -30,7 +30,7 @@ fn providers() -> Vec<(TempDir, Arc<ColdStorage>)> {
     configs
         .into_iter()
         .map(|config| {
-            let storage = ColdStorage::open_with(config, limits.clone()).unwrap();
+            let storage = ColdStorage::open(config, limits.clone()).unwrap();
             (folder.take().unwrap_or_else(|| TempDir::new().unwrap()), Arc::new(storage))
         })
         .collect()
@@ -95,7 +95,7 @@ async fn transfers_respect_the_bandwidth_limit() {
         download_rate: NonZeroU64::new(2 * PART),
         ..ColdLimits::default()
     };
-    let storage = ColdStorage::open_with(config, limits).unwrap();
+    let storage = ColdStorage::open(config, limits).unwrap();
     let mut fence = storage.fence(3, 1).await.unwrap();
     let large: Vec<u8> = (0..(5 * PART) as u32).map(|n| (n % 251) as u8).collect();
     let files = folder(&[("1.segment", &large)]);
@@ -267,7 +267,7 @@ async fn the_highest_epoch_wins_concurrent_takeovers() {
 async fn damage_is_seen_and_older_manifests_are_read() {
     let place = TempDir::new().unwrap();
     let config = ColdStorageConfig::Local { folder: place.path().to_owned() };
-    let storage = ColdStorage::open(config).unwrap();
+    let storage = ColdStorage::open(config, Default::default()).unwrap();
     let mut fence = storage.fence(0, 1).await.unwrap();
     let first = folder(&[("manifest", b"one"), ("1.segment", b"abc")]);
     storage.upload(&mut fence, first.path(), 1, quiet()).await.unwrap();
@@ -296,7 +296,7 @@ async fn damage_is_seen_and_older_manifests_are_read() {
 async fn a_restore_verifies_xxh3_or_else_sha256() {
     let place = TempDir::new().unwrap();
     let config = ColdStorageConfig::Local { folder: place.path().to_owned() };
-    let storage = ColdStorage::open(config).unwrap();
+    let storage = ColdStorage::open(config, Default::default()).unwrap();
     let mut fence = storage.fence(0, 1).await.unwrap();
     for (generation, manifest) in [(1, b"one"), (2, b"two")] {
         let files = folder(&[("manifest", manifest), ("1.segment", b"abc")]);
@@ -364,7 +364,7 @@ async fn only_unreferenced_objects_are_collected() {
 async fn an_audit_names_all_that_is_lost() {
     let place = TempDir::new().unwrap();
     let config = ColdStorageConfig::Local { folder: place.path().to_owned() };
-    let storage = ColdStorage::open(config).unwrap();
+    let storage = ColdStorage::open(config, Default::default()).unwrap();
     let mut fence = storage.fence(0, 1).await.unwrap();
     let files = folder(&[("manifest", b"x"), ("a", b"abc"), ("b", b"abc"), ("c", b"abc")]);
     let manifest = storage.upload(&mut fence, files.path(), 1, quiet()).await.unwrap();

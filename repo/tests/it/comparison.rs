@@ -335,7 +335,7 @@ async fn a_copy_gets_neither_index_nor_mirror_of_a_push_before_the_permissions()
     settled(&pair.owner).await;
     pair.replica.request_poll(pair.shard);
     until("waiting", async || late.is_awaited.load(Ordering::Relaxed)).await;
-    let read = pair.replica.file(pair.id, None, b"more.rs").await;
+    let read = pair.replica.for_tenant(DEFAULT_TENANT).file(pair.id, None, b"more.rs").await;
     assert!(read.is_err() && !pair.are_equal().await);
     assert_eq!(
         [search(&pair.replica, "needle").len(), search(&pair.replica, "pushed").len()],

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use aeterna_index::RepositoryId;
 use aeterna_index::search::{SearchRequest, Visible};
-use aeterna_repo::{AddRepository, ManagerConfig, RepoManager, State};
+use aeterna_repo::{DEFAULT_TENANT, ManagerConfig, NewUrl, RepoManager, State};
 use uuid::Uuid;
 
 use crate::support::{Node, Origin, TIMEOUT, adding, ready, wait};
@@ -75,8 +75,8 @@ async fn a_start_compares_an_earlier_index_with_the_mirrors() {
     let mut indexed = Vec::new();
     for (number, origin) in origins.iter().enumerate() {
         let name = Some(format!("a/{}", REPOSITORIES[number].0));
-        let adding = AddRepository { name, ..adding(&origin.url()) };
-        manager.add_as(id_of(number), adding).await.unwrap();
+        let adding = NewUrl { name, ..adding(&origin.url()) };
+        manager.for_tenant(DEFAULT_TENANT).add_as(id_of(number), adding, |_| true).await.unwrap();
         indexed.push(ready(&manager, id_of(number)).await.indexed_at);
     }
     manager.shutdown().await;
@@ -97,7 +97,8 @@ async fn a_start_compares_an_earlier_index_with_the_mirrors() {
             repository.state == State::Ready && repository.indexed_at > indexed[number]
         };
         wait(&manager, id_of(number), is_again).await;
-        let files = manager.not_indexed(id_of(number), None, 100).await.unwrap();
+        let files =
+            manager.for_tenant(DEFAULT_TENANT).not_indexed(id_of(number), None, 100).await.unwrap();
         let paths: Vec<&[u8]> = files.iter().map(|file| &*file.path).collect();
         assert_eq!(paths, [REPOSITORIES[number].1.as_bytes()]);
     }

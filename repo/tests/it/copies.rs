@@ -80,7 +80,7 @@ async fn a_copy_follows_its_owner_and_claims_nothing() {
     assert_eq!((b.holds(shard), b.searches(shard)), (None, None));
     assert_eq!(state(&b, shard), ShardState::Replica);
     assert_eq!(b.searched_copy(shard).unwrap().epoch, 1);
-    assert_eq!(b.sync(*id).await.unwrap_err().code(), "shard-not-held");
+    assert_eq!(b.for_tenant(DEFAULT_TENANT).sync(*id).await.unwrap_err().code(), "shard-not-held");
 
     // The copy receives the owner's commits, and does not fence the owner.
     origin.write("src/more.rs", b"needle once more");
@@ -120,7 +120,7 @@ async fn a_copy_reports_repositories_not_yet_uploaded_as_outdated() {
     std::fs::rename(&shards, &away).unwrap();
     std::fs::write(&shards, "").unwrap();
     let (origin, id) = &repositories[0];
-    let name = a.get(DEFAULT_TENANT, *id).await.unwrap().name;
+    let name = a.for_tenant(DEFAULT_TENANT).get(*id).await.unwrap().name;
     origin.write("src/more.rs", b"needle once more");
     origin.commit("more");
     sync(&a, *id).await;
@@ -160,7 +160,7 @@ async fn a_new_owner_forgets_removed_repositories() {
     b.compare_copies().await.unwrap();
     assert_eq!(b.outdated(&[shard]), [name]);
 
-    a.remove(id).await.unwrap();
+    a.for_tenant(DEFAULT_TENANT).remove(id).await.unwrap();
     let deadline = Instant::now() + TIMEOUT;
     let catalog = Catalog::open(&shared.database(), 2, 100).await.unwrap();
     while catalog.record(id).await.unwrap().is_some() {
@@ -270,7 +270,7 @@ async fn a_removed_repository_is_not_found_in_a_copy() {
     replicate_all(&b, 1).await;
     assert_eq!(search(&b, "needle count:all"), before);
     let removed: RepositoryId = repositories[0].1;
-    a.remove(removed).await.unwrap();
+    a.for_tenant(DEFAULT_TENANT).remove(removed).await.unwrap();
     let left = search(&a, "needle count:all");
     assert_eq!(left.len(), before.len() - 1);
     found(&b, "needle count:all", &left).await;

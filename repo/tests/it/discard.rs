@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
-use aeterna_repo::{RepoManager, ShardSource};
+use aeterna_repo::{DEFAULT_TENANT, RepoManager, ShardSource};
 
 use crate::shared::{Owner, SHARDS, SharedStorage, activate_all, quiet, search, settled};
 use crate::support::{TIMEOUT, sync};
@@ -128,7 +128,7 @@ async fn a_replica_needs_its_mirrors_and_drops_those_removed_while_it_was_down()
 
     // A start keeps all mirrors if the catalog knows none of them.
     for (_, id) in &repositories {
-        a.remove(*id).await.unwrap();
+        a.for_tenant(DEFAULT_TENANT).remove(*id).await.unwrap();
     }
     until("removed", || a.index().shards().iter().all(|shard| shard.repositories().is_empty()))
         .await;

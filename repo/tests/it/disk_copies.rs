@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use aeterna_index::search::Visible;
 use aeterna_repo::cold_storage::ColdStorageConfig;
-use aeterna_repo::{RepoManager, ShardSource};
+use aeterna_repo::{DEFAULT_TENANT, RepoManager, ShardSource};
 
 use crate::proxy::ProxyFault;
 use crate::s3_faults::{open, proxied};
@@ -48,7 +48,7 @@ async fn an_owner_searches_its_disk_and_keeps_what_it_could_not_upload() {
         a.activate_shard(shard, 2, quiet()).await.unwrap_err();
         assert!(!a.searched_copy(shard).unwrap().is_stale);
     }
-    assert_eq!(a.sync(id).await.unwrap_err().code(), "shard-not-held");
+    assert_eq!(a.for_tenant(DEFAULT_TENANT).sync(id).await.unwrap_err().code(), "shard-not-held");
     proxy.set_fault(ProxyFault::Nothing);
     assert!(a.compare_copies().await.is_ok());
     assert!(a.update_copies(&[shard], &Visible::All).await.is_empty());

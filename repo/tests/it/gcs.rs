@@ -68,7 +68,7 @@ impl Server {
         };
         let first_wait = Duration::from_millis(1);
         let limits = ColdLimits { first_wait, part_bytes, ..ColdLimits::default() };
-        ColdStorage::open_with(config, limits).unwrap()
+        ColdStorage::open(config, limits).unwrap()
     }
 
     fn requests(&self) -> Vec<Request> {

@@ -3,7 +3,9 @@ use std::time::Duration;
 
 use aeterna_repo::catalog::UsageCounts;
 use aeterna_repo::cold_storage::{ColdStorage, ColdStorageConfig};
-use aeterna_repo::{DEFAULT_TENANT, EventKind, IdleDays, RemoteAccess, RepoManager, State};
+use aeterna_repo::{
+    DEFAULT_TENANT, EventKind, IdleDays, ManagerConfig, RemoteAccess, RepoManager, State,
+};
 use sqlx::sqlite::SqlitePool;
 use time::OffsetDateTime;
 
@@ -18,10 +20,10 @@ fn today() -> i64 {
 async fn open(node: &Node, usual: u32) -> Arc<RepoManager> {
     let mut remotes = RemoteAccess::default();
     let folder = node.data.path().join("cold");
-    let cold = ColdStorage::open(ColdStorageConfig::Local { folder }).unwrap();
+    let cold = ColdStorage::open(ColdStorageConfig::Local { folder }, Default::default()).unwrap();
     remotes.archive = Some(Arc::new(cold));
     remotes.idle = IdleDays { usual, tenants: [("other".to_owned(), 1)].into() };
-    RepoManager::open_with(node.config(), remotes).await.unwrap()
+    RepoManager::open(ManagerConfig { remotes, ..node.config() }).await.unwrap()
 }
 
 /// Backdates all repositories by `days`, and records that the node ran on each of those days.
@@ -60,20 +62,20 @@ async fn idle_repositories_are_archived() {
     let manager = open(&node, 30).await;
     tokio::time::sleep(Duration::from_millis(300)).await;
     for id in &ids {
-        let state = manager.get(DEFAULT_TENANT, *id).await.unwrap().state;
+        let state = manager.for_tenant(DEFAULT_TENANT).get(*id).await.unwrap().state;
         assert_eq!(state, State::Ready);
     }
     age(&node, manager, 30).await;
 
     let manager = open(&node, 30).await;
     wait(&manager, ids[0], |one| one.state == State::Archived).await;
-    let events = manager.events(ids[0], 10).await.unwrap();
+    let events = manager.for_tenant(DEFAULT_TENANT).events(ids[0], 10).await.unwrap();
     let why = |kind, text: &str| {
         events.iter().any(|event| event.kind == kind && event.message.contains(text))
     };
     assert!(why(EventKind::Queued, "nobody has used it for 30 days"), "{events:?}");
     for id in &ids[1..] {
-        assert_eq!(manager.get(DEFAULT_TENANT, *id).await.unwrap().state, State::Ready);
+        assert_eq!(manager.for_tenant(DEFAULT_TENANT).get(*id).await.unwrap().state, State::Ready);
     }
     let mirror = node.config().base_path.join(ids[0].to_string());
     let gone = async {

@@ -4,18 +4,19 @@
 use std::time::Instant;
 
 use aeterna_index::RepositoryId;
-use aeterna_repo::{EventKind, RepoManager, Repository};
+use aeterna_repo::{DEFAULT_TENANT, EventKind, RepoManager, Repository};
 
 use crate::support::{Node, Origin, TIMEOUT, add, git, sync};
 
 async fn left_out(manager: &RepoManager, repository: &Repository) -> Vec<String> {
-    let files = manager.not_indexed(repository.id, None, 100).await.unwrap();
+    let files =
+        manager.for_tenant(DEFAULT_TENANT).not_indexed(repository.id, None, 100).await.unwrap();
     files.iter().map(|file| String::from_utf8_lossy(&file.path).into_owned()).collect()
 }
 
 /// Returns the message of the last `Indexed` event.
 async fn indexed(manager: &RepoManager, id: RepositoryId) -> String {
-    let events = manager.events(id, 100).await.unwrap();
+    let events = manager.for_tenant(DEFAULT_TENANT).events(id, 100).await.unwrap();
     events.into_iter().find(|event| event.kind == EventKind::Indexed).unwrap().message
 }
 

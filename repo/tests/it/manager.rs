@@ -3,8 +3,7 @@ use std::time::Duration;
 
 use aeterna_index::search::{SearchRequest, Visible};
 use aeterna_repo::{
-    AddRepository, DEFAULT_TENANT, EventKind, ListFilter, ManagerError, RepoManager, Repository,
-    State,
+    DEFAULT_TENANT, EventKind, ListFilter, ManagerError, NewUrl, RepoManager, Repository, State,
 };
 
 use crate::support::{Node, Origin, add, adding, gone, ready, sync, wait};
@@ -15,7 +14,7 @@ fn revisions(repository: &Repository) -> Vec<(&str, &str)> {
 }
 
 async fn file(manager: &RepoManager, repository: &Repository, path: &str) -> Option<Vec<u8>> {
-    match manager.file(repository.id, None, path.as_bytes()).await {
+    match manager.for_tenant(DEFAULT_TENANT).file(repository.id, None, path.as_bytes()).await {
         Ok(file) => Some(file.content),
         Err(ManagerError::PathNotFound { .. }) => None,
         Err(error) => panic!("{error}"),
@@ -48,8 +47,14 @@ async fn a_repository_is_added_indexed_and_found() {
     assert_eq!(indexed["main"], head);
     assert!(sees(&manager, &repository));
     assert!(matches!(manager.visible("other"), Visible::Only(ids) if ids.is_empty()));
-    let kinds: Vec<EventKind> =
-        manager.events(repository.id, 100).await.unwrap().iter().map(|event| event.kind).collect();
+    let kinds: Vec<EventKind> = manager
+        .for_tenant(DEFAULT_TENANT)
+        .events(repository.id, 100)
+        .await
+        .unwrap()
+        .iter()
+        .map(|event| event.kind)
+        .collect();
     assert!(kinds.contains(&EventKind::Added) && kinds.contains(&EventKind::Indexed), "{kinds:?}");
     manager.shutdown().await;
 }
@@ -59,19 +64,19 @@ async fn the_same_url_again_is_the_same_repository() {
     let node = Node::new();
     let manager = node.open().await;
     let origin = Origin::with_file("a", "x");
-    let first = manager.add(adding(&origin.url())).await.unwrap();
+    let first = manager.for_tenant(DEFAULT_TENANT).add(adding(&origin.url())).await.unwrap();
     assert!(first.created);
     let mut again = adding(&format!("file://{}", origin.url()));
     again.name = Some("other/name".to_owned());
-    let again = manager.add(again).await.unwrap();
+    let again = manager.for_tenant(DEFAULT_TENANT).add(again).await.unwrap();
     assert!(!again.created);
     assert_eq!(again.repository.id, first.repository.id);
     assert_eq!(again.repository.name, first.repository.name);
     let name = first.repository.name.clone();
     for what in [first.repository.id.to_string(), name, origin.url()] {
-        let found = manager.resolve(DEFAULT_TENANT, &what).await.unwrap();
+        let found = manager.for_tenant(DEFAULT_TENANT).resolve(&what).await.unwrap();
         assert_eq!(found.id, first.repository.id, "{what}");
-        let hidden = manager.resolve("other", &what).await.unwrap_err();
+        let hidden = manager.for_tenant("other").resolve(&what).await.unwrap_err();
         assert_eq!(hidden.code(), "repository-not-found", "{what}");
     }
     manager.shutdown().await;
@@ -86,26 +91,38 @@ async fn a_taken_name_is_refused_and_a_derived_one_gets_a_suffix() {
         origin.git(&["clone", "-q", "--bare", ".", "same/name.git"]);
     }
     let url = |origin: &Origin| origin.path().join("same/name.git").display().to_string();
-    let first = manager.add(adding(&url(&origins[0]))).await.unwrap().repository;
-    let second = manager.add(adding(&url(&origins[1]))).await.unwrap().repository;
+    let first =
+        manager.for_tenant(DEFAULT_TENANT).add(adding(&url(&origins[0]))).await.unwrap().repository;
+    let second =
+        manager.for_tenant(DEFAULT_TENANT).add(adding(&url(&origins[1]))).await.unwrap().repository;
     assert_eq!(first.name, "same/name");
     assert_eq!(second.name, "same/name-2");
     let mut third = adding(&origins[1].url());
     third.name = Some("same/name".to_owned());
-    let error = manager.add(third).await.unwrap_err();
+    let error = manager.for_tenant(DEFAULT_TENANT).add(third).await.unwrap_err();
     assert_eq!(error.code(), "name-taken");
-    let others =
-        AddRepository { branches: vec!["release/*".to_owned()], ..adding(&url(&origins[0])) };
-    assert_eq!(manager.add(others).await.unwrap_err().code(), "other-branches");
+    let others = NewUrl { branches: vec!["release/*".to_owned()], ..adding(&url(&origins[0])) };
+    assert_eq!(
+        manager.for_tenant(DEFAULT_TENANT).add(others).await.unwrap_err().code(),
+        "other-branches"
+    );
     for name in ["noowner", "a//b", "../b", "a/-b", "a/b c", "a/b\n"] {
         let mut odd = adding(&origins[1].url());
         odd.name = Some(name.to_owned());
-        assert_eq!(manager.add(odd).await.unwrap_err().code(), "invalid-name", "{name:?}");
+        assert_eq!(
+            manager.for_tenant(DEFAULT_TENANT).add(odd).await.unwrap_err().code(),
+            "invalid-name",
+            "{name:?}"
+        );
     }
     for glob in ["", "!", "a b", "-x", "a\nb"] {
         let mut odd = adding(&origins[1].url());
         odd.branches = vec![glob.to_owned()];
-        assert_eq!(manager.add(odd).await.unwrap_err().code(), "invalid-branch-glob", "{glob:?}");
+        assert_eq!(
+            manager.for_tenant(DEFAULT_TENANT).add(odd).await.unwrap_err().code(),
+            "invalid-branch-glob",
+            "{glob:?}"
+        );
     }
     manager.shutdown().await;
 }
@@ -220,10 +237,10 @@ async fn an_index_after_many_pushes_equals_one_made_in_one_go() {
     assert!(expected.len() > 4, "{expected:?}");
     assert_eq!(found(&manager, "needle").await, expected);
     assert_eq!(
-        manager.get(DEFAULT_TENANT, id).await.unwrap().document_count,
+        manager.for_tenant(DEFAULT_TENANT).get(id).await.unwrap().document_count,
         manager.index().shard_of(id).unwrap().documents(id)
     );
-    manager.remove(id).await.unwrap();
+    manager.for_tenant(DEFAULT_TENANT).remove(id).await.unwrap();
     assert!(found(&manager, "needle").await.is_empty(), "gone from searches at once");
     manager.shutdown().await;
     at_once.shutdown().await;
@@ -244,7 +261,7 @@ async fn many_branches_are_applied_in_batches() {
     }
     let repository = add(&manager, &origin.url(), &["*"]).await;
     assert_eq!(repository.revisions.len(), 8);
-    let events = manager.events(repository.id, 100).await.unwrap();
+    let events = manager.for_tenant(DEFAULT_TENANT).events(repository.id, 100).await.unwrap();
     assert!(events.iter().any(|event| event.message.contains("13 revisions match")), "{events:?}");
     manager.shutdown().await;
 }
@@ -262,7 +279,8 @@ async fn unreadable_files_are_listed_and_the_rest_indexed() {
         std::fs::remove_file(origin.loose(&id)).unwrap();
     }
     let repository = add(&manager, &origin.url(), &[]).await;
-    let left_out = manager.not_indexed(repository.id, None, 100).await.unwrap();
+    let left_out =
+        manager.for_tenant(DEFAULT_TENANT).not_indexed(repository.id, None, 100).await.unwrap();
     let mut paths: Vec<_> = left_out.iter().map(|file| file.path.as_slice()).collect();
     paths.sort();
     assert_eq!(paths, [b"folder".as_slice(), b"lost"]);
@@ -283,7 +301,7 @@ async fn a_branch_without_its_commit_does_not_stop_the_others() {
     std::fs::remove_file(origin.loose(&broken)).unwrap();
     let repository = add(&manager, &origin.url(), &["*"]).await;
     assert_eq!(revisions(&repository), [("main", origin.head().as_str())]);
-    let events = manager.events(repository.id, 100).await.unwrap();
+    let events = manager.for_tenant(DEFAULT_TENANT).events(repository.id, 100).await.unwrap();
     assert!(events.iter().any(|event| event.message.contains("broken cannot be indexed")));
     manager.shutdown().await;
 }
@@ -296,7 +314,7 @@ async fn a_permanent_failure_is_not_tried_again_until_asked() {
     let repository = add(&manager, &origin.url(), &[]).await;
     let hidden = origin.path().join("hidden");
     std::fs::rename(origin.path().join(".git"), &hidden).unwrap();
-    manager.sync(repository.id).await.unwrap();
+    manager.for_tenant(DEFAULT_TENANT).sync(repository.id).await.unwrap();
     let failed = wait(&manager, repository.id, |now| now.state == State::Error).await;
     assert_eq!(failed.last_error_code.as_deref(), Some("not-a-git-repository"));
     assert_eq!((failed.attempts, failed.next_attempt_at), (1, None));
@@ -315,14 +333,14 @@ async fn a_transient_failure_is_retried_up_to_the_limit() {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}/a", listener.local_addr().unwrap());
     drop(listener);
-    let added = manager.add(adding(&url)).await.unwrap().repository;
+    let added = manager.for_tenant(DEFAULT_TENANT).add(adding(&url)).await.unwrap().repository;
     let given_up = wait(&manager, added.id, |repository| {
         repository.state == State::Error && repository.next_attempt_at.is_none()
     })
     .await;
     assert_eq!(given_up.attempts, 3);
     assert_eq!(given_up.last_error_code.as_deref(), Some("host-unreachable"));
-    let events = manager.events(added.id, 100).await.unwrap();
+    let events = manager.for_tenant(DEFAULT_TENANT).events(added.id, 100).await.unwrap();
     let failures: Vec<_> = events.iter().filter(|e| e.kind == EventKind::Failed).collect();
     assert_eq!(failures.len(), 3);
     assert!(failures[1].message.contains("next attempt at"), "{failures:?}");
@@ -335,15 +353,15 @@ async fn a_removed_repository_is_gone_at_once_and_for_good() {
     let manager = node.open().await;
     let origin = Origin::with_file("a", "x");
     let repository = add(&manager, &origin.url(), &[]).await;
-    manager.remove(repository.id).await.unwrap();
+    manager.for_tenant(DEFAULT_TENANT).remove(repository.id).await.unwrap();
     assert!(!sees(&manager, &repository));
     let id = repository.id;
     for code in [
-        manager.get(DEFAULT_TENANT, id).await.map(drop).unwrap_err().code(),
-        manager.sync(id).await.unwrap_err().code(),
-        manager.remove(id).await.unwrap_err().code(),
-        manager.events(id, 1).await.map(drop).unwrap_err().code(),
-        manager.file(id, None, b"a").await.map(drop).unwrap_err().code(),
+        manager.for_tenant(DEFAULT_TENANT).get(id).await.map(drop).unwrap_err().code(),
+        manager.for_tenant(DEFAULT_TENANT).sync(id).await.unwrap_err().code(),
+        manager.for_tenant(DEFAULT_TENANT).remove(id).await.unwrap_err().code(),
+        manager.for_tenant(DEFAULT_TENANT).events(id, 1).await.map(drop).unwrap_err().code(),
+        manager.for_tenant(DEFAULT_TENANT).file(id, None, b"a").await.map(drop).unwrap_err().code(),
     ] {
         assert_eq!(code, "repository-not-found");
     }
@@ -364,7 +382,12 @@ async fn with_a_busy_worker(node: &Node) -> (Arc<RepoManager>, Repository) {
     config.git.stall_timeout = Duration::from_secs(1000);
     config.workers = 1;
     let manager = RepoManager::open(config).await.unwrap();
-    let stuck = manager.add(adding("git@example.org:a/b")).await.unwrap().repository;
+    let stuck = manager
+        .for_tenant(DEFAULT_TENANT)
+        .add(adding("git@example.org:a/b"))
+        .await
+        .unwrap()
+        .repository;
     wait(&manager, stuck.id, |repository| repository.state == State::Cloning).await;
     (manager, stuck)
 }
@@ -376,7 +399,7 @@ async fn hundreds_of_repositories_get_queue_positions() {
     let mut ids = Vec::new();
     for number in 0..600 {
         let url = format!("git@example.org:many/{number}");
-        let added = manager.add(adding(&url)).await.unwrap().repository;
+        let added = manager.for_tenant(DEFAULT_TENANT).add(adding(&url)).await.unwrap().repository;
         let place = added.queue_position.unwrap();
         // Repositories that were added a moment ago may not be counted yet.
         assert!(place <= number && (number > 100 || place == number), "{place} of {number}");
@@ -384,7 +407,7 @@ async fn hundreds_of_repositories_get_queue_positions() {
         ids.push(added.id);
     }
     // The queue positions become exact soon afterwards.
-    let place = async |id| manager.get(DEFAULT_TENANT, id).await.unwrap().queue_position;
+    let place = async |id| manager.for_tenant(DEFAULT_TENANT).get(id).await.unwrap().queue_position;
     let all_counted = async {
         while place(ids[599]).await != Some(599) {
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -400,11 +423,12 @@ async fn removing_stops_the_work_on_a_repository() {
     let node = Node::new();
     let (manager, stuck) = with_a_busy_worker(&node).await;
     let origin = Origin::with_file("a", "x");
-    let waiting = manager.add(adding(&origin.url())).await.unwrap().repository;
-    let waiting = manager.get(DEFAULT_TENANT, waiting.id).await.unwrap();
+    let waiting =
+        manager.for_tenant(DEFAULT_TENANT).add(adding(&origin.url())).await.unwrap().repository;
+    let waiting = manager.for_tenant(DEFAULT_TENANT).get(waiting.id).await.unwrap();
     assert_eq!(waiting.queue_position, Some(0));
     assert_eq!(waiting.state, State::Approved);
-    manager.remove(stuck.id).await.unwrap();
+    manager.for_tenant(DEFAULT_TENANT).remove(stuck.id).await.unwrap();
     ready(&manager, waiting.id).await;
     gone(&manager, stuck.id, &node).await;
     manager.shutdown().await;
@@ -416,7 +440,7 @@ async fn reindexing_keeps_the_contents_searchable() {
     let manager = node.open().await;
     let origin = Origin::with_file("a", "x");
     let before = add(&manager, &origin.url(), &[]).await;
-    manager.reindex(before.id).await.unwrap();
+    manager.for_tenant(DEFAULT_TENANT).reindex(before.id).await.unwrap();
     let after = wait(&manager, before.id, |repository| {
         repository.state == State::Ready && repository.indexed_at > before.indexed_at
     })
@@ -433,7 +457,15 @@ async fn many_repositories_are_indexed_by_few_workers() {
         (0..12).map(|number| Origin::with_file("a", &number.to_string())).collect();
     let mut ids = Vec::new();
     for origin in &origins {
-        ids.push(manager.add(adding(&origin.url())).await.unwrap().repository.id);
+        ids.push(
+            manager
+                .for_tenant(DEFAULT_TENANT)
+                .add(adding(&origin.url()))
+                .await
+                .unwrap()
+                .repository
+                .id,
+        );
     }
     for id in ids {
         ready(&manager, id).await;
@@ -445,7 +477,7 @@ async fn many_repositories_are_indexed_by_few_workers() {
         after: None,
         limit: 100,
     };
-    assert_eq!(manager.list(&filter).await.unwrap().len(), 12);
+    assert_eq!(manager.for_tenant(DEFAULT_TENANT).list(filter).await.unwrap().len(), 12);
     let health = manager.health().await;
     assert!(health.catalog && health.failed_tasks.is_empty() && health.paused.is_none());
     manager.shutdown().await;
@@ -480,7 +512,7 @@ async fn the_manager_runs_on_postgres() {
     origin.commit("pushed");
     let synced = sync(&manager, repository.id).await;
     assert_ne!(synced.revisions, repository.revisions);
-    manager.remove(repository.id).await.unwrap();
+    manager.for_tenant(DEFAULT_TENANT).remove(repository.id).await.unwrap();
     gone(&manager, repository.id, &node).await;
     manager.shutdown().await;
 }

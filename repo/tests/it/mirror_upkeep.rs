@@ -35,8 +35,8 @@ async fn read(
     loop {
         // Unlike a file, a folder is never read from the index.
         let read = async {
-            manager.tree(id, revision, b"").await?;
-            manager.file(id, revision, path.as_bytes()).await
+            manager.for_tenant(DEFAULT_TENANT).tree(id, revision, b"").await?;
+            manager.for_tenant(DEFAULT_TENANT).file(id, revision, path.as_bytes()).await
         };
         match read.await {
             Ok(file) => return file.content,
@@ -79,7 +79,7 @@ async fn stored_refs(shared: &SharedStorage, id: RepositoryId) -> String {
 async fn slow(shared: &SharedStorage, node: &str) -> Arc<RepoManager> {
     let limits = ColdLimits { upload_rate: NonZeroU64::new(200_000), ..ColdLimits::default() };
     let folder = shared.cold_folder();
-    let cold = ColdStorage::open_with(ColdStorageConfig::Local { folder }, limits).unwrap();
+    let cold = ColdStorage::open(ColdStorageConfig::Local { folder }, limits).unwrap();
     let mut config = shared.config(node);
     config.cluster.as_mut().unwrap().cold = Arc::new(cold);
     RepoManager::open(config).await.unwrap()
@@ -98,7 +98,7 @@ async fn indexing_and_a_handover_wait_for_the_upload_of_the_mirror() {
     assert!(shared.cold.newest(shard).await.unwrap().is_some());
 
     let second = push(&origin, "picture", &noise(2, 500_000));
-    a.sync(id).await.unwrap();
+    a.for_tenant(DEFAULT_TENANT).sync(id).await.unwrap();
     let revisions = || a.index().shard_of(id).unwrap().revisions(id).unwrap();
     until("indexed", async || revisions()["main"] == second).await;
     a.hand_over_shard(shard).await.unwrap();
@@ -137,7 +137,7 @@ async fn a_new_owner_gets_what_its_mirror_lacks_from_the_remote_or_from_cold_sto
     assert_eq!(read(&b, id, None, "b").await, b"two");
 
     let third = push(&origin, "c", b"three");
-    b.sync(id).await.unwrap();
+    b.for_tenant(DEFAULT_TENANT).sync(id).await.unwrap();
     wait(&b, id, |now| now.next_attempt_at.is_none() && now.revisions[0].commit == third).await;
     b.release_shard(b.index().number_of(id), true).await.unwrap();
     b.shutdown().await;
@@ -146,7 +146,7 @@ async fn a_new_owner_gets_what_its_mirror_lacks_from_the_remote_or_from_cold_sto
     let a = shared.open("a").await;
     activate_all(&a, 3).await;
     assert_eq!(read(&a, id, None, "c").await, b"three");
-    assert_eq!(a.get(DEFAULT_TENANT, id).await.unwrap().state, State::Ready);
+    assert_eq!(a.for_tenant(DEFAULT_TENANT).get(id).await.unwrap().state, State::Ready);
     assert!(stored_refs(&shared, id).await.contains(&third));
     a.shutdown().await;
 }
@@ -194,8 +194,15 @@ async fn a_mirror_that_lacks_the_last_pushes_serves_the_commits_that_they_build_
         let commit = b.for_tenant(DEFAULT_TENANT).commit(*id, Some(second)).await;
         assert_eq!(commit.is_err(), is_forced, "a forced push has removed the commit");
         assert!(has_commit(&home(&shared, "b", *id), second));
-        assert_eq!(b.tree(*id, None, b"").await.unwrap_err().code(), "mirror-pending");
-        assert_eq!(b.file(*id, None, b"d").await.unwrap().content, b"newword", "from the index");
+        assert_eq!(
+            b.for_tenant(DEFAULT_TENANT).tree(*id, None, b"").await.unwrap_err().code(),
+            "mirror-pending"
+        );
+        assert_eq!(
+            b.for_tenant(DEFAULT_TENANT).file(*id, None, b"d").await.unwrap().content,
+            b"newword",
+            "from the index"
+        );
     }
     b.shutdown().await;
 }
@@ -234,7 +241,7 @@ async fn the_mirror_of_a_replica_follows_pushes_tags_and_the_removal() {
     assert_eq!(read(&b, id, None, "a").await, b"three");
     until("rebuilt", async || !has_commit(&mirror, &first)).await;
 
-    a.remove(id).await.unwrap();
+    a.for_tenant(DEFAULT_TENANT).remove(id).await.unwrap();
     b.compare_copies().await.unwrap();
     until("removed", async || !mirror.exists()).await;
     a.shutdown().await;
@@ -312,16 +319,19 @@ async fn a_damaged_mirror_is_fetched_again_after_a_failed_read_or_by_a_reindex()
     let id = add(&manager, &origin.url(), &[]).await.id;
     let mirror = node.config().base_path.join(id.to_string());
     damage(&mirror);
-    let failed = manager.file(id, Some(&old), b"old").await.unwrap_err();
+    let failed = manager.for_tenant(DEFAULT_TENANT).file(id, Some(&old), b"old").await.unwrap_err();
     assert_eq!(failed.code(), "mirror-failed");
     assert_eq!(read(&manager, id, Some(&old), "old").await, noise(1, 100_000));
     let before = wait(&manager, id, |now| now.next_attempt_at.is_none()).await.indexed_at;
 
     damage(&mirror);
-    manager.reindex(id).await.unwrap();
+    manager.for_tenant(DEFAULT_TENANT).reindex(id).await.unwrap();
     wait(&manager, id, |now| now.indexed_at > before).await;
-    assert_eq!(manager.file(id, Some(&old), b"old").await.unwrap().content, noise(1, 100_000));
-    let events = manager.events(id, 100).await.unwrap();
+    assert_eq!(
+        manager.for_tenant(DEFAULT_TENANT).file(id, Some(&old), b"old").await.unwrap().content,
+        noise(1, 100_000)
+    );
+    let events = manager.for_tenant(DEFAULT_TENANT).events(id, 100).await.unwrap();
     assert_eq!(events.iter().filter(|event| event.kind == EventKind::Damaged).count(), 2);
     manager.shutdown().await;
 }
@@ -336,7 +346,7 @@ async fn a_damaged_mirror_is_restored_from_cold_storage_while_the_remote_is_gone
     until("uploaded", async || shared.cold.newest_mirror(id.0).await.unwrap().is_some()).await;
     drop(origin);
     damage(&home(&shared, "a", id));
-    assert!(a.file(id, Some(&old), b"old").await.is_err());
+    assert!(a.for_tenant(DEFAULT_TENANT).file(id, Some(&old), b"old").await.is_err());
     assert_eq!(read(&a, id, Some(&old), "old").await, noise(1, 100_000));
     a.shutdown().await;
 }
@@ -354,8 +364,8 @@ async fn forced_pushes_leave_no_objects_in_the_mirror_or_in_cold_storage() {
     let first = origin.head();
     push(&origin, "picture", &noise(0, BYTES));
     let (_server, url) = served(&origin);
-    let request = aeterna_repo::AddRepository { name: Some("a/b".to_owned()), ..adding(&url) };
-    let id = a.add(request).await.unwrap().repository.id;
+    let request = aeterna_repo::NewUrl { name: Some("a/b".to_owned()), ..adding(&url) };
+    let id = a.for_tenant(DEFAULT_TENANT).add(request).await.unwrap().repository.id;
     wait(&a, id, |now| now.state == State::Ready).await;
     for seed in 1..=6 {
         origin.git(&["reset", "-q", "--hard", &first]);

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
 use aeterna_repo::cold_storage::{ColdFile, Depth, ManifestScope};
-use aeterna_repo::{EventKind, RepoManager, State};
+use aeterna_repo::{DEFAULT_TENANT, EventKind, RepoManager, State};
 use tempfile::TempDir;
 
 use crate::shared::{SharedStorage, activate_all, search, settled};
@@ -45,11 +45,22 @@ async fn content(manager: &RepoManager, id: RepositoryId, path: &str) -> Vec<u8>
     let deadline = Instant::now() + TIMEOUT;
     loop {
         // Unlike a file, a folder is never read from the index.
-        match manager.tree(id, None, b"").await {
-            Ok(_) => return manager.file(id, None, path.as_bytes()).await.unwrap().content,
+        match manager.for_tenant(DEFAULT_TENANT).tree(id, None, b"").await {
+            Ok(_) => {
+                return manager
+                    .for_tenant(DEFAULT_TENANT)
+                    .file(id, None, path.as_bytes())
+                    .await
+                    .unwrap()
+                    .content;
+            }
             Err(error) => assert_eq!(error.code(), "mirror-pending"),
         }
-        assert!(Instant::now() < deadline, "{:?}", manager.events(id, 20).await);
+        assert!(
+            Instant::now() < deadline,
+            "{:?}",
+            manager.for_tenant(DEFAULT_TENANT).events(id, 20).await
+        );
     }
 }
 
@@ -128,7 +139,14 @@ async fn a_new_owner_has_the_mirror_though_the_remote_is_gone() {
     activate_all(&b, 2).await;
     assert_eq!(content(&b, id, "b").await, b"needle two");
     let deadline = Instant::now() + TIMEOUT;
-    while b.events(id, 20).await.unwrap().iter().all(|event| event.kind != EventKind::Restored) {
+    while b
+        .for_tenant(DEFAULT_TENANT)
+        .events(id, 20)
+        .await
+        .unwrap()
+        .iter()
+        .all(|event| event.kind != EventKind::Restored)
+    {
         assert!(Instant::now() < deadline);
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
@@ -152,7 +170,7 @@ async fn without_index_and_remote_a_repository_is_indexed_from_its_bundles() {
     activate_all(&b, 2).await;
     let failed = wait(&b, id, |now| now.state == State::Error && now.progress.is_none()).await;
     assert!(failed.next_attempt_at.is_some() || failed.last_error.is_some());
-    let events = b.events(id, 20).await.unwrap();
+    let events = b.for_tenant(DEFAULT_TENANT).events(id, 20).await.unwrap();
     assert_eq!(search(&b, "needle count:all").len(), 1, "{events:?}");
     assert!(events.iter().any(|event| event.message.contains("indexed meanwhile")), "{events:?}");
     b.shutdown().await;
@@ -200,7 +218,7 @@ async fn a_mirror_whose_bundle_is_lost_is_fetched_again() {
     activate_all(&b, 2).await;
     assert_eq!(content(&b, id, "a").await, b"needle");
     ready(&b, id).await;
-    let events = b.events(id, 20).await.unwrap();
+    let events = b.for_tenant(DEFAULT_TENANT).events(id, 20).await.unwrap();
     assert!(events.iter().any(|event| event.kind == EventKind::Damaged), "{events:?}");
     b.shutdown().await;
 }

@@ -71,7 +71,11 @@ async fn a_start_reconciles_every_page_of_the_catalog() {
         let config = ManagerConfig { database: database.clone(), ..node.config() };
         let manager = RepoManager::open(config.clone()).await.unwrap();
         let origin = Origin::with_file("a", "x");
-        manager.add_as(last, adding(&origin.url())).await.unwrap();
+        manager
+            .for_tenant(DEFAULT_TENANT)
+            .add_as(last, adding(&origin.url()), |_| true)
+            .await
+            .unwrap();
         ready(&manager, last).await;
         manager.shutdown().await;
         drop(manager);
@@ -121,7 +125,7 @@ async fn answers_name_a_limited_number_of_archived_repositories() {
     let origin = Origin::with_file("a", "x");
     let mut adding = adding(&origin.url());
     adding.branches = vec!["mistyped".to_owned()];
-    let id = manager.add(adding).await.unwrap().repository.id;
+    let id = manager.for_tenant(DEFAULT_TENANT).add(adding).await.unwrap().repository.id;
     assert!(manager.unindexed().contains_key(&id));
     manager.shutdown().await;
 }

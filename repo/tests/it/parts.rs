@@ -31,12 +31,12 @@ async fn a_split_repository_is_ready_only_when_each_part_is() {
     catalog.set_indexed(part, &facts(7), &Default::default(), None, 0).await.unwrap();
     let record = catalog.record(whole).await.unwrap().unwrap();
     assert_eq!(record.others[0].revisions, record.repository.revisions);
-    let repository = manager.get(DEFAULT_TENANT, whole).await.unwrap();
+    let repository = manager.for_tenant(DEFAULT_TENANT).get(whole).await.unwrap();
     assert_eq!((repository.state, repository.document_count), (State::Indexing, 1));
 
     catalog.set_state(part, State::Indexing).await.unwrap();
     catalog.set_indexed(part, &facts(7), &Default::default(), None, 0).await.unwrap();
-    let repository = manager.get(DEFAULT_TENANT, whole).await.unwrap();
+    let repository = manager.for_tenant(DEFAULT_TENANT).get(whole).await.unwrap();
     assert_eq!((repository.state, repository.document_count), (State::Ready, 8));
     manager.shutdown().await;
 }

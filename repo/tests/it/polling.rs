@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use aeterna_repo::{DatabaseUrl, RemoteAccess, RemoteObserver, RepoManager, Repository, State};
+use aeterna_repo::{
+    DatabaseUrl, ManagerConfig, RemoteAccess, RemoteObserver, RepoManager, Repository, State,
+};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -25,7 +27,7 @@ async fn open(node: &Node, database: Option<DatabaseUrl>) -> (Arc<RepoManager>, 
     remotes.observer = RemoteObserver::new(move |call| {
         counted.fetch_add(usize::from(call.operation == "look"), Ordering::SeqCst);
     });
-    (RepoManager::open_with(config, remotes).await.unwrap(), looks)
+    (RepoManager::open(ManagerConfig { remotes, ..config }).await.unwrap(), looks)
 }
 
 /// Returns the URL of a proxy for the database, and the number of requests that it has passed on.

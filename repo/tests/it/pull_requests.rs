@@ -9,7 +9,7 @@ use aeterna_index::{PullRequest, RepositoryId};
 use aeterna_repo::collection::{PULL_REQUESTS, collection};
 use aeterna_repo::git::Mirror;
 use aeterna_repo::{
-    AddRepository, DEFAULT_TENANT, DocumentSource, Documents, ManagerConfig, ManagerError,
+    DEFAULT_TENANT, DocumentSource, Documents, ManagerConfig, ManagerError, NewUrl,
     OpenPullRequest, OpenPullRequests, PULL_REQUEST_BRANCHES, RemoteAccess, RepoManager, State,
 };
 use parking_lot::Mutex;
@@ -106,13 +106,13 @@ impl Forge {
         // On a busy machine, the git servers that answer the frequent polls would starve the jobs.
         config.background_nice = 0;
         config.cluster.iter_mut().for_each(|cluster| cluster.shards = 1);
-        let manager = RepoManager::open_with(config.clone(), remotes).await.unwrap();
+        let manager = RepoManager::open(ManagerConfig { remotes, ..config.clone() }).await.unwrap();
         manager.index_history(0);
         if config.cluster.is_some() {
             manager.activate_shard(0, epoch, quiet()).await.unwrap();
         }
-        let request = AddRepository { name: Some("a/b".to_owned()), ..adding(url) };
-        let code = manager.add(request).await.unwrap().repository.id;
+        let request = NewUrl { name: Some("a/b".to_owned()), ..adding(url) };
+        let code = manager.for_tenant(DEFAULT_TENANT).add(request).await.unwrap().repository.id;
         let (tenant, address) =
             (collection(DEFAULT_TENANT, PULL_REQUESTS), format!("{PULL_REQUESTS}/{code}"));
         let (id, operations) = (RepositoryId(Uuid::from_u128(1)), manager.for_tenant(&tenant));

@@ -31,10 +31,10 @@ async fn everything_is_there_after_a_restart() {
     manager.shutdown().await;
     drop(manager);
     let manager = node.open().await;
-    let after = manager.get(DEFAULT_TENANT, before.id).await.unwrap();
+    let after = manager.for_tenant(DEFAULT_TENANT).get(before.id).await.unwrap();
     assert_eq!(after.revisions, before.revisions);
     assert_eq!(after.state, State::Ready);
-    let file = manager.file(before.id, None, b"a").await.unwrap();
+    let file = manager.for_tenant(DEFAULT_TENANT).file(before.id, None, b"a").await.unwrap();
     assert_eq!(file.content, b"x");
     assert!(matches!(
         manager.visible(DEFAULT_TENANT),
@@ -75,7 +75,7 @@ async fn interrupted_work_continues_after_a_restart() {
             let repository = ready(&manager, new.id).await;
             assert_eq!(repository.revisions.len(), 1, "{state} {job}");
             assert!(!half.exists());
-            let events = manager.events(new.id, 10).await.unwrap();
+            let events = manager.for_tenant(DEFAULT_TENANT).events(new.id, 10).await.unwrap();
             let recovered = events.iter().any(|event| event.kind == EventKind::Recovered);
             assert_eq!(recovered, state != State::Approved, "{state} {job}");
             manager.shutdown().await;
@@ -95,7 +95,7 @@ async fn an_interrupted_removal_continues() {
     left.remove_family(repository.id).await.unwrap();
     left.close().await;
     let manager = node.open().await;
-    assert!(manager.get(DEFAULT_TENANT, repository.id).await.is_err());
+    assert!(manager.for_tenant(DEFAULT_TENANT).get(repository.id).await.is_err());
     gone(&manager, repository.id, &node).await;
     manager.shutdown().await;
 }
@@ -130,17 +130,18 @@ async fn a_mirror_that_was_lost_or_damaged_is_fetched_again() {
     let repository = add(&manager, &origin.url(), &[]).await;
     let mirror = node.config().base_path.join(repository.id.to_string());
     fs::remove_dir_all(&mirror).unwrap();
-    let missing = manager.file(repository.id, None, b"a").await.unwrap_err();
+    let missing =
+        manager.for_tenant(DEFAULT_TENANT).file(repository.id, None, b"a").await.unwrap_err();
     assert_eq!(missing.code(), "repository-not-cloned");
     sync(&manager, repository.id).await;
-    assert!(manager.file(repository.id, None, b"a").await.is_ok());
+    assert!(manager.for_tenant(DEFAULT_TENANT).file(repository.id, None, b"a").await.is_ok());
     for entry in fs::read_dir(mirror.join("objects/pack")).unwrap() {
         let path = entry.unwrap().path();
         fs::remove_file(&path).unwrap();
         fs::write(&path, "nonsense").unwrap();
     }
     sync(&manager, repository.id).await;
-    assert!(manager.file(repository.id, None, b"a").await.is_ok());
+    assert!(manager.for_tenant(DEFAULT_TENANT).file(repository.id, None, b"a").await.is_ok());
     manager.shutdown().await;
 }
 

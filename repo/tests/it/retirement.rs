@@ -69,7 +69,7 @@ async fn git_data_outlasts_its_grace_period_and_a_jump_of_the_clock() {
     assert_eq!(one.stored_after(730 * 24).await, [true, true]);
     assert_eq!(one.stored_after(2).await, [false, true]);
 
-    one.manager.remove(one.id).await.unwrap();
+    one.manager.for_tenant(DEFAULT_TENANT).remove(one.id).await.unwrap();
     until("removed", async || one.manager.catalog().record(one.id).await.unwrap().is_none()).await;
     assert_eq!(one.stored_after(22).await, [false, true]);
     assert_eq!(one.manager.forgotten_git_data().await, None);
@@ -111,7 +111,7 @@ async fn an_archive_that_the_database_has_forgotten_is_restored() {
     .await;
     one.manager.activate_shard(0, 2, quiet()).await.unwrap();
     until("found", async || search(&one.manager, "needle").len() == 1).await;
-    assert!(one.manager.get(DEFAULT_TENANT, one.id).await.unwrap().indexed_at.is_some());
+    assert!(one.manager.for_tenant(DEFAULT_TENANT).get(one.id).await.unwrap().indexed_at.is_some());
     one.archive_is_retired().await;
     assert_eq!(one.stored_after(24).await, [true, false]);
     one.manager.shutdown().await;

@@ -28,7 +28,7 @@ pub fn open(config: ColdStorageConfig) -> ColdStorage {
         first_wait: Duration::from_millis(1),
         ..ColdLimits::default()
     };
-    ColdStorage::open_with(config, limits).unwrap()
+    ColdStorage::open(config, limits).unwrap()
 }
 
 fn claim(cluster: Uuid) -> ClusterClaim {
@@ -136,7 +136,7 @@ async fn an_interrupted_upload_sends_only_the_missing_parts() {
         files: 1,
         ..ColdLimits::default()
     };
-    let open = || ColdStorage::open_with(config.clone(), limits.clone()).unwrap();
+    let open = || ColdStorage::open(config.clone(), limits.clone()).unwrap();
     let (files, folder) = (files(), TempDir::new().unwrap());
     let ledger = folder.path().join("0000.uploading");
     let mut fence = open().fence(0, 1).await.unwrap();
@@ -172,7 +172,7 @@ async fn expired_credentials_fail_at_once_and_new_ones_work() {
     let (proxy, config) = proxied().await;
     // The wait before another attempt is longer than the test.
     let limits = ColdLimits { first_wait: Duration::from_secs(3600), ..ColdLimits::default() };
-    let cold = ColdStorage::open_with(config, limits).unwrap();
+    let cold = ColdStorage::open(config, limits).unwrap();
     let files = files();
     let mut fence = cold.fence(0, 1).await.unwrap();
     proxy.set_fault(ProxyFault::Expired);

@@ -273,7 +273,10 @@ async fn a_shard_is_searched_ahead_of_its_download_and_without_a_gap_at_its_end(
     assert!((1..orphan.segment.bytes).contains(&fetched), "{fetched} of {:?}", orphan.segment);
     assert_eq!(b.searched_copy(shard).unwrap().behind, Duration::ZERO);
     assert_eq!((b.holds(shard), b.disk_report().copies), (None, Vec::new()));
-    assert_eq!(b.sync(orphan.id).await.unwrap_err().code(), "shard-not-held");
+    assert_eq!(
+        b.for_tenant(DEFAULT_TENANT).sync(orphan.id).await.unwrap_err().code(),
+        "shard-not-held"
+    );
 
     let is_done = Arc::new(AtomicBool::new(false));
     let (node, stop) = (b.clone(), is_done.clone());
@@ -450,7 +453,10 @@ async fn a_stand_in_needs_room_for_its_mirrors_writes_nothing_and_follows_later_
     room.store(1 << 40, Ordering::Release);
     b.stand_in(shard, 0).await.unwrap();
     until(|| b.disk_report().copies == [shard]).await;
-    assert_eq!(b.tree(orphan.id, None, b"").await.unwrap().len(), FILES as usize);
+    assert_eq!(
+        b.for_tenant(DEFAULT_TENANT).tree(orphan.id, None, b"").await.unwrap().len(),
+        FILES as usize
+    );
     assert_eq!(recorded().await, before);
 
     orphan.push(2, 1).await;

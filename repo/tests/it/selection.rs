@@ -13,7 +13,7 @@ fn finds(manager: &RepoManager, word: &str) -> bool {
 }
 
 async fn failed_sync(manager: &RepoManager, repository: &Repository) -> Repository {
-    manager.sync(repository.id).await.unwrap();
+    manager.for_tenant(DEFAULT_TENANT).sync(repository.id).await.unwrap();
     wait(manager, repository.id, |one| one.state == State::Error && one.attempts > 0).await
 }
 
@@ -29,7 +29,7 @@ async fn the_successor_of_a_default_branch_that_is_gone_is_indexed() {
     assert_eq!(names(&repository), ["master"]);
     assert_eq!(repository.default_branch.as_deref(), Some("master"));
     assert!(finds(&manager, "findme"));
-    let events = manager.events(repository.id, 100).await.unwrap();
+    let events = manager.for_tenant(DEFAULT_TENANT).events(repository.id, 100).await.unwrap();
     let notice = events.iter().find(|event| event.message.contains("HEAD names"));
     assert!(notice.is_some_and(|event| event.kind == EventKind::Notice), "{events:?}");
     manager.shutdown().await;
@@ -61,7 +61,7 @@ async fn a_mistyped_branch_fails_and_an_empty_repository_does_not() {
     origin.git(&["tag", "v1.0"]);
     let mut adding = adding(&origin.url());
     adding.branches = vec!["v1.0".to_owned()];
-    let id = manager.add(adding).await.unwrap().repository.id;
+    let id = manager.for_tenant(DEFAULT_TENANT).add(adding).await.unwrap().repository.id;
     let failed = wait(&manager, id, |one| one.state == State::Error && one.attempts > 0).await;
     let error = failed.last_error.unwrap();
     assert!(error.contains("did you mean \"tags/v1.0\"?"), "{error}");

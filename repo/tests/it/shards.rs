@@ -38,10 +38,10 @@ async fn a_takeover_restores_the_shard_and_fences_the_former_owner() {
     assert_eq!(search(&b, "needle count:all"), before);
     let (origin, id) = &repositories[0];
     let known = database.record(*id).await.unwrap();
-    let refused = a.sync(*id).await.unwrap_err();
+    let refused = a.for_tenant(DEFAULT_TENANT).sync(*id).await.unwrap_err();
     assert!(refused.is_fenced(), "{refused}");
     assert_eq!(refused.code(), "fenced");
-    assert!(a.remove(*id).await.unwrap_err().is_fenced());
+    assert!(a.for_tenant(DEFAULT_TENANT).remove(*id).await.unwrap_err().is_fenced());
     assert_eq!(database.record(*id).await.unwrap(), known);
     assert_eq!(database.job(*id).await.unwrap(), None);
     let shard = number_of(a.index(), *id);
@@ -92,7 +92,7 @@ async fn a_shard_that_is_handed_over_takes_its_last_commit_along() {
     let shard = number_of(a.index(), *id);
     a.release_shard(shard, true).await.unwrap();
     assert_eq!(a.holds(shard), None);
-    assert_eq!(a.sync(*id).await.unwrap_err().code(), "shard-not-held");
+    assert_eq!(a.for_tenant(DEFAULT_TENANT).sync(*id).await.unwrap_err().code(), "shard-not-held");
     assert!(search(&a, "needle count:all").len() < before.len());
     let activated = b.activate_shard(shard, 2, quiet()).await.unwrap();
     assert_eq!(activated.source, ShardSource::ColdStorage);
@@ -159,7 +159,7 @@ async fn commits_that_were_not_uploaded_are_indexed_again() {
         assert_eq!(activated.source, wanted);
     }
     let id = repositories[0].1;
-    let events = b.events(id, 20).await.unwrap();
+    let events = b.for_tenant(DEFAULT_TENANT).events(id, 20).await.unwrap();
     assert!(events.iter().any(|event| event.kind == EventKind::Recovered), "{events:?}");
     for (_, id) in &repositories {
         wait(&b, *id, |repository| {
@@ -182,7 +182,7 @@ async fn outdated_repositories_are_reported_until_indexed_again() {
     let shared = SharedStorage::new();
     let Owner { manager: a, repositories, .. } = shared.owner("a").await;
     let (origin, id) = &repositories[0];
-    let name = a.get(DEFAULT_TENANT, *id).await.unwrap().name;
+    let name = a.for_tenant(DEFAULT_TENANT).get(*id).await.unwrap().name;
     let shard = number_of(a.index(), *id);
     a.shutdown().await;
     drop(a);
@@ -197,7 +197,7 @@ async fn outdated_repositories_are_reported_until_indexed_again() {
     let others: Vec<u32> = (0..SHARDS).filter(|other| *other != shard).collect();
     assert_eq!(b.outdated(&others), [""; 0]);
     std::fs::rename(&gone, &git).unwrap();
-    b.sync(*id).await.unwrap();
+    b.for_tenant(DEFAULT_TENANT).sync(*id).await.unwrap();
     wait(&b, *id, |repository| repository.state == State::Ready).await;
     let deadline = Instant::now() + TIMEOUT;
     while b.outdated(&[shard]).contains(&name) {
@@ -284,7 +284,11 @@ async fn jobs_of_other_nodes_shards_are_left_alone() {
     // When this sync has ended, `b` has also seen the job of the other shard.
     sync(&b, theirs).await;
     assert!(!database.events(id, 100).await.unwrap().is_empty());
-    assert_eq!(b.get(DEFAULT_TENANT, id).await.unwrap().id, id, "any node can tell of it");
+    assert_eq!(
+        b.for_tenant(DEFAULT_TENANT).get(id).await.unwrap().id,
+        id,
+        "any node can tell of it"
+    );
     let request = |url: &str| crate::support::adding(url);
     let origin = Origin::with_file("a", "x");
     let new = loop {
@@ -293,9 +297,21 @@ async fn jobs_of_other_nodes_shards_are_left_alone() {
             break id;
         }
     };
-    let refused = b.add_as(new, request(&origin.url())).await.unwrap_err();
+    let refused = b
+        .for_tenant(DEFAULT_TENANT)
+        .add_as(new, request(&origin.url()), |_| true)
+        .await
+        .unwrap_err();
     assert_eq!(refused.code(), "shard-not-held");
-    assert_eq!(a.add_as(new, request(&origin.url())).await.unwrap().repository.id, new);
+    assert_eq!(
+        a.for_tenant(DEFAULT_TENANT)
+            .add_as(new, request(&origin.url()), |_| true)
+            .await
+            .unwrap()
+            .repository
+            .id,
+        new
+    );
     ready(&a, new).await;
     a.shutdown().await;
     b.shutdown().await;

@@ -28,7 +28,7 @@ impl SharedStorage {
     pub fn new() -> Self {
         let folder = TempDir::new().unwrap();
         let config = ColdStorageConfig::Local { folder: folder.path().join("cold") };
-        let cold = Arc::new(ColdStorage::open(config).unwrap());
+        let cold = Arc::new(ColdStorage::open(config, Default::default()).unwrap());
         Self { folder, cold }
     }
 

@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use aeterna_repo::{
-    DEFAULT_TENANT, DocumentSource, Documents, ManagerError, RemoteAccess, RepoManager, State,
+    DEFAULT_TENANT, DocumentSource, Documents, ManagerConfig, ManagerError, RemoteAccess,
+    RepoManager, State,
 };
 
 use crate::support::{Node, Origin, TIMEOUT, adding, ready};
@@ -32,15 +33,16 @@ async fn no_job_starts_before_the_source_of_documents_is_set_up() {
     let (node, origin) = (Node::new(), Origin::with_file("a", "one"));
     let (source, mut remotes) = (Arc::new(LateSource::default()), RemoteAccess::default());
     remotes.documents = Some(source.clone());
-    let manager = RepoManager::open_with(node.config(), remotes).await.unwrap();
-    let id = manager.add(adding(&origin.url())).await.unwrap().repository.id;
+    let manager = RepoManager::open(ManagerConfig { remotes, ..node.config() }).await.unwrap();
+    let id =
+        manager.for_tenant(DEFAULT_TENANT).add(adding(&origin.url())).await.unwrap().repository.id;
     let (before, deadline) = (source.asked.load(Ordering::SeqCst), Instant::now() + TIMEOUT);
     while source.asked.load(Ordering::SeqCst) < before + 5 {
         assert!(Instant::now() < deadline, "the scheduler does not ask");
         manager.wake_scheduler();
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
-    assert_eq!(manager.get(DEFAULT_TENANT, id).await.unwrap().state, State::Approved);
+    assert_eq!(manager.for_tenant(DEFAULT_TENANT).get(id).await.unwrap().state, State::Approved);
 
     source.is_ready.store(true, Ordering::SeqCst);
     manager.wake_scheduler();

@@ -12,8 +12,7 @@ use aeterna_repo::git::{
     fetch,
 };
 use aeterna_repo::{
-    AddRepository, DEFAULT_TENANT, GitConfig, ManagerConfig, RepoManager, Repository, RetryConfig,
-    State,
+    DEFAULT_TENANT, GitConfig, ManagerConfig, NewUrl, RepoManager, Repository, RetryConfig, State,
 };
 use aeterna_testkit::services;
 use tempfile::TempDir;
@@ -195,25 +194,20 @@ impl Node {
     }
 }
 
-pub fn adding(url: &str) -> AddRepository {
-    AddRepository {
-        tenant: DEFAULT_TENANT.to_owned(),
-        url: url.to_owned(),
-        name: None,
-        branches: Vec::new(),
-    }
+pub fn adding(url: &str) -> NewUrl {
+    NewUrl { url: url.to_owned(), name: None, branches: Vec::new() }
 }
 
 pub async fn add(manager: &RepoManager, url: &str, branches: &[&str]) -> Repository {
     let mut adding = adding(url);
     adding.branches = branches.iter().map(|glob| (*glob).to_owned()).collect();
-    let added = manager.add(adding).await.unwrap();
+    let added = manager.for_tenant(DEFAULT_TENANT).add(adding).await.unwrap();
     ready(manager, added.repository.id).await
 }
 
 pub async fn sync(manager: &RepoManager, id: RepositoryId) -> Repository {
-    let before = manager.get(DEFAULT_TENANT, id).await.unwrap().indexed_at;
-    manager.sync(id).await.unwrap();
+    let before = manager.for_tenant(DEFAULT_TENANT).get(id).await.unwrap().indexed_at;
+    manager.for_tenant(DEFAULT_TENANT).sync(id).await.unwrap();
     wait(manager, id, |repository| {
         repository.state == State::Ready && repository.indexed_at > before
     })
@@ -233,7 +227,8 @@ pub async fn wait(
     id: RepositoryId,
     wanted: impl Fn(&Repository) -> bool,
 ) -> Repository {
-    let mut receiver = manager.watch(id).await.unwrap();
+    let tenant = manager.catalog().record(id).await.unwrap().unwrap().repository.tenant;
+    let mut receiver = manager.for_tenant(&tenant).watch(id).await.unwrap();
     let waiting = async {
         loop {
             let repository = receiver.borrow_and_update().clone();

@@ -35,7 +35,7 @@ async fn an_answer_names_repositories_that_failed_to_index() {
     assert_eq!(missed(&manager, "findme"), [""; 0]);
     let mut adding = adding(&bad.url());
     (adding.name, adding.branches) = (Some("x/bad".to_owned()), vec!["mistyped".to_owned()]);
-    let id = manager.add(adding).await.unwrap().repository.id;
+    let id = manager.for_tenant(DEFAULT_TENANT).add(adding).await.unwrap().repository.id;
     assert_eq!(missed(&manager, "findme"), ["x/bad"], "at once");
     wait(&manager, id, |one| one.state == State::Error && one.attempts > 0).await;
     let check = |manager: &RepoManager| {
@@ -55,7 +55,7 @@ async fn an_answer_names_repositories_that_failed_to_index() {
     drop(manager);
     let manager = node.open().await;
     check(&manager);
-    manager.remove(id).await.unwrap();
+    manager.for_tenant(DEFAULT_TENANT).remove(id).await.unwrap();
     gone(&manager, id, &node).await;
     assert_eq!(missed(&manager, "findme"), [""; 0]);
     manager.shutdown().await;

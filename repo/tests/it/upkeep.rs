@@ -9,7 +9,7 @@ use aeterna_index::{Maintenance, RepositoryId};
 use aeterna_repo::catalog::Catalog;
 use aeterna_repo::cold_storage::{ColdStorage, ColdStorageConfig, Depth, ManifestScope};
 use aeterna_repo::git::Mirror;
-use aeterna_repo::{AddRepository, DatabaseUrl, RepoManager, State};
+use aeterna_repo::{DEFAULT_TENANT, DatabaseUrl, NewUrl, RepoManager, State};
 use futures_util::TryStreamExt;
 use object_store::aws::AmazonS3Builder;
 use object_store::{ObjectStore, ObjectStoreExt};
@@ -168,7 +168,7 @@ async fn a_removed_repository_leaves_a_merged_segment_the_replica_and_cold_stora
         [shared.config("a").index_path, shared.config("b").index_path, shared.cold_folder()];
     until("stored", async || places.iter().all(|place| has_text(place, PASSWORD))).await;
 
-    a.remove(id).await.unwrap();
+    a.for_tenant(DEFAULT_TENANT).remove(id).await.unwrap();
     until("erased", async || !places.iter().any(|place| has_text(place, PASSWORD))).await;
     assert_eq!(search(&a, "needle").len(), 1);
     until("reported", async || matches!(b.without_upkeep_since().await, Ok((_, true)))).await;
@@ -189,7 +189,7 @@ async fn a_removed_repository_leaves_a_merged_segment_the_replica_and_cold_stora
 #[tokio::test(flavor = "multi_thread")]
 async fn an_s3_bucket_is_repaired_and_loses_removed_text() {
     let (mut shared, config) = (SharedStorage::new(), s3());
-    shared.cold = Arc::new(ColdStorage::open(config.clone()).unwrap());
+    shared.cold = Arc::new(ColdStorage::open(config.clone(), Default::default()).unwrap());
     let ColdStorageConfig::S3 { bucket, prefix, endpoint, access, .. } = config else {
         panic!("not S3")
     };
@@ -225,7 +225,7 @@ async fn an_s3_bucket_is_repaired_and_loses_removed_text() {
         bucket.delete(&lost).await.unwrap();
     }
     until("repaired", &is_whole).await;
-    a.remove(id).await.unwrap();
+    a.for_tenant(DEFAULT_TENANT).remove(id).await.unwrap();
     until("erased", async || with_password().await.is_empty() && is_stored(&shared, kept).await)
         .await;
     until("reported", async || matches!(a.without_upkeep_since().await, Ok((_, true)))).await;
@@ -242,8 +242,8 @@ async fn a_small_forced_push_is_erased_also_after_the_shard_has_moved() {
         let commit = origin.commit("a mistake");
         let (_server, url) = served(&origin);
         let url = if is_local { origin.url() } else { url };
-        let request = AddRepository { name: Some("a/b".to_owned()), ..adding(&url) };
-        let id = a.add(request).await.unwrap().repository.id;
+        let request = NewUrl { name: Some("a/b".to_owned()), ..adding(&url) };
+        let id = a.for_tenant(DEFAULT_TENANT).add(request).await.unwrap().repository.id;
         wait(&a, id, |now| now.state == State::Ready).await;
         until("uploaded", async || is_stored(&shared, id).await).await;
         origin.git(&["reset", "-q", "--hard", "HEAD~1"]);

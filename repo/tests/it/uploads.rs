@@ -90,7 +90,10 @@ async fn replica(
     shard: u32,
     follow_every: Duration,
 ) -> (Arc<RepoManager>, Arc<ColdStorage>) {
-    let cold = ColdStorage::open(ColdStorageConfig::Local { folder: shared.cold_folder() });
+    let cold = ColdStorage::open(
+        ColdStorageConfig::Local { folder: shared.cold_folder() },
+        Default::default(),
+    );
     let (mut config, cold) = (shared.config("replica"), Arc::new(cold.unwrap()));
     let cluster = config.cluster.as_mut().unwrap();
     (cluster.cold, cluster.follow_every, cluster.list_every) = (cold.clone(), follow_every, NEVER);
@@ -323,7 +326,7 @@ async fn a_late_upload_of_other_refs_is_followed_by_a_sync() {
         let shared = SharedStorage::new();
         let (a, Pushed { origin, id, .. }) = Pushed::start(&shared).await;
         let home = current_mirror(&shared, "a", id).await;
-        let before = a.get(DEFAULT_TENANT, id).await.unwrap().indexed_at;
+        let before = a.for_tenant(DEFAULT_TENANT).get(id).await.unwrap().indexed_at;
         a.shutdown().await;
         drop(a);
 

@@ -6,8 +6,8 @@ use aeterna_repo::catalog::resolver::UrlCheck;
 use aeterna_repo::catalog::{CatalogError, NewConnection, now};
 use aeterna_repo::git::RemoteUrl;
 use aeterna_repo::{
-    Arrival, DEFAULT_TENANT, PermissionLoader, RemoteAccess, RemoteCall, RemoteObserver,
-    RepoManager,
+    Arrival, DEFAULT_TENANT, ManagerConfig, PermissionLoader, RemoteAccess, RemoteCall,
+    RemoteObserver, RepoManager,
 };
 use aeterna_testkit::server::{Response, serve};
 use futures_util::future::BoxFuture;
@@ -36,7 +36,7 @@ async fn a_fetch_over_ssh_waits_for_the_readers_after_a_refusal_over_http() {
     remotes.observer = RemoteObserver::new(move |call: RemoteCall| {
         _ = sender.send(call.operation);
     });
-    let manager = RepoManager::open_with(config, remotes).await.unwrap();
+    let manager = RepoManager::open(ManagerConfig { remotes, ..config }).await.unwrap();
     manager.set_permission_loader(Arc::<Reporting>::downgrade(&loader));
     let added = add(&manager, &format!("ssh://git@localhost{}/.git", origin.url()), &[]).await;
 

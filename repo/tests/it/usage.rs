@@ -1,5 +1,5 @@
 use aeterna_access::Actor;
-use aeterna_repo::catalog::UsageCounts;
+use aeterna_repo::catalog::{Catalog, UsageCounts};
 use aeterna_repo::{DEFAULT_TENANT, Repository};
 use time::OffsetDateTime;
 
@@ -20,7 +20,7 @@ async fn usage_of_hidden_repositories_is_not_shown() {
     let each = ids.iter().map(|id| of(Some(*id), 1, 2));
     let counts: Vec<_> = each.chain([of(None, 5, 6)]).collect();
     manager.catalog().add_usage(today, &counts).await.unwrap();
-    manager.remove(ids[2]).await.unwrap();
+    manager.for_tenant(DEFAULT_TENANT).remove(ids[2]).await.unwrap();
 
     let caller = Actor::local();
     let repositories = manager.for_caller(&caller);
@@ -41,4 +41,20 @@ async fn usage_of_hidden_repositories_is_not_shown() {
     let (days, used) = repositories.usage(None, (2, 10), None).await.unwrap();
     assert_eq!((of_days(days), used.len()), (vec![UsageCounts { searches: 5, reads: 6 }], 3));
     manager.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_shutdown_stores_the_counts_of_repositories_with_results() {
+    let node = Node::new();
+    let manager = node.open().await;
+    let origins = ["needle", "hay"].map(|text| Origin::with_file("a", text));
+    let matching = add(&manager, &origins[0].url(), &[]).await.id;
+    add(&manager, &origins[1].url(), &[]).await;
+    manager.count_found(DEFAULT_TENANT, matching);
+    manager.shutdown().await;
+
+    let catalog = Catalog::open(&node.config().database, 4, 5).await.unwrap();
+    let usage = catalog.repository_usage(DEFAULT_TENANT, 2, 10).await.unwrap();
+    let searches: Vec<_> = usage.iter().map(|one| (one.id, one.used.searches)).collect();
+    assert_eq!(searches, [(matching, 1)]);
 }

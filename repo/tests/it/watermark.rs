@@ -36,12 +36,13 @@ async fn a_nearly_full_disk_stops_fetching_and_indexing_until_there_is_room() {
     };
     assert!(pause.reason.contains("90 % full, and the limit is 90 %"), "{}", pause.reason);
     let two = Origin::with_file("a", "needle two");
-    let second = manager.add(adding(&two.url())).await.unwrap().repository;
+    let second =
+        manager.for_tenant(DEFAULT_TENANT).add(adding(&two.url())).await.unwrap().repository;
     // Searches and removals continue.
     assert_eq!(search(&manager, "needle count:all").len(), 1);
-    manager.remove(first.id).await.unwrap();
+    manager.for_tenant(DEFAULT_TENANT).remove(first.id).await.unwrap();
     gone(&manager, first.id, &node).await;
-    let waiting = manager.get(DEFAULT_TENANT, second.id).await.unwrap();
+    let waiting = manager.for_tenant(DEFAULT_TENANT).get(second.id).await.unwrap();
     assert_eq!((waiting.indexed_at, waiting.queue_position), (None, Some(0)));
 
     used.store(89, Ordering::Release);

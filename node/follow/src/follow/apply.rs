@@ -258,14 +258,14 @@ impl Forges {
         let new =
             |name| NewUrl { url: listed.url.clone(), name: Some(name), branches: branches.clone() };
         let may_change = |existing: &Repository| applier.rights.may_change(existing);
-        let added = match operations.add_among(id, new(name.clone()), may_change).await {
+        let added = match operations.add_as(id, new(name.clone()), may_change).await {
             Err(ManagerError::UrlTaken { .. }) => return Ok(applier.refusal(None)),
             Err(ManagerError::NameTaken { .. }) if is_read_by_policies => {
                 return Ok(name_is_taken(&name));
             }
             Err(ManagerError::NameTaken { .. }) => {
                 let name = self.numbered(tenant, &name).await?;
-                operations.add_among(id, new(name), may_change).await?
+                operations.add_as(id, new(name), may_change).await?
             }
             added => added?,
         };

@@ -44,7 +44,7 @@ impl GitData {
     pub async fn find(source: &Source, may_skip: bool) -> Result<Self, Failure> {
         let (config, catalog) = (&source.settings.config, &source.snapshot.catalog);
         let (place, mirrors) = (cold_config(config)?, std::path::absolute(&config.base_path)?);
-        let archives = exists(&place).then(|| ColdStorage::open_with(place, config.cold_limits()));
+        let archives = exists(&place).then(|| ColdStorage::open(place, config.cold_limits()));
         let archives = archives.transpose()?.map(Arc::new);
         let (repositories, skipped, uploads) = Default::default();
         let mut found = Self { repositories, skipped, uploads, may_skip };

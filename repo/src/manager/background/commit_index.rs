@@ -198,7 +198,7 @@ fn store(inner: &Inner, shard: &Shard, (updates, bases): &Updates) -> Vec<Reposi
         return Vec::new();
     }
     let ids = updates.iter().map(|update| update.repository.id);
-    match shard.apply_commit_batch(updates, bases, inner.sharing) {
+    match shard.apply_commit_batch(updates, bases, inner.config.sharing) {
         Ok(coverages) => {
             inner.backlog.commit_merges.wake();
             ids.zip(coverages).filter(|(_, one)| !is_read(one)).map(|(id, _)| id).collect()
@@ -223,7 +223,7 @@ pub(crate) fn merge(inner: &Arc<Inner>) {
             // These segments are small, so their merges are not counted. They only wait for suspects.
             let is_cancelled = || inner.stopping();
             let turn = inner.block_on(Attempt::begin(inner, Work::Merge, None, &is_cancelled));
-            let result = shard.maintain_commits_sharing(inner.sharing, &is_cancelled);
+            let result = shard.maintain_commits_sharing(inner.config.sharing, &is_cancelled);
             inner.block_on(turn.end(|_| result.is_ok()));
             match result {
                 Ok(Maintenance::Idle) => {}

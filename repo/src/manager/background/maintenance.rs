@@ -158,7 +158,7 @@ fn maintain(inner: &Inner, shard: &Shard) -> Result<Maintenance, IndexError> {
     let except = attempts.set_aside();
     let due = match attempts.watches_maintenance(number) {
         // The step meets the same error, and reports damage.
-        true => shard.due_maintenance(inner.sharing, &except).unwrap_or_default(),
+        true => shard.due_maintenance(inner.config.sharing, &except).unwrap_or_default(),
         false => None,
     };
     let work = match due {
@@ -171,7 +171,7 @@ fn maintain(inner: &Inner, shard: &Shard) -> Result<Maintenance, IndexError> {
     if id.is_none() {
         attempt.watch_shard(number);
     }
-    let result = shard.maintain_except(inner.sharing, &except, &|| inner.stopping());
+    let result = shard.maintain_except(inner.config.sharing, &except, &|| inner.stopping());
     inner.block_on(attempt.end(|_| result.is_ok()));
     if matches!(result, Ok(Maintenance::Idle)) {
         attempts.maintenance_done(number);
@@ -189,7 +189,7 @@ fn extract_lasting_symbols(inner: &Inner, shard: &Shard) -> Result<Maintenance, 
     }
     let is_cancelled = || inner.stopping() || !inner.ownership.owns_shard(number);
     let attempt = inner.block_on(Attempt::begin(inner, Work::Symbols, None, &is_cancelled));
-    let result = shard.extract_lasting_symbols(inner.sharing, &|| inner.stopping());
+    let result = shard.extract_lasting_symbols(inner.config.sharing, &|| inner.stopping());
     inner.block_on(attempt.end(|_| result.is_ok()));
     result
 }

@@ -6,9 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_index::{FileEntry, FileKind, OwnersFile, RepositoryId, Shard};
-use aeterna_repo_folder::{
-    Folder, FolderError, Options, Unlisted, ignored_without_git_in, mount_table,
-};
+use aeterna_repo_folder::{Folder, FolderError, Options, Unlisted, ignored_without_git_in};
 use parking_lot::Mutex;
 
 use super::code_owners;
@@ -66,18 +64,12 @@ pub(crate) struct Version {
 pub struct GrepCaller<'a> {
     /// ripgrep applies the global ignore rules relative to this working directory.
     pub start: &'a Path,
-    /// The caller's [`mount_table`] differs from the server's if a container or sandbox shows it other files.
+    /// The caller's [mount table](aeterna_repo_folder::mount_table) differs from the server's if a container or sandbox shows it other files.
     pub mounts: Option<&'a str>,
     /// This file has the caller's ignore rules for all repositories.
     pub global_rules: Option<&'a Path>,
     /// Files with these endings are always candidates, because the caller decompresses them.
     pub suffixes: &'a [String],
-}
-
-impl<'a> GrepCaller<'a> {
-    pub fn new(start: &'a Path, mounts: Option<&'a str>) -> Self {
-        Self { start, mounts, global_rules: None, suffixes: &[] }
-    }
 }
 
 /// The entries of a folder in which ripgrep may find a match. Paths are relative to the folder.
@@ -127,23 +119,9 @@ impl WorkingFolder {
         Ok(read(files.insert(folder), generation))
     }
 
-    /// Like [`Self::candidates_for`], for a caller with the mounts of this process. The last argument is that of
-    /// [`Folder::has_rules_of`].
-    pub fn candidates(
-        &self,
-        shard: &Shard,
-        (directory, alternatives): (&[u8], &[String]),
-        (global, start): (Option<&Path>, &Path),
-    ) -> Result<Candidates, NoCandidates> {
-        let mounts = mount_table();
-        let caller =
-            GrepCaller { global_rules: global, ..GrepCaller::new(start, mounts.as_deref()) };
-        self.candidates_for(shard, directory, alternatives, caller)
-    }
-
     /// Returns the entries that may have a match of a regular expression, as [`Shard::possible_files`] takes it. The caller
     /// must see the same `directory` as this process. This blocks.
-    pub fn candidates_for(
+    pub fn candidates(
         &self,
         shard: &Shard,
         directory: &[u8],

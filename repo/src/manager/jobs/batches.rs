@@ -75,7 +75,7 @@ async fn write(inner: &Arc<Inner>, mut batch: Vec<Member>) {
 }
 
 fn apply_all(
-    Inner { config, index, sharing, .. }: &Inner,
+    Inner { config, index, .. }: &Inner,
     batch: &[FirstUpdate],
 ) -> Result<BTreeMap<RepositoryId, Applied>, ManagerError> {
     let Some(first) = batch.first() else { return Ok(BTreeMap::new()) };
@@ -86,7 +86,7 @@ fn apply_all(
     let objects = batch.iter().map(open).collect::<Result<Vec<_>, _>>()?;
     let sources: Vec<_> = objects.iter().map(MirrorSource::new).collect();
     let mut updates = Updates::default();
-    updates.set_sharing(*sharing);
+    updates.set_sharing(config.sharing);
     for (one, source) in batch.iter().zip(&sources) {
         updates.insert(&one.update, Some(&one.texts), source);
         // Folders are never batched.

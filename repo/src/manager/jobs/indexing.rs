@@ -472,7 +472,7 @@ impl Pending<'_> {
         updates.insert(&update, Some(&texts), &source);
         updates.set_branch_kind(id, kind);
         if kind == BranchKind::Revisions {
-            updates.set_sharing(self.indexing.inner.sharing);
+            updates.set_sharing(self.indexing.inner.config.sharing);
         }
         let applied =
             self.shard.apply_all(&updates, self.indexing)?.remove(&id).unwrap_or_default();

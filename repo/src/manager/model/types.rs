@@ -12,21 +12,6 @@ use time::OffsetDateTime;
 use crate::{Repository, Revision};
 
 #[derive(Clone, Debug)]
-pub struct AddRepository {
-    /// Tenant of the new repository; [`crate::DEFAULT_TENANT`] if there is only one.
-    pub tenant: String,
-    /// URL or path as typed.
-    pub url: String,
-    /// `owner/name`; `None` takes the name from the URL.
-    pub name: Option<String>,
-    /// Globs of branches and tags to index; empty means the default branch. `*` matches any number
-    /// of any characters. A plain glob matches branches, `tags/…` matches tags, `HEAD` is the
-    /// default branch, and `!…` excludes names that an earlier glob selected. Exclusions alone
-    /// select all other branches.
-    pub branches: Vec<String>,
-}
-
-#[derive(Clone, Debug)]
 pub struct Added {
     /// The new repository, or the existing one with the same URL.
     pub repository: Repository,

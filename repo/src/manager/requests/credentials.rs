@@ -46,15 +46,6 @@ impl Operations<'_> {
         prefix: &Prefix,
         state: Option<State>,
         limit: usize,
-    ) -> Result<Vec<Repository>, ManagerError> {
-        self.list_by_prefix_among(prefix, state, limit, |_| true).await
-    }
-
-    pub async fn list_by_prefix_among(
-        &self,
-        prefix: &Prefix,
-        state: Option<State>,
-        limit: usize,
         may_find: impl Fn(&Repository) -> bool,
     ) -> Result<Vec<Repository>, ManagerError> {
         let (tenant, config) = (self.tenant.to_owned(), &self.manager.inner.config.git);
@@ -79,20 +70,17 @@ impl Operations<'_> {
         }
     }
 
-    /// Requests a sync of the repositories below a prefix whose remotes refused access. Returns their number.
-    pub async fn retry_refused(&self, prefix: &Prefix) -> Result<usize, ManagerError> {
-        self.retry_refused_among(prefix, |_| true).await
-    }
-
-    /// Like [`Self::retry_refused`], for a caller who may find only some repositories. The others
-    /// are retried too, but not counted.
-    pub async fn retry_refused_among(
+    /// Requests a sync of the repositories below a prefix whose remotes refused access. Returns the number of those that
+    /// the caller may find.
+    pub async fn retry_refused(
         &self,
         prefix: &Prefix,
         may_find: impl Fn(&Repository) -> bool,
     ) -> Result<usize, ManagerError> {
         let mut retried = 0;
-        for repository in self.list_by_prefix(prefix, Some(State::Error), usize::MAX).await? {
+        for repository in
+            self.list_by_prefix(prefix, Some(State::Error), usize::MAX, |_| true).await?
+        {
             let code = repository.last_error_code.as_deref();
             if code.is_some_and(|code| ACCESS_DENIED_CODES.contains(&code)) {
                 // This includes shards of other nodes, which check the catalog for jobs.

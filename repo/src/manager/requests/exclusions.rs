@@ -67,7 +67,7 @@ impl Operations<'_> {
 }
 
 impl Operations<'_> {
-    /// Like [`Self::add_among`], with patterns of paths that are never indexed.
+    /// Like [`Self::add_as`], with patterns of paths that are never indexed.
     ///
     /// # Errors
     /// Also fails if a pattern is invalid, or if the URL was added with other patterns.
@@ -78,7 +78,7 @@ impl Operations<'_> {
         may_find: impl Fn(&Repository) -> bool,
     ) -> Result<Added, ExclusionError> {
         if patterns.is_empty() {
-            return Ok(self.add_among(id, add, may_find).await?);
+            return Ok(self.add_as(id, add, may_find).await?);
         }
         check_exclusions(patterns)?;
         let catalog = &self.manager.inner.catalog;
@@ -86,7 +86,7 @@ impl Operations<'_> {
         if catalog.record(id).await?.is_none() {
             catalog.set_exclusions(id.0, patterns).await?;
         }
-        let added = self.add_among(id, add, may_find).await;
+        let added = self.add_as(id, add, may_find).await;
         catalog.discard_unused_exclusions(id).await?;
         let added = added?;
         if catalog.exclusions(added.repository.id.0).await? != patterns {

@@ -31,7 +31,10 @@ pub struct NewUrl {
     pub url: String,
     /// `owner/name`; `None` takes the name from the URL.
     pub name: Option<String>,
-    /// Globs, as in [`crate::AddRepository::branches`].
+    /// Globs of branches and tags to index; empty means the default branch. `*` matches any number
+    /// of any characters. A plain glob matches branches, `tags/…` matches tags, `HEAD` is the
+    /// default branch, and `!…` excludes names that an earlier glob selected. Exclusions alone
+    /// select all other branches.
     pub branches: Vec<String>,
 }
 
@@ -83,7 +86,7 @@ impl<'a> Operations<'a> {
     pub async fn add(&self, add: NewUrl) -> Result<Added, ManagerError> {
         self.manager.check_running()?;
         let choice = self.choose_shard(&add.url, add.name.as_deref(), Relatives::Any).await?;
-        self.add_as(choice.id(self.manager.index()), add).await
+        self.add_as(choice.id(self.manager.index()), add, |_| true).await
     }
 
     /// Like [`Self::add`], but the caller chooses the new repository's id. In a cluster the id determines the shard,
@@ -91,13 +94,8 @@ impl<'a> Operations<'a> {
     ///
     /// # Errors
     /// Fails with `shard-not-held` if another node holds the shard.
-    pub async fn add_as(&self, id: RepositoryId, add: NewUrl) -> Result<Added, ManagerError> {
-        self.add_among(id, add, |_| true).await
-    }
-
-    /// Like [`Self::add_as`], for a caller who may find only some repositories. Errors reveal
-    /// nothing about other repositories except that the URL or name is taken.
-    pub async fn add_among(
+    /// If the caller may not find a repository, errors reveal only that its URL or name is taken.
+    pub async fn add_as(
         &self,
         id: RepositoryId,
         add: NewUrl,

@@ -5,7 +5,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
-use aeterna_index::{RepositoryId, Shard, ShardSet, Sharing};
+use aeterna_index::{RepositoryId, Shard, ShardSet};
 use aeterna_repo_send_sync::SendSync;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
@@ -38,7 +38,6 @@ use crate::config::ManagerConfig;
 use crate::excluded::Excluded;
 use crate::git::Git;
 use crate::manager::folders::groups::Folders;
-use crate::manager::model::remote_access::RemoteAccess;
 use crate::manager::model::types::PartPlacer;
 use crate::manager::visibility::reconciler::Reconciler;
 use crate::manager::visibility::tables::Visibility;
@@ -52,7 +51,6 @@ pub(crate) struct Inner {
     pub(crate) runtime: Handle,
     pub(crate) remotes: GitRemotes,
     pub(crate) ownership: Ownership,
-    pub(crate) sharing: Sharing,
     pub(crate) catalog: Catalog,
     pub(crate) index: Arc<ShardSet>,
     /// `None` outside of a cluster, where the node holds all shards.
@@ -90,15 +88,9 @@ pub(crate) struct Inner {
 }
 
 impl Inner {
-    pub(crate) fn new(
-        config: ManagerConfig,
-        remotes: RemoteAccess,
-        sharing: Sharing,
-        catalog: Catalog,
-        index: Arc<ShardSet>,
-    ) -> Self {
+    pub(crate) fn new(config: ManagerConfig, catalog: Catalog, index: Arc<ShardSet>) -> Self {
         let cluster = config.cluster.clone().map(|config| Arc::new(Shards::new(config)));
-        let remotes = remotes.with_files_of(&config);
+        let remotes = config.remotes.clone().with_files_of(&config);
         let visibility = Arc::new(Visibility::new(Arc::clone(&index)));
         Self {
             reconciler: Reconciler::new(
@@ -145,7 +137,6 @@ impl Inner {
                 cluster: cluster.clone(),
             },
             config,
-            sharing,
             catalog,
             index,
             cluster,

@@ -139,7 +139,7 @@ impl Step<'_> {
         // This looks at every repository of the shard, which a push must not cost.
         let elsewhere = match keep || only_tips {
             true => Vec::new(),
-            false => shard.known_commits(self.id, &keys, self.inner.sharing)?,
+            false => shard.known_commits(self.id, &keys, self.inner.config.sharing)?,
         };
         // Read for at least as long as the listing took, so that frequent interruptions cannot spend most of the time
         // on listing.

@@ -166,7 +166,7 @@ impl<'a> Upkeep<'a> {
                 }
                 let id = erasure.largest.inspect(|id| attempts.watch(*id, Work::Merge));
                 let attempt = inner.block_on(Attempt::begin(inner, Work::Merge, id, &is_cancelled));
-                let erased = self.shard.erase(&erasure, inner.sharing, &is_cancelled);
+                let erased = self.shard.erase(&erasure, inner.config.sharing, &is_cancelled);
                 inner.block_on(attempt.end(|_| erased.is_ok()));
                 is_all &= erased.map_err(ManagerError::from)?;
             }

@@ -97,7 +97,7 @@ fn erase_from_index(inner: &Inner, shard: &Shard) -> Result<bool, ManagerError> 
     for _ in 0..MAX_ROUNDS {
         let mut is_all = true;
         for erasure in shard.due_erasures(&mut is_in_mirror)? {
-            is_all &= shard.erase(&erasure, inner.sharing, &|| inner.stopping())?;
+            is_all &= shard.erase(&erasure, inner.config.sharing, &|| inner.stopping())?;
         }
         if is_all {
             return Ok(true);

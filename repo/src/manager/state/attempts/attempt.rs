@@ -120,7 +120,8 @@ impl<'a> Attempt<'a> {
     /// segments, so that is done only if the process grows.
     pub(crate) fn watch_shard(&self, number: u32) {
         let Some(shard) = self.inner.index.shard(number) else { return };
-        let (sharing, except) = (self.inner.sharing, self.inner.running.attempts.set_aside());
+        let (sharing, except) =
+            (self.inner.config.sharing, self.inner.running.attempts.set_aside());
         let subject = async move {
             let due = blocking::run("due-maintenance", move || {
                 Ok(shard.due_maintenance(sharing, &except)?)
