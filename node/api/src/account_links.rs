@@ -55,12 +55,6 @@ pub struct AccountLinkList {
     pub next_cursor: Option<String>,
 }
 
-impl AccountLinkList {
-    pub fn new(links: Vec<AccountLink>, forges: Vec<String>, next_cursor: Option<String>) -> Self {
-        Self { links, forges, next_cursor }
-    }
-}
-
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct AccountLinkRequest {
@@ -74,10 +68,4 @@ pub struct AccountLinkRequest {
     /// Tenant of the person; default: the caller's. Any other tenant needs the administrator token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tenant: Option<String>,
-}
-
-impl AccountLinkRequest {
-    pub fn new(principal: &str, login: &str) -> Self {
-        Self { principal: principal.to_owned(), login: login.to_owned(), forge: None, tenant: None }
-    }
 }

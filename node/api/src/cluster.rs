@@ -145,12 +145,6 @@ pub struct MissingCopy {
     pub reason: String,
 }
 
-impl MissingCopy {
-    pub fn new(shard: u32, node: Option<String>, reason: String) -> Self {
-        Self { shard, node, reason }
-    }
-}
-
 /// The Raft group as the answering node sees it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]

@@ -1,6 +1,5 @@
 //! The parameters and responses of counts and trends.
 
-mod compat;
 mod progress;
 mod trend;
 
@@ -10,8 +9,6 @@ use aeterna_index::search::GapReason;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-#[allow(deprecated)]
-pub use self::compat::{CountAnswer, TrendAnswer, TrendParameters};
 pub use self::progress::{CountEvent, CountProgress, CountReader, PREFER_PROGRESS};
 pub use self::trend::{FIRST_CURSOR, Trend, TrendProgress, TrendRequest};
 use super::search::{Relation, SearchNotice, Skipped};

@@ -2,7 +2,7 @@
 
 use aeterna_index::search as engine;
 
-use crate::compat::{rest_of, shard_of};
+use crate::gap_texts::{rest_of, shard_of};
 use crate::notes::Note;
 use crate::search::{Count, LISTED_ITEMS, MissingRepositories, Relation, Skipped};
 
@@ -106,7 +106,7 @@ impl From<engine::Gap> for Skipped {
                 count: Count { value: gap.total(), relation },
             }
         });
-        // The released form has no field for the number of other items, so the last one says it.
+        // The JSON has no field for the number of other items, so the last one says it.
         if !is_of_repositories && gap.is_cut() && gap.items.len() >= LISTED_ITEMS {
             gap.items.pop();
             gap.unlisted = gap.unlisted.saturating_add(1);
@@ -125,6 +125,20 @@ impl From<engine::Gap> for Skipped {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::search::SearchAnswer;
+
+    #[test]
+    fn failed_shards_are_counted_beyond_those_that_are_listed() {
+        let mut gap =
+            engine::Gap::new(engine::GapReason::ShardUnavailable, "node-2 does not answer");
+        gap.items.extend((0..12).map(engine::GapItem::Shard));
+        let mut outcome = engine::SearchOutcome::default();
+        outcome.skipped.push(gap);
+        let answer = SearchAnswer::from_outcome(outcome, 16);
+        assert_eq!(answer.stats.shards.failed, 12);
+        assert_eq!(Vec::from_iter(answer.skipped[0].shards()), Vec::from_iter(0..10));
+        assert_eq!(answer.skipped[0].gap_reason(), Some(engine::GapReason::ShardUnavailable));
+    }
 
     #[test]
     fn a_list_that_is_cut_keeps_its_number_in_the_api() {

@@ -6,7 +6,7 @@
 //! - Other groups of routes have a module each, such as [`repos`] and [`alerts`].
 //!
 //! A handler parses its parameters into one of these types, converts the answer of the engine or the catalog into
-//! another, and serialises it. Search results are too many for that: [`result::write_finding`] writes their JSON
+//! another, and serialises it. Search results are too many for that: [`result::AS_JSON`] writes their JSON
 //! directly.
 //!
 //! The crate also has the rules that servers and clients share. [`pasted`] and [`frames`] parse logs and stack traces,
@@ -36,7 +36,6 @@ pub mod changes;
 pub mod cluster;
 pub mod cluster_events;
 pub mod commits;
-mod compat;
 pub mod connections;
 pub mod copies;
 pub mod counts;
@@ -47,6 +46,7 @@ pub mod dependencies;
 pub mod facets;
 pub mod former_names;
 pub mod frames;
+mod gap_texts;
 mod gaps;
 pub mod history;
 pub mod indexing;

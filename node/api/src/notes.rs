@@ -10,7 +10,7 @@ use aeterna_index::OmitReason;
 use aeterna_index::search::{Gap, GapCause, GapItem, GapReason, OmittedKind, PIN_NOT_FETCHED};
 use aeterna_query::AlertCode;
 
-use crate::compat::{rest_of, shard_of};
+use crate::gap_texts::{rest_of, shard_of};
 use crate::indexing::grouped;
 use crate::search::{Relation, SearchNotice, Skipped};
 
@@ -446,7 +446,7 @@ fn template_for(cause: GapCause) -> Option<&'static str> {
         GapCause::HistoryArchived => {
             "the history of {} is archived for lack of use; a search with `repo:` starts its restore"
         }
-        _ => return None,
+        GapCause::AccessUnconfirmed => return None,
     })
 }
 

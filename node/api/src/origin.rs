@@ -35,9 +35,3 @@ pub struct Submodule {
     /// Path of the submodule's folder in that repository. The result's `path` continues it.
     pub path: String,
 }
-
-impl Submodule {
-    pub fn new(repository: impl Into<String>, path: impl Into<String>) -> Self {
-        Self { repository: repository.into(), path: path.into() }
-    }
-}

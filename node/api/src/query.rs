@@ -1,11 +1,7 @@
 //! Helps to show a query: the unit of its count, and the place of an error in it.
 
-mod compat;
-
 use aeterna_query::Query;
 use aeterna_query::tree::{ResultType, Select};
-
-pub use self::compat::*;
 
 /// The unit of a search's total count and of its results. The two differ only for `select:repo`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,8 +6,6 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::search::SearchResult;
-#[allow(deprecated)]
-pub use crate::compat::QUESTION_PREFIX;
 
 /// Alert code: the search for related results failed.
 pub const RELATED_FAILED: &str = "related-failed";
@@ -29,7 +27,7 @@ pub enum SearchMode {
 
 impl SearchMode {
     /// Returns how a query is answered in this mode.
-    pub fn intent_for(self, query: &Query) -> Intent {
+    pub fn intent(self, query: &Query) -> Intent {
         if self == Self::Question {
             return Intent::Question;
         }

@@ -16,8 +16,6 @@ use super::dependencies::Dependency;
 use super::origin::{PullRequest, Submodule};
 use super::search::{ForgePage, SearchResult};
 use super::{json, time_of};
-#[allow(deprecated)]
-pub use crate::compat::write_result;
 
 struct JsonWriter;
 
@@ -39,7 +37,9 @@ impl ResultWriter for JsonWriter {
             into.push(b',');
         }
         if let Some(place) = found.submodule.as_deref() {
-            field(into, "\"submodule\":", &Submodule::new(&place.repository, &place.path));
+            let submodule =
+                Submodule { repository: place.repository.clone(), path: place.path.clone() };
+            field(into, "\"submodule\":", &submodule);
             into.push(b',');
         }
         if !found.dependencies.is_empty() {
@@ -98,13 +98,6 @@ impl ResultWriter for JsonWriter {
 
 /// Writes each result of a search as the JSON of a [`SearchResult`].
 pub const AS_JSON: &dyn ResultWriter = &JsonWriter;
-
-/// Writes a result as the JSON of a [`SearchResult`].
-pub fn write_finding(found: &Finding, into: &mut Vec<u8>) {
-    JsonWriter.begin(found, into);
-    found.chunks.iter().for_each(|chunk| JsonWriter.chunk(chunk.into(), into));
-    JsonWriter.end(found, into);
-}
 
 /// A result that only counts values does not show its change.
 fn shown_change(found: &Finding) -> Option<&FoundChange> {
@@ -193,7 +186,14 @@ mod tests {
     use aeterna_index::{ContentId, RepositoryId, RepositoryInfo};
 
     use super::*;
-    use crate::search::SearchResult;
+
+    fn written(found: &Finding) -> Vec<u8> {
+        let mut json = Vec::new();
+        AS_JSON.begin(found, &mut json);
+        found.chunks.iter().for_each(|chunk| AS_JSON.chunk(chunk.into(), &mut json));
+        AS_JSON.end(found, &mut json);
+        json
+    }
 
     fn position(offset: u64) -> Position {
         Position { offset, line: 3, column: 7 }
@@ -260,20 +260,40 @@ mod tests {
 
     #[test]
     fn a_result_names_its_pull_request() {
-        let (mut found, mut written) = (full(), Vec::new());
+        let mut found = full();
         found.pull_request =
             Some(Box::new(aeterna_index::PullRequest { number: 7, ..Default::default() }));
-        write_finding(&found, &mut written);
+        let written = written(&found);
         let read: SearchResult = serde_json::from_slice(&written).unwrap();
         assert_eq!(read.pull_request.as_ref().map(|one| one.number), Some(7));
         assert_eq!(json(&read), written);
+        assert!(written.starts_with(b"{\"pullRequest\":"), "nodes of 0.6.0 look only there");
+    }
+
+    #[test]
+    fn tickets_and_values_have_their_own_fields() {
+        let read =
+            |found: &Finding| serde_json::from_slice::<serde_json::Value>(&written(found)).unwrap();
+        let ticket = Ticket { title: "Slow".to_owned(), ..Ticket::default() };
+        let mut found = Finding::new(MatchKind::Content, repository());
+        found.path = format!("{}/{}", Ticket::folder(7), ticket.name()).into_bytes();
+        found.decode_ticket();
+        let issue = read(&found);
+        assert_eq!(issue["type"], "issue");
+        assert_eq!(issue["path"], "issues/7");
+        assert_eq!(issue["page"]["title"], "Slow");
+
+        let mut found = Finding::new(MatchKind::Content, repository());
+        found.values = serde_json::from_str(r#"[{"value":"1.2","count":3}]"#).unwrap();
+        let file = read(&found);
+        assert_eq!(file["type"], "content");
+        assert_eq!(file["values"][0]["count"], 3);
     }
 
     #[test]
     fn what_is_written_is_what_is_described() {
         for found in [full(), empty()] {
-            let mut written = Vec::new();
-            write_finding(&found, &mut written);
+            let written = written(&found);
             let read: SearchResult = serde_json::from_slice(&written).unwrap();
             let again = serde_json::to_vec(&read).unwrap();
             assert_eq!(String::from_utf8(written).unwrap(), String::from_utf8(again).unwrap());

@@ -447,10 +447,10 @@ pub struct Step {
 }
 
 impl SearchAnswer {
-    /// Converts the engine's response, without the results, which [`write_finding`] writes. `shards`
+    /// Converts the engine's response, without the results, which [`AS_JSON`] writes. `shards`
     /// is the total number of shards.
     ///
-    /// [`write_finding`]: super::result::write_finding
+    /// [`AS_JSON`]: super::result::AS_JSON
     pub fn from_outcome(response: engine::SearchOutcome, shards: u64) -> Self {
         let failed = failed_shards(&response.skipped).min(shards);
         let completeness = Completeness::from(&response);

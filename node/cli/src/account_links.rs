@@ -68,8 +68,12 @@ pub async fn run(args: &AccountArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     match &args.command {
         AccountCommand::Link { principal, login, forge } => {
-            let mut request = AccountLinkRequest::new(principal, login);
-            (request.forge, request.tenant) = (forge.clone(), args.tenant.clone());
+            let request = AccountLinkRequest {
+                principal: principal.clone(),
+                login: login.clone(),
+                forge: forge.clone(),
+                tenant: args.tenant.clone(),
+            };
             let link: AccountLink =
                 client.submit(Method::POST, &["account-links"], &request).await?;
             let done = format!("linked {} to {} on {}", link.principal, link.login, link.forge);

@@ -91,7 +91,7 @@ pub async fn list(
     let next_cursor = people.next().and(page.last()).map(|last| last.principal.clone());
     let forges: BTreeSet<String> =
         connections(&call, tenant).await?.iter().map(Connection::forge_name).collect();
-    Ok(Json(AccountLinkList::new(page, forges.into_iter().collect(), next_cursor)))
+    Ok(Json(AccountLinkList { links: page, forges: forges.into_iter().collect(), next_cursor }))
 }
 
 /// Links a person to the account that has a login name now. This replaces the person's link on that forge.

@@ -21,16 +21,12 @@
 mod number;
 mod string;
 
-use aeterna_index::search::{Chunk, ChunkView, MatchRange, Position, SymbolHit};
+use aeterna_index::search::{ChunkView, MatchRange, Position, SymbolHit};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
 pub use self::number::write_number;
 pub use self::string::write_string;
-
-pub fn write_chunks(into: &mut Vec<u8>, name: &str, chunks: &[Chunk]) {
-    write_list(into, name, chunks, |into, chunk| write_chunk(into, chunk.into()));
-}
 
 pub fn write_chunk(into: &mut Vec<u8>, chunk: ChunkView<'_>) {
     match chunk.decoded {

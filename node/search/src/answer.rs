@@ -76,7 +76,7 @@ impl Sink for Collected {
     }
 }
 
-/// Parses results that [`write_finding`](aeterna_node_api::result::write_finding) wrote.
+/// Parses results that [`AS_JSON`](aeterna_node_api::result::AS_JSON) wrote.
 pub fn read_results(ranked: &[Ranked]) -> impl Iterator<Item = SearchResult> {
     let written = ranked.iter().flat_map(|one| &one.results);
     written.filter_map(|written| match serde_json::from_slice(written) {

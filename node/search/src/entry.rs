@@ -45,7 +45,7 @@ impl Search<'_> {
     /// all of this as one search.
     pub fn answer(&self, sink: &mut dyn Sink) -> Result<SearchAnswer, Problem> {
         let query = self.request.query();
-        let intent = self.request.mode().intent_for(&query);
+        let intent = self.request.mode().intent(&query);
         let mut answer = if intent == Intent::Question {
             self.question()?
         } else {

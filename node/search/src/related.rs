@@ -188,7 +188,7 @@ fn is_sentence_with_colon(request: &Request, problem: &Problem) -> bool {
         && request.cursor.is_none()
         && body.position.is_some_and(|Span { start, end }| {
             let other_words = request.query().with_term(start as usize..end as usize, " ");
-            request.mode().intent_for(&other_words) == Intent::Either
+            request.mode().intent(&other_words) == Intent::Either
         })
 }
 

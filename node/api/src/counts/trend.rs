@@ -194,7 +194,7 @@ impl Trend {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{from_value, json, to_value};
+    use serde_json::{from_value, to_value};
 
     use super::*;
 
@@ -221,20 +221,5 @@ mod tests {
         assert_eq!((shown(&trend).as_str(), trend.skipped.len()), ("? ? 3+ 9", 1));
         trend.add(part(&[("a", 0, true), ("b", 4, true), ("c", 1, true)], None));
         assert_eq!((shown(&trend).as_str(), trend.skipped.len()), ("0 4+ 4 9", 0));
-    }
-
-    #[test]
-    #[allow(deprecated)]
-    fn earlier_releases_read_and_write_these_answers() {
-        let written = to_value(part(&[("c", 0, false), ("d", 9, true)], None)).unwrap();
-        let read: crate::counts::TrendAnswer = from_value(written).unwrap();
-        assert_eq!(Vec::from_iter(read.points.iter().map(|point| point.count)), [9]);
-        let released = json!({
-            "points": [{"value": "c", "count": 0, "files": 0}, {"value": "d", "count": 9, "files": 1}],
-            "complete": false,
-            "skipped": [{"reason": "matchLimit", "message": "too many commits", "items": []}],
-            "alerts": [],
-        });
-        assert_eq!(shown(&from_value(released).unwrap()), "? 9+");
     }
 }

@@ -41,7 +41,7 @@ impl Request {
         let (is_pipe, is_count) = (purpose == Purpose::Pipe, purpose == Purpose::Count);
         let mode = asked.mode.unwrap_or(if is_pipe { SearchMode::Exact } else { SearchMode::Auto });
         // The search for related results reads the JSON of the matches.
-        let takes_lines = is_pipe && mode.intent_for(&query) == Intent::Exact;
+        let takes_lines = is_pipe && mode.intent(&query) == Intent::Exact;
         let size = |number: u64| usize::try_from(number).unwrap_or(usize::MAX);
         let checked = |name: &str, value: Option<i64>, low: u64, high: u64| {
             value.map(|value| within(name, value, low, high).map(size)).transpose()

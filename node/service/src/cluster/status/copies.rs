@@ -108,7 +108,7 @@ impl StatusInputs {
         let of_shard = |(shard, copies): (u32, Copies)| {
             copies.missing.into_iter().map(move |copy| {
                 let node = copy.node.as_ref().map(NodeName::to_string);
-                api::MissingCopy::new(shard, node, reason_of(copy.cause).to_owned())
+                api::MissingCopy { shard, node, reason: reason_of(copy.cause).to_owned() }
             })
         };
         self.all_copies().flat_map(of_shard).collect()
