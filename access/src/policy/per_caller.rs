@@ -1,5 +1,6 @@
-use std::collections::HashMap;
+use std::hash::RandomState;
 
+use lru::LruCache;
 use parking_lot::Mutex;
 
 use crate::caller::Actor;
@@ -8,7 +9,7 @@ const MAX_CALLERS: usize = 1024;
 
 /// Caches one value for each caller. `B`, the basis, holds all other inputs of the value: when it changes, the value is
 /// computed again.
-pub struct PerActor<B, V>(Mutex<HashMap<Actor, (B, V)>>);
+pub struct PerActor<B, V>(Mutex<LruCache<Actor, (B, V), RandomState>>);
 
 impl<B: PartialEq, V: Clone> PerActor<B, V> {
     /// Returns the cached value if it has the same basis, or computes it with `find`.
@@ -20,18 +21,17 @@ impl<B: PartialEq, V: Clone> PerActor<B, V> {
         }
         let value = find(&caller, &basis);
         let mut all = self.0.lock();
-        if all.len() >= MAX_CALLERS {
-            // Dropped values are computed again at the next request of their caller.
-            all.clear();
+        all.put(caller, (basis, value.clone()));
+        if all.len() > MAX_CALLERS {
+            all.pop_lru();
         }
-        all.insert(caller, (basis, value.clone()));
         value
     }
 }
 
 impl<B, V> Default for PerActor<B, V> {
     fn default() -> Self {
-        Self(Mutex::default())
+        Self(Mutex::new(LruCache::unbounded_with_hasher(RandomState::new())))
     }
 }
 
@@ -53,5 +53,16 @@ mod tests {
         assert_eq!(get(&ann.clone().in_request("another"), 1), 1);
         assert_eq!(get(&bob, 1), 2);
         assert_eq!(get(&ann, 2), 3);
+    }
+
+    #[test]
+    fn an_active_caller_outlasts_many_others() {
+        let known = PerActor::default();
+        let caller = |number: usize| Actor { principal: number.to_string(), ..Actor::local() };
+        for number in 0..=2 * MAX_CALLERS {
+            known.get(&caller(number), (), |_, ()| "first");
+            assert_eq!(known.get(&caller(0), (), |_, ()| "again"), "first");
+        }
+        assert_eq!(known.get(&caller(1), (), |_, ()| "again"), "again");
     }
 }

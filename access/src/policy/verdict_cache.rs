@@ -1,8 +1,9 @@
 //! Cache of policy evaluations by caller.
 
-use std::collections::HashMap;
+use std::hash::RandomState;
 use std::sync::Arc;
 
+use lru::LruCache;
 use parking_lot::Mutex;
 
 use super::PolicyEvaluator;
@@ -23,7 +24,7 @@ pub(super) type VerdictCache = PerActor<(), Result<Arc<CachedCaller>, PolicyErro
 
 pub(super) struct CachedCaller {
     pub(super) principal: Principal,
-    verdicts: Mutex<HashMap<VerdictKey, Verdict>>,
+    verdicts: Mutex<LruCache<VerdictKey, Verdict, RandomState>>,
 }
 
 /// Everything that a verdict depends on besides the caller: a layer of an action's policies, and the attributes it
@@ -70,7 +71,8 @@ impl PolicyEvaluator {
     pub(super) fn cached(&self, caller: &Actor) -> Result<Arc<CachedCaller>, PolicyError> {
         self.known.get(caller, (), |caller, ()| {
             let principal = self.types.principal(caller)?;
-            Ok(Arc::new(CachedCaller { principal, verdicts: Mutex::default() }))
+            let verdicts = Mutex::new(LruCache::unbounded_with_hasher(RandomState::new()));
+            Ok(Arc::new(CachedCaller { principal, verdicts }))
         })
     }
 }
@@ -86,10 +88,10 @@ impl CachedCaller {
         }
         let verdict = judge()?;
         let mut known = self.verdicts.lock();
-        if known.len() >= MAX_VERDICTS {
-            known.clear();
+        known.put(key, verdict.clone());
+        if known.len() > MAX_VERDICTS {
+            known.pop_lru();
         }
-        known.insert(key, verdict.clone());
         Ok(verdict)
     }
 }

@@ -15,12 +15,14 @@ mod server;
 mod service;
 mod tls;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
+use std::hash::RandomState;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use aeterna_cluster_server::Transport;
 use aeterna_proto::uploads_client::UploadsClient;
+use lru::LruCache;
 use parking_lot::{Mutex, RwLock};
 use thiserror::Error;
 use tonic::transport::Channel;
@@ -109,8 +111,7 @@ struct Channels {
     /// Settings for new connections, in both directions.
     tls: Arc<TlsSettings>,
     /// A node that restarts with another release keeps its address, but may change its transport.
-    by_address: HashMap<(String, ChannelKind, Transport), (Channel, u64)>,
-    uses: u64,
+    by_address: LruCache<(String, ChannelKind, Transport), Channel, RandomState>,
 }
 
 impl Peers {
@@ -120,7 +121,8 @@ impl Peers {
             (None, Some(keys)) => TlsSettings::derived(keys)?,
             (None, None) => TlsSettings::derived(&ClusterKeys::without_secret(config.cluster))?,
         };
-        let channels = Channels { tls: Arc::new(tls), by_address: HashMap::new(), uses: 0 };
+        let by_address = LruCache::unbounded_with_hasher(RandomState::new());
+        let channels = Channels { tls: Arc::new(tls), by_address };
         Ok(Arc::new(Self {
             identity: Arc::new(Identity::new(config)?),
             connect_timeout: config.connect_timeout,
@@ -212,11 +214,8 @@ impl Peers {
         transport: Transport,
     ) -> Result<Channel, PeersError> {
         let mut channels = self.channels.lock();
-        channels.uses += 1;
-        let now = channels.uses;
         let key = (address.to_owned(), purpose, transport);
-        if let Some((channel, used)) = channels.by_address.get_mut(&key) {
-            *used = now;
+        if let Some(channel) = channels.by_address.get(&key) {
             return Ok(channel.clone());
         }
         let tls = match transport {
@@ -224,13 +223,10 @@ impl Peers {
             Transport::Plain => None,
         };
         let channel = channel::connect(address, tls, self.connect_timeout)?;
-        if channels.by_address.len() >= MAX_CHANNELS {
-            let oldest = channels.by_address.iter().min_by_key(|(_, (_, used))| *used);
-            if let Some(oldest) = oldest.map(|(key, _)| key.clone()) {
-                channels.by_address.remove(&oldest);
-            }
+        channels.by_address.put(key, channel.clone());
+        if channels.by_address.len() > MAX_CHANNELS {
+            channels.by_address.pop_lru();
         }
-        channels.by_address.insert(key, (channel.clone(), now));
         Ok(channel)
     }
 }

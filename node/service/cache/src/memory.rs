@@ -1,10 +1,10 @@
 //! An in-memory cache with a size limit, which evicts the least recently used values.
 
-use std::collections::{BTreeMap, HashMap};
-use std::hash::Hash;
+use std::hash::{Hash, RandomState};
 use std::time::Instant;
 
 use bytes::Bytes;
+use lru::LruCache;
 use parking_lot::Mutex;
 
 use super::key::Key;
@@ -20,22 +20,17 @@ pub struct Memory<K = Key, V = Bytes> {
 }
 
 struct Entries<K, V> {
-    by_key: HashMap<K, Entry<V>>,
-    /// Keys by the value of `uses` at their last use, the oldest first.
-    by_use: BTreeMap<u64, K>,
-    /// A logical clock, which each use of an entry advances.
-    uses: u64,
+    by_key: LruCache<K, Entry<V>, RandomState>,
     bytes: usize,
 }
 
 struct Entry<V> {
     value: V,
     bytes: usize,
-    used: u64,
     expires: Instant,
 }
 
-impl<K: Clone + Eq + Hash, V: Clone> Memory<K, V> {
+impl<K: Eq + Hash, V: Clone> Memory<K, V> {
     pub fn new(most: usize) -> Self {
         Self { most, entries: Mutex::new(Entries::new()) }
     }
@@ -66,36 +61,36 @@ impl Store for Memory {
     }
 }
 
-impl<K: Clone + Eq + Hash, V: Clone> Entries<K, V> {
+impl<K: Eq + Hash, V: Clone> Entries<K, V> {
     fn new() -> Self {
-        Self { by_key: HashMap::new(), by_use: BTreeMap::new(), uses: 0, bytes: 0 }
+        Self { by_key: LruCache::unbounded_with_hasher(RandomState::new()), bytes: 0 }
     }
 
     fn get(&mut self, key: &K, now: Instant) -> Option<V> {
-        let entry = self.remove(key).filter(|entry| entry.expires > now)?;
-        self.insert(key.clone(), entry.value.clone(), entry.bytes, entry.expires);
-        Some(entry.value)
+        let entry = self.by_key.get(key)?;
+        if entry.expires > now {
+            return Some(entry.value.clone());
+        }
+        self.remove(key);
+        None
     }
 
     fn insert(&mut self, key: K, value: V, bytes: usize, expires: Instant) {
-        self.uses += 1;
         self.bytes += bytes;
-        self.by_use.insert(self.uses, key.clone());
-        self.by_key.insert(key, Entry { value, bytes, used: self.uses, expires });
+        self.by_key.put(key, Entry { value, bytes, expires });
     }
 
-    fn remove(&mut self, key: &K) -> Option<Entry<V>> {
-        let entry = self.by_key.remove(key)?;
-        self.by_use.remove(&entry.used);
-        self.bytes -= entry.bytes;
-        Some(entry)
+    fn remove(&mut self, key: &K) {
+        if let Some(entry) = self.by_key.pop(key) {
+            self.bytes -= entry.bytes;
+        }
     }
 
     fn shrink_to(&mut self, most: usize) {
         while self.bytes > most
-            && let Some((_, key)) = self.by_use.pop_first()
+            && let Some((_, entry)) = self.by_key.pop_lru()
         {
-            self.remove(&key);
+            self.bytes -= entry.bytes;
         }
     }
 }
@@ -135,6 +130,6 @@ mod tests {
         entries.insert(key(1), "value", 5, now + EXPIRES_AFTER);
         assert!(entries.get(&key(1), now).is_some());
         assert!(entries.get(&key(1), now + EXPIRES_AFTER).is_none());
-        assert_eq!((entries.bytes, entries.by_use.len()), (0, 0));
+        assert_eq!((entries.bytes, entries.by_key.len()), (0, 0));
     }
 }
