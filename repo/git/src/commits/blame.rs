@@ -3,6 +3,7 @@
 //! Unlike gix's blame, which either completes or fails, this stops at a deadline, and can be continued.
 
 use std::collections::{BinaryHeap, HashMap, HashSet};
+use std::hash::RandomState;
 use std::ops::Range;
 use std::rc::Rc;
 use std::time::Instant;
@@ -10,6 +11,7 @@ use std::time::Instant;
 use aeterna_index::encoding::decode;
 use gix::diff::blob::Algorithm;
 use gix::hash::ObjectId;
+use lru::LruCache;
 
 use super::commit::CommitSummary;
 use super::file_log::{Position, Version, Versions};
@@ -167,9 +169,14 @@ impl BlameWalk {
 }
 
 /// Cached texts of versions, converted to UTF-8 if their encoding is known.
-#[derive(Default)]
 struct Texts {
-    kept: HashMap<ObjectId, Rc<Vec<u8>>>,
+    kept: LruCache<ObjectId, Rc<Vec<u8>>, RandomState>,
+}
+
+impl Default for Texts {
+    fn default() -> Self {
+        Self { kept: LruCache::unbounded_with_hasher(RandomState::new()) }
+    }
 }
 
 impl Texts {
@@ -184,11 +191,11 @@ impl Texts {
         let Some(bytes) = trees.content(&id, MAX_BLAMED_BYTES)? else { return Ok(None) };
         let text =
             decode(bytes, None).map_or_else(|| bytes.to_vec(), |(text, _)| text.into_bytes());
-        if self.kept.len() == MAX_CACHED_TEXTS {
-            self.kept.clear();
-        }
         let text = Rc::new(text);
-        self.kept.insert(id, Rc::clone(&text));
+        self.kept.put(id, Rc::clone(&text));
+        if self.kept.len() > MAX_CACHED_TEXTS {
+            self.kept.pop_lru();
+        }
         Ok(Some(text))
     }
 

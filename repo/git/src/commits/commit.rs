@@ -64,12 +64,12 @@ pub(crate) fn recent_node(
     if let Some(known) = trees.nodes.get(&id) {
         return Ok(Some(known.clone()));
     }
-    if trees.nodes.len() >= MAX_RECENT_NODES {
-        trees.nodes.clear();
+    let Some(read) = node(trees, id)? else { return Ok(None) };
+    trees.nodes.put(id, read.clone());
+    if trees.nodes.len() > MAX_RECENT_NODES {
+        trees.nodes.pop_lru();
     }
-    let read = node(trees, id)?;
-    trees.nodes.extend(read.clone().map(|read| (id, read)));
-    Ok(read)
+    Ok(Some(read))
 }
 
 pub fn details(trees: &mut Trees<'_, '_>, id: ObjectId) -> Result<Option<CommitDetails>, GitError> {

@@ -5,10 +5,12 @@
 //! branches introduced the same content, or if clocks ran backwards.
 
 use std::collections::{BinaryHeap, HashMap, HashSet};
+use std::hash::RandomState;
 use std::rc::Rc;
 
 use gix::hash::ObjectId;
 use gix::objs::tree::EntryKind;
+use lru::LruCache;
 
 use super::commit::{author_of, seconds_of, with_commit};
 use crate::GitError;
@@ -95,7 +97,7 @@ fn changes_in(
         known: wanted.known.iter().copied().collect(),
         deferred: BinaryHeap::new(),
         is_linear: false,
-        kept: HashMap::new(),
+        kept: LruCache::unbounded_with_hasher(RandomState::new()),
         visited: HashMap::new(),
         queue: BinaryHeap::new(),
         unknown: 0,
@@ -131,7 +133,7 @@ struct Walk<'t, 'r, 'a> {
     deferred: BinaryHeap<(i64, ObjectId)>,
     /// Whether every commit between the tips and the known commits has one parent.
     is_linear: bool,
-    kept: HashMap<ObjectId, Rc<Entries>>,
+    kept: LruCache<ObjectId, Rc<Entries>, RandomState>,
     visited: HashMap<ObjectId, VisitedCommit>,
     queue: BinaryHeap<Commit>,
     /// Number of queued commits without `is_known`.
@@ -351,11 +353,11 @@ impl Walk<'_, '_, '_> {
             return Ok(Some(Rc::clone(entries)));
         }
         let Some(entries) = self.trees.entries(&id)? else { return Ok(None) };
-        if self.kept.len() == MAX_CACHED_TREES {
-            self.kept.clear();
-        }
         let entries = Rc::new(entries);
-        self.kept.insert(id, Rc::clone(&entries));
+        self.kept.put(id, Rc::clone(&entries));
+        if self.kept.len() > MAX_CACHED_TREES {
+            self.kept.pop_lru();
+        }
         Ok(Some(entries))
     }
 }

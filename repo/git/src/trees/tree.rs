@@ -1,11 +1,12 @@
 //! Lists the files of a commit, and the differences between two commits.
 
-use std::collections::HashMap;
+use std::hash::RandomState;
 
 use aeterna_index::{Attributes, ContentId, FileEntry, FileKind, PathAttributes, ReadError};
 use gix::hash::{ObjectId, oid};
 use gix::objs::tree::{EntryKind, EntryRef};
 use gix::objs::{CommitRefIter, Kind, TagRefIter, TreeRefIter};
+use lru::LruCache;
 
 use crate::GitError;
 use crate::commits::commit::Node;
@@ -56,7 +57,7 @@ pub struct Trees<'r, 'a> {
     stop: &'r dyn Fn() -> bool,
     unusable: u64,
     /// See [`recent_node`](crate::commits::commit::recent_node).
-    pub(crate) nodes: HashMap<ObjectId, Node>,
+    pub(crate) nodes: LruCache<ObjectId, Node, RandomState>,
 }
 
 impl<'r, 'a> Trees<'r, 'a> {
@@ -66,7 +67,8 @@ impl<'r, 'a> Trees<'r, 'a> {
         max_files: usize,
         stop: &'r dyn Fn() -> bool,
     ) -> Self {
-        Self { reader, buffer: Vec::new(), max_files, stop, unusable: 0, nodes: HashMap::new() }
+        let nodes = LruCache::unbounded_with_hasher(RandomState::new());
+        Self { reader, buffer: Vec::new(), max_files, stop, unusable: 0, nodes }
     }
 
     /// Follows tags to a commit. Returns `None` if they lead to a tree or blob.

@@ -1,8 +1,9 @@
 //! Remembers the lineages that were read to choose shards.
 
-use std::collections::HashMap;
+use std::hash::RandomState;
 use std::time::{Duration, Instant};
 
+use lru::LruCache;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
@@ -14,30 +15,33 @@ const REMEMBERED_FOR: Duration = Duration::from_secs(600);
 /// Nodes that disagree about a shard may each leave the addition to the other, until they try again.
 const UNKNOWN_FOR: Duration = Duration::from_secs(60);
 
-/// Recently read lineages by tenant and URL. Each node asks again for a forge's repository until one has added it.
+type TenantAndUrl = (String, String);
+
+/// Recently read lineages. Each node asks again for a forge's repository until one has added it.
 pub(crate) struct Lineages {
-    known: Mutex<HashMap<(String, String), (Instant, Lineage)>>,
+    known: Mutex<LruCache<TenantAndUrl, (Instant, Lineage), RandomState>>,
     pub(crate) turns: Semaphore,
 }
 
 impl Default for Lineages {
     fn default() -> Self {
-        Self { known: Mutex::default(), turns: Semaphore::new(MAX_AT_ONCE) }
+        let known = Mutex::new(LruCache::unbounded_with_hasher(RandomState::new()));
+        Self { known, turns: Semaphore::new(MAX_AT_ONCE) }
     }
 }
 
 impl Lineages {
-    pub(crate) fn get(&self, key: &(String, String)) -> Option<Lineage> {
+    pub(crate) fn get(&self, key: &TenantAndUrl) -> Option<Lineage> {
         let (at, lineage) = *self.known.lock().get(key)?;
         let lasts = if lineage == Lineage::Unknown { UNKNOWN_FOR } else { REMEMBERED_FOR };
         (at.elapsed() < lasts).then_some(lineage)
     }
 
-    pub(crate) fn insert(&self, key: (String, String), lineage: Lineage) {
+    pub(crate) fn insert(&self, key: TenantAndUrl, lineage: Lineage) {
         let mut known = self.known.lock();
-        if known.len() >= MAX_REMEMBERED {
-            known.clear();
+        known.put(key, (Instant::now(), lineage));
+        if known.len() > MAX_REMEMBERED {
+            known.pop_lru();
         }
-        known.insert(key, (Instant::now(), lineage));
     }
 }
