@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ffi::OsStr;
+use std::hash::RandomState;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -16,6 +17,7 @@ use aeterna_repo::ManagerError;
 use aeterna_repo::manager::{UpdateError, WorkingFolder};
 use aeterna_repo_folder::{FolderError, Options, Unlisted, project_of};
 use futures_util::future::join_all;
+use lru::LruCache;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedRwLockReadGuard, RwLock};
 use tokio::task::spawn_blocking;
@@ -26,7 +28,7 @@ use crate::server::LocalServer;
 
 /// Maximum number of working trees in one project.
 const MAX_TREES: usize = 1_000;
-/// Maximum number of followed folders. Those that were unused the longest are dropped.
+/// Maximum number of followed roots. The least recently used one is dropped first.
 const MAX_FOLLOWED: usize = 2 * MAX_TREES;
 /// Number of attempts to open a project whose folders leave the cache meanwhile.
 const MAX_ATTEMPTS: usize = 3;
@@ -38,12 +40,15 @@ const FAILURE_REST: Duration = Duration::from_secs(600);
 
 const REMOVED: &str = "it was removed from the cache meanwhile; try again";
 
-/// Folders by root and name of their repository, with the time of their last use.
-type Followed = BTreeMap<(PathBuf, String), (Arc<WorkingFolder>, Instant)>;
+/// The followed folders that have the same root.
+struct FollowedRoot {
+    /// By the name of their repository.
+    folders: BTreeMap<String, Arc<WorkingFolder>>,
+    used_at: Instant,
+}
 
-#[derive(Default)]
 pub(crate) struct Projects {
-    followed: Mutex<Followed>,
+    followed: Mutex<LruCache<PathBuf, FollowedRoot, RandomState>>,
     /// A request holds a repository's lock for reading, and for writing while it changes the default folder.
     locks: Mutex<HashMap<RepositoryId, Arc<RwLock<()>>>>,
     /// Earliest time of a directory's next update in the background; `None` while one is due.
@@ -58,27 +63,37 @@ pub(crate) struct OpenProject {
     _locks: Vec<OwnedRwLockReadGuard<()>>,
 }
 
+impl Default for Projects {
+    fn default() -> Self {
+        Self {
+            followed: Mutex::new(LruCache::unbounded_with_hasher(RandomState::new())),
+            locks: Mutex::default(),
+            resting: Mutex::default(),
+            background: tokio::sync::Mutex::default(),
+        }
+    }
+}
+
 impl Projects {
     /// Returns the followed folders with this root.
     pub(crate) fn at(&self, root: &Path) -> Vec<(String, Arc<WorkingFolder>)> {
         let mut followed = self.followed.lock();
-        let same = followed
-            .range_mut((root.to_owned(), String::new())..)
-            .take_while(|((other, _), _)| other == root);
-        same.map(|((_, name), (folder, used_at))| {
-            *used_at = Instant::now();
-            (name.clone(), Arc::clone(folder))
-        })
-        .collect()
+        let Some(known) = followed.get_mut(root) else { return Vec::new() };
+        known.used_at = Instant::now();
+        known.folders.iter().map(|(name, folder)| (name.clone(), Arc::clone(folder))).collect()
     }
 
     /// Returns when each repository was last used, if it was since the start.
     pub(crate) fn uses(&self) -> HashMap<RepositoryId, Instant> {
-        let mut all = Vec::from_iter(
-            self.followed.lock().values().map(|(folder, at)| (folder.repository(), *at)),
-        );
-        all.sort_by_key(|(_, at)| *at);
-        all.into_iter().collect()
+        let followed = self.followed.lock();
+        let mut uses = HashMap::new();
+        // This visits the most recently used first.
+        for (_, known) in followed.iter() {
+            for folder in known.folders.values() {
+                uses.entry(folder.repository()).or_insert(known.used_at);
+            }
+        }
+        uses
     }
 
     pub(crate) fn lock_of(&self, id: RepositoryId) -> Arc<RwLock<()>> {
@@ -98,10 +113,12 @@ impl Projects {
 
 impl LocalServer {
     pub(crate) fn unfollow(&self, is_chosen: impl Fn(&WorkingFolder) -> bool) {
-        let mut followed = self.projects.followed.lock();
-        let chosen = Vec::from_iter(followed.extract_if(.., |_, (folder, _)| is_chosen(folder)));
-        drop(followed);
-        for (_, (folder, _)) in chosen {
+        let mut chosen = Vec::new();
+        self.projects.followed.lock().retain(|_, known| {
+            chosen.extend(known.folders.extract_if(.., |_, folder| is_chosen(folder)));
+            !known.folders.is_empty()
+        });
+        for (_, folder) in chosen {
             self.state.manager.forget_folder(&folder);
         }
     }
@@ -218,13 +235,15 @@ impl LocalServer {
         let folder = self.state.manager.working_folder(&name, root, options).await;
         let folder = folder.map_err(|error| self.failure(root, error.into()))?;
         let mut followed = self.projects.followed.lock();
-        followed.insert((root.to_owned(), name.clone()), (Arc::clone(&folder), Instant::now()));
+        let mut folders = followed.pop(root).map(|known| known.folders).unwrap_or_default();
+        folders.insert(name.clone(), Arc::clone(&folder));
+        followed.put(root.to_owned(), FollowedRoot { folders, used_at: Instant::now() });
         if followed.len() > MAX_FOLLOWED
-            && let Some(oldest) =
-                followed.iter().min_by_key(|(_, (_, at))| *at).map(|(key, _)| key.clone())
-            && let Some((oldest, _)) = followed.remove(&oldest)
+            && let Some((_, oldest)) = followed.pop_lru()
         {
-            self.state.manager.forget_folder(&oldest);
+            for folder in oldest.folders.values() {
+                self.state.manager.forget_folder(folder);
+            }
         }
         Ok((name, folder))
     }

@@ -1,6 +1,6 @@
 //! Decides which queries can be alerts, and caches their compiled form.
 
-use std::collections::HashMap;
+use std::hash::RandomState;
 use std::sync::Arc;
 
 use aeterna_access::Actor;
@@ -17,13 +17,19 @@ use aeterna_query::tree::{Count, Filter, Node, ResultType};
 use aeterna_query::{About, HistoryKind, Qualifier, Query, TicketKind};
 use aeterna_repo::catalog::alerts::MatchKind;
 use axum::http::StatusCode;
+use lru::LruCache;
 use parking_lot::Mutex;
 
 const MAX_COMPILED: usize = 20_000;
 
 /// Compiled queries by their text.
-#[derive(Default)]
-pub(super) struct Queries(Mutex<HashMap<String, Arc<PreparedQuery>>>);
+pub(super) struct Queries(Mutex<LruCache<String, Arc<PreparedQuery>, RandomState>>);
+
+impl Default for Queries {
+    fn default() -> Self {
+        Self(Mutex::new(LruCache::unbounded_with_hasher(RandomState::new())))
+    }
+}
 
 impl Queries {
     pub(super) fn get(&self, text: &str) -> Result<Arc<PreparedQuery>, SearchFailure> {
@@ -33,10 +39,10 @@ impl Queries {
         let query = Arc::new(PreparedQuery::compile(&new_query(text))?);
         if !query.query().depends_on_time() {
             let mut all = self.0.lock();
-            if all.len() >= MAX_COMPILED {
-                all.clear();
+            all.put(text.to_owned(), Arc::clone(&query));
+            if all.len() > MAX_COMPILED {
+                all.pop_lru();
             }
-            all.insert(text.to_owned(), Arc::clone(&query));
         }
         Ok(query)
     }

@@ -1,6 +1,6 @@
 //! Keeps what does not fit into a cursor: recent shortcuts in memory, and long positions in the catalog.
 
-use std::collections::{HashMap, VecDeque};
+use std::hash::RandomState;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -9,6 +9,7 @@ use aeterna_node_request::problem::Problem;
 use aeterna_node_request::search::position::{Fingerprint, from_text};
 use aeterna_repo::RepoManager;
 use aeterna_repo::catalog::{Catalog, PositionPage, without_waiting};
+use lru::LruCache;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
@@ -33,11 +34,9 @@ pub struct Entry {
     pub shortcut: Option<String>,
 }
 
-#[derive(Default)]
 struct Recent {
-    entries: HashMap<Key, Entry>,
-    /// The keys, oldest first, each with its memory.
-    order: VecDeque<(Key, usize)>,
+    /// Each entry with its memory.
+    entries: LruCache<Key, (Entry, usize), RandomState>,
     bytes: usize,
 }
 
@@ -53,27 +52,28 @@ impl Positions {
     pub(crate) fn new(manager: Arc<RepoManager>, runtime: Handle) -> Self {
         let writes = Arc::new(Semaphore::new(MAX_WRITES));
         let next_cleanup = Mutex::new(Instant::now());
-        Self { manager, runtime, recent: Mutex::default(), writes, next_cleanup }
+        let entries = LruCache::unbounded_with_hasher(RandomState::new());
+        let recent = Mutex::new(Recent { entries, bytes: 0 });
+        Self { manager, runtime, recent, writes, next_cleanup }
     }
 
     pub(super) fn remember(&self, owner: &str, id: i64, entry: Entry) {
-        let bytes = ENTRY_BYTES + 2 * owner.len() + entry.shortcut.as_ref().map_or(0, String::len);
+        let bytes = ENTRY_BYTES + owner.len() + entry.shortcut.as_ref().map_or(0, String::len);
         let key = (owner.to_owned(), id);
         let mut recent = self.recent.lock();
-        if recent.entries.insert(key.clone(), entry).is_none() {
-            recent.order.push_back((key, bytes));
-            recent.bytes += bytes;
+        recent.bytes += bytes;
+        if let Some((_, replaced)) = recent.entries.put(key, (entry, bytes)) {
+            recent.bytes -= replaced;
         }
         while recent.bytes > MAX_MEMORY_BYTES
-            && let Some((oldest, bytes)) = recent.order.pop_front()
+            && let Some((_, (_, bytes))) = recent.entries.pop_lru()
         {
-            recent.entries.remove(&oldest);
             recent.bytes -= bytes;
         }
     }
 
     pub(super) fn remembered(&self, owner: &str, id: i64) -> Option<Entry> {
-        self.recent.lock().entries.get(&(owner.to_owned(), id)).cloned()
+        self.recent.lock().entries.get(&(owner.to_owned(), id)).map(|(entry, _)| entry.clone())
     }
 
     /// Writes a page to the catalog. A failure is only logged, since this node can still continue from its memory.

@@ -1,7 +1,7 @@
 //! Caches the default set of each person. Every search needs it, and searches must not depend on the
 //! catalog.
 
-use std::collections::HashMap;
+use std::hash::RandomState;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -9,6 +9,7 @@ use aeterna_access::Actor;
 use aeterna_node_request::problem::Problem;
 use aeterna_repo::catalog::saved::{SavedItem, SavedKind};
 use aeterna_repo::catalog::{Catalog, without_waiting};
+use lru::LruCache;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::time::timeout;
@@ -30,11 +31,10 @@ pub struct DefaultSet {
     pub items: Vec<SavedItem>,
 }
 
-#[derive(Default)]
 struct Cached {
     /// Counts the changes made on this node, to detect a change that races with a read from the catalog.
     changes: u64,
-    people: HashMap<(String, String), Entry>,
+    people: LruCache<(String, String), Entry, RandomState>,
 }
 
 struct Entry {
@@ -51,7 +51,8 @@ pub struct DefaultSets {
 
 impl DefaultSets {
     pub fn new(runtime: Handle) -> Self {
-        Self { runtime, cached: Mutex::default() }
+        let people = LruCache::unbounded_with_hasher(RandomState::new());
+        Self { runtime, cached: Mutex::new(Cached { changes: 0, people }) }
     }
 
     pub(super) fn expire(&self) {
@@ -62,12 +63,13 @@ impl DefaultSets {
     pub(super) fn for_caller(&self, catalog: &Catalog, caller: &Actor) -> Option<Arc<DefaultSet>> {
         let person = (caller.tenant.clone(), caller.principal.clone());
         let (changes, last) = {
-            let cached = self.cached.lock();
+            let mut cached = self.cached.lock();
+            let changes = cached.changes;
             match cached.people.get(&person) {
-                Some(entry) if entry.changes == cached.changes && Instant::now() < entry.until => {
+                Some(entry) if entry.changes == changes && Instant::now() < entry.until => {
                     return entry.set.clone();
                 }
-                entry => (cached.changes, entry.and_then(|entry| entry.set.clone())),
+                entry => (changes, entry.and_then(|entry| entry.set.clone())),
             }
         };
         let (tenant, principal) = person.clone();
@@ -81,11 +83,11 @@ impl DefaultSets {
             }
         };
         let mut cached = self.cached.lock();
-        if cached.people.len() >= MAX_PEOPLE {
-            cached.people.clear();
-        }
         let until = Instant::now() + age;
-        cached.people.insert(person, Entry { set: set.clone(), changes, until });
+        cached.people.put(person, Entry { set: set.clone(), changes, until });
+        if cached.people.len() > MAX_PEOPLE {
+            cached.people.pop_lru();
+        }
         set
     }
 }

@@ -1,6 +1,6 @@
 //! Finds the language and the last change of repositories, examples from their code, and the repositories that changed last.
 
-use std::collections::HashMap;
+use std::hash::RandomState;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -13,6 +13,7 @@ use aeterna_node_search::Search;
 use aeterna_query::{Qualifier, Query, RepositoryNames, in_slashes};
 use aeterna_syntax::languages::{Language, LanguageType};
 use axum::http::StatusCode;
+use lru::LruCache;
 
 use crate::search::searches::{request, within_limits};
 use crate::visitor::Visitor;
@@ -63,8 +64,13 @@ struct Key {
 }
 
 /// The overviews that this node has made.
-#[derive(Default)]
-pub struct Overviews(Mutex<HashMap<Key, Overview>>);
+pub struct Overviews(Mutex<LruCache<Key, Overview, RandomState>>);
+
+impl Default for Overviews {
+    fn default() -> Self {
+        Self(Mutex::new(LruCache::unbounded_with_hasher(RandomState::new())))
+    }
+}
 
 impl Overviews {
     fn get(&self, key: &Key) -> Option<Overview> {
@@ -73,10 +79,10 @@ impl Overviews {
 
     fn insert(&self, key: Key, overview: Overview) {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if all.len() >= MAX_CACHED {
-            all.clear();
+        all.put(key, overview);
+        if all.len() > MAX_CACHED {
+            all.pop_lru();
         }
-        all.insert(key, overview);
     }
 }
 
