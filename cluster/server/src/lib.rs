@@ -1,4 +1,4 @@
-//! An internal crate with the HTTP/2 server for the calls of other nodes.
+//! The HTTP/2 server for the calls of other nodes.
 //!
 //! Each part of a search passes through it, so it is a hot crate. [`serve`] and [`handshake`] are not generic, which keeps
 //! the code of hyper, h2 and rustls here. `aeterna_cluster::peers` supplies the services and checks their callers.

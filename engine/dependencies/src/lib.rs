@@ -1,4 +1,4 @@
-//! An internal crate that reads package manifests and lock files, without building or downloading.
+//! Reads package manifests and lock files, without building or downloading.
 //!
 //! A [`Question`] names a package and, optionally, some of its versions. The index finds the
 //! files that match [`path_pattern`] and [`Question::content_pattern`], and a [`Reader`] returns

@@ -1,4 +1,4 @@
-//! An internal crate with the derive macro [`SendSync`], which shortens builds.
+//! The derive macro [`SendSync`], which shortens builds.
 //!
 //! The compiler proves that a type is `Send` or `Sync` by walking all types behind its fields, and repeats that for each
 //! handler and future that holds the type. The components of a server have thousands of types behind them. An explicit

@@ -1,4 +1,4 @@
-//! An internal crate with the delays between retries.
+//! The delays between retries.
 
 use std::time::Duration;
 

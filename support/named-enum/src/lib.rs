@@ -1,4 +1,4 @@
-//! An internal crate with a macro for enums whose variants have names.
+//! A macro for enums whose variants have names.
 
 /// Declares a `Copy` enum with the name of each variant, and writes the items that are listed after it.
 ///
