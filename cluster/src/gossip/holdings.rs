@@ -54,8 +54,6 @@ pub struct Holdings {
     pub stand_ins: BTreeSet<ShardId>,
     /// Whether the node takes a share of such shards while there is no leader.
     pub may_stand_in: bool,
-    /// Whether the node hands shards over to their replicas without a move in the shard map.
-    pub swaps: bool,
     /// Nodes on one machine fail together.
     pub machine: Option<String>,
 }
@@ -82,7 +80,6 @@ impl Default for Holdings {
             has_hung_disk: false,
             stand_ins: BTreeSet::new(),
             may_stand_in: false,
-            swaps: false,
             machine: None,
         }
     }
@@ -146,7 +143,7 @@ impl Holdings {
             (keys::LACKS_CONNECTIONS, self.lacks_connections),
             (keys::AWAITS_PASSWORD, self.awaits_password),
             (keys::MAY_STAND_IN, self.may_stand_in),
-            (keys::SWAPS, self.swaps),
+            (keys::SWAPS, true),
         ] {
             entries.insert(key.to_owned(), u8::from(is).to_string());
         }
@@ -169,7 +166,6 @@ impl Holdings {
             keys::LACKS_CONNECTIONS => self.lacks_connections = flag(value)?,
             keys::AWAITS_PASSWORD => self.awaits_password = flag(value)?,
             keys::MAY_STAND_IN => self.may_stand_in = flag(value)?,
-            keys::SWAPS => self.swaps = flag(value)?,
             keys::COLD_STORAGE => self.reaches_cold_storage = flag(value)?,
             keys::PASSED_CHECKS => self.has_passed_checks = flag(value)?,
             keys::MACHINE => {
@@ -254,7 +250,6 @@ mod tests {
             has_hung_disk: true,
             stand_ins: [5, 700].map(ShardId).into(),
             may_stand_in: true,
-            swaps: true,
             machine: Some("worker-1.example.com".to_owned()),
         }
     }
@@ -287,6 +282,11 @@ mod tests {
         }
         assert_eq!(facts, Facts::default());
         assert!(entries.values().map(String::len).sum::<usize>() < 18_000);
+    }
+
+    #[test]
+    fn every_report_tells_a_leader_of_0_6_that_the_node_swaps() {
+        assert_eq!(Holdings::default().entries(std::iter::empty())["holdings.swaps"], "1");
     }
 
     #[test]

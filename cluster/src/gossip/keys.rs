@@ -65,7 +65,7 @@ pub(super) const HUNG_DISK: &str = "holdings.hung-disk";
 pub(super) const STAND_INS: &str = "holdings.stand-ins.";
 /// `1` if the node takes a share of the unserved shards while there is no leader.
 pub(super) const MAY_STAND_IN: &str = "holdings.may-stand-in";
-/// `1` if the node hands shards over to their replicas without a move in the shard map.
+/// Always `1`. Without it, nodes of 0.6.0 do not expect the node to hand shards over to their replicas unasked.
 pub(super) const SWAPS: &str = "holdings.swaps";
 /// The name of the machine that the node runs on; empty if not configured.
 pub(super) const MACHINE: &str = "holdings.machine";

@@ -48,8 +48,8 @@ pub(super) fn successors(
         let Some(owner) = shard.owner.as_ref().filter(|_| shard.moving_to.is_none()) else {
             continue;
         };
-        let swaps = holdings.get(owner).is_some_and(|report| report.swaps && report.can_write);
-        if !swaps || !is_alive(owner) {
+        let can_write = holdings.get(owner).is_some_and(|report| report.can_write);
+        if !can_write || !is_alive(owner) {
             continue;
         }
         let is_leaving = !stays(map, owner);

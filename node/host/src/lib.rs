@@ -93,7 +93,6 @@ pub fn holdings(disk: &DiskReport, reaches_database: bool) -> Holdings {
     holdings.copies.extend(disk.copies.iter().copied().map(ShardId));
     holdings.disk_bytes.extend(disk.bytes.iter().map(|(shard, bytes)| (ShardId(*shard), *bytes)));
     (holdings.can_write, holdings.reaches_database) = (!disk.is_unwritable, reaches_database);
-    holdings.swaps = true;
     holdings
 }
 

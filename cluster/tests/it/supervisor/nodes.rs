@@ -401,7 +401,6 @@ pub async fn with_timeout<F: Future>(what: &str, future: F) -> F::Output {
 fn holdings(copies: impl IntoIterator<Item = ShardId>) -> Holdings {
     let mut holdings = Holdings::default();
     holdings.copies.extend(copies);
-    holdings.swaps = true;
     holdings
 }
 

@@ -33,7 +33,6 @@ fn assignments(epoch: u64, owner: u64, replica: u64) -> Vec<Assignment> {
 fn report(fake: &Fake, node: u64, change: impl FnOnce(&mut Holdings)) {
     let mut report = Holdings::default();
     report.copies.extend((0..SHARDS).map(ShardId));
-    report.swaps = true;
     change(&mut report);
     fake.holdings.lock().unwrap().insert(name(node), Arc::new(report));
     fake.see(node, |_| {});
@@ -173,7 +172,7 @@ async fn an_owner_never_resumes_writing_after_a_proposal_without_an_answer() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_leader_moves_the_shards_of_an_owner_of_an_earlier_release() {
+async fn the_leader_moves_the_shards_of_an_owner_that_cannot_write() {
     let fake = Fake::new(2, SHARDS);
     fake.apply(Command::Assign { assignments: assignments(0, 1, 0) });
     (0..2).for_each(|node| report(&fake, node, |_| {}));
@@ -185,7 +184,7 @@ async fn the_leader_moves_the_shards_of_an_owner_of_an_earlier_release() {
     };
     sleep(Duration::from_secs(5)).await;
     assert!(!has_begun_moves(&node));
-    report(&node.fake, 1, |report| report.swaps = false);
+    report(&node.fake, 1, |report| report.can_write = false);
     node.until("moves are begun", has_begun_moves).await;
 }
 

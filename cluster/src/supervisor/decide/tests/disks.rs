@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::*;
-use crate::gossip::Holdings;
+use crate::gossip::{Holdings, HoldingsView};
 use crate::placement::Space;
 use crate::shard_map::Shard;
+use crate::supervisor::swaps::successors;
 
 const SHARD_BYTES: u64 = 10 << 20;
 
-/// A cluster whose nodes follow the map: they download what it gives them, end moves, and report their disks.
+/// A cluster whose nodes follow the map: they download what it gives them, end moves, swap, and report their disks.
 pub(super) struct Disks {
     pub world: TestCluster,
     reports: BTreeMap<NodeName, Holdings>,
@@ -55,8 +56,9 @@ impl Disks {
         while self.world.now < end {
             self.follow_map();
             let reports = self.reports.clone().into_iter();
-            let holdings = reports.map(|(name, report)| (name, Arc::new(report))).collect();
-            self.world.memory.set_reports(Arc::new(holdings), self.space.clone());
+            let holdings = reports.map(|(name, report)| (name, Arc::new(report)));
+            let holdings: Arc<HoldingsView> = Arc::new(holdings.collect());
+            self.world.memory.set_reports(Arc::clone(&holdings), self.space.clone());
             let actions = self.world.run(TICK);
             proposed += commands(&actions).len();
             let TestCluster { map, peers, raft, memory, rules, now, .. } = &mut self.world;
@@ -64,8 +66,29 @@ impl Disks {
             if actions.is_empty() && super::super::checks_balance(&situation) {
                 memory.set_balanced(*now);
             }
+            self.swap(&holdings);
         }
         proposed
+    }
+
+    /// Lets the running owners hand shards over to their replicas.
+    fn swap(&mut self, holdings: &HoldingsView) {
+        let TestCluster { map, peers, rules, silent, .. } = &mut self.world;
+        for (number, successor) in successors(map, peers, holdings) {
+            let shard = map.shard(number).unwrap().clone();
+            let owner = shard.owner.unwrap();
+            if silent.contains(&owner) {
+                continue;
+            }
+            let mut replicas = shard.replicas;
+            replicas.retain(|replica| *replica != successor);
+            if rules.copies > 1 || map.members()[&owner].leaving {
+                replicas.push(owner);
+            }
+            let assignment =
+                Assignment { shard: number, seen: shard.epoch, owner: successor, replicas };
+            map.apply(Command::Assign { assignments: vec![assignment] });
+        }
     }
 
     fn follow_map(&mut self) {
