@@ -89,11 +89,13 @@ pub trait LocalShards: Send + Sync + 'static {
 
 /// Returns what a node gossips about its disk.
 pub fn holdings(disk: &DiskReport, reaches_database: bool) -> Holdings {
-    let mut holdings = Holdings::default();
-    holdings.copies.extend(disk.copies.iter().copied().map(ShardId));
-    holdings.disk_bytes.extend(disk.bytes.iter().map(|(shard, bytes)| (ShardId(*shard), *bytes)));
-    (holdings.can_write, holdings.reaches_database) = (!disk.is_unwritable, reaches_database);
-    holdings
+    Holdings {
+        copies: disk.copies.iter().copied().map(ShardId).collect(),
+        disk_bytes: disk.bytes.iter().map(|(shard, bytes)| (ShardId(*shard), *bytes)).collect(),
+        can_write: !disk.is_unwritable,
+        reaches_database,
+        ..Holdings::default()
+    }
 }
 
 pub fn shard_host(shards: Arc<dyn LocalShards>) -> Arc<dyn ShardHost> {

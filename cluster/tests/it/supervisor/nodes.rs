@@ -399,9 +399,7 @@ pub async fn with_timeout<F: Future>(what: &str, future: F) -> F::Output {
 }
 
 fn holdings(copies: impl IntoIterator<Item = ShardId>) -> Holdings {
-    let mut holdings = Holdings::default();
-    holdings.copies.extend(copies);
-    holdings
+    Holdings { copies: copies.into_iter().collect(), ..Holdings::default() }
 }
 
 async fn publish_facts(

@@ -102,8 +102,7 @@ fn a_copy_is_asked_when_the_owner_is_gone() {
     report(1, false);
     assert_eq!((asked().as_str(), holders().0.as_str()), ("node-1", "node-1 node-2 "));
     // An owner that has taken the shard over without the database could only report its copy as possibly old.
-    let mut without_database = Holdings::default();
-    without_database.reaches_database = false;
+    let without_database = Holdings { reaches_database: false, ..Holdings::default() };
     fake.holdings.lock().unwrap().insert(name(1), Arc::new(without_database));
     fake.see(1, |peer| peer.map_version += 1);
     assert_eq!((asked().as_str(), holders().0.as_str()), ("node-2", "node-2 node-1 "));

@@ -23,7 +23,7 @@ fn grant_id(key: &str) -> Digest {
 impl Access {
     /// Stores the grant of a sign-in, and returns its key. Returns `None` without a refresh token, or after a failure; the
     /// next renewal then tries again.
-    pub async fn keep_login(&self, Login { caller, tokens, .. }: &Login) -> Option<Secret> {
+    pub async fn keep_login(&self, Login { caller, tokens }: &Login) -> Option<Secret> {
         let grants = &self.control.as_ref()?.grants;
         if tokens.refresh_token.is_none() || !grants.catalog().is_available() {
             return None;

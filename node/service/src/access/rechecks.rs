@@ -259,7 +259,7 @@ impl Check {
         provider: &Provider,
         before: &Tokens,
     ) -> Result<Confirmed, CheckFailure> {
-        let Login { caller: person, tokens, .. } = provider.refresh_login(before).await?;
+        let Login { caller: person, tokens } = provider.refresh_login(before).await?;
         let id_token = tokens.id_token.clone();
         let tokens = GrantedTokens::OpenId(tokens);
         self.store_renewed(&tokens).await?;

@@ -41,7 +41,7 @@ impl Access {
     /// the cookie's value.
     pub async fn begin_login_session(
         &self,
-        Login { caller, tokens, .. }: &Login,
+        Login { caller, tokens }: &Login,
     ) -> Result<Secret, SignInFailure> {
         self.record_sign_in(caller, issued_at(tokens.id_token.expose())).await?;
         self.link_by_id_token(caller, tokens.id_token.expose()).await?;

@@ -107,8 +107,8 @@ impl Cluster {
     /// Returns a value that changes with everything that is gossiped, except for the load and for small amounts of space.
     fn state_without_shards(&self) -> (u64, Holdings, Facts) {
         let changes = self.manager.shard_changes();
-        let mut disk = DiskReport::default();
-        disk.is_unwritable = self.manager.is_disk_unwritable();
+        let is_unwritable = self.manager.is_disk_unwritable();
+        let disk = DiskReport { is_unwritable, ..DiskReport::default() };
         let mut facts = self.node_facts();
         facts.disk_free /= (facts.disk_total / DISK_STEPS).max(1);
         (changes, self.holdings_of(&disk), facts)

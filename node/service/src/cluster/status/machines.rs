@@ -125,8 +125,8 @@ mod tests {
         copies: usize,
     ) -> Vec<CriticalMachine> {
         let reports = Vec::from_iter(machines.chars().enumerate().map(|(number, machine)| {
-            let mut held = Holdings::default();
-            held.machine = (machine != '?').then(|| machine.to_string());
+            let machine = (machine != '?').then(|| machine.to_string());
+            let mut held = Holdings { machine, ..Holdings::default() };
             held.copies.extend((number < holders).then_some(ShardId(0)));
             (format!("node-{number}"), held)
         }));
