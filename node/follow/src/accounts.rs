@@ -154,7 +154,7 @@ impl Accounts {
                 return Ok(false);
             }
             let asked = stream::iter(batch)
-                .map(|login| async move { (login, self.forge.profile(login).await) });
+                .map(|login| async move { (login, self.forge.account(login).await) });
             let mut asked = asked.buffered(AT_ONCE);
             while let Some((login, found)) = asked.next().await {
                 if into.is_stopped() {
@@ -245,12 +245,7 @@ fn folder(login: &str) -> String {
 }
 
 /// Creates the document, whose text consists of the names and the description.
-fn document(
-    connection: &Connection,
-    login: &str,
-    (found, is_public): &(Account, bool),
-    at: i64,
-) -> Document {
+fn document(connection: &Connection, login: &str, found: &Account, at: i64) -> Document {
     let id = account(connection.id, login);
     let kind = match found.is_organisation {
         true => TicketKind::Organisation,
@@ -267,7 +262,7 @@ fn document(
         title: title.clone(),
         author: found.login.clone(),
         url: found.link.clone(),
-        shown_with: Some(if *is_public { id } else { behind_sign_in(id) }),
+        shown_with: Some(if found.is_public { id } else { behind_sign_in(id) }),
         ..Ticket::default()
     };
     let description = found.description.replace("\r\n", "\n");

@@ -120,8 +120,7 @@ impl Forges {
         });
         let answers = Some(self.answers.with_store(store));
         let options = ClientOptions { login: access.login, public_only: self.public_only, answers };
-        let forge =
-            aeterna_forge::open_with_budget(address, options, budget.clone(), priority, pauses)?;
+        let forge = aeterna_forge::open(address, options, budget.clone(), priority, pauses)?;
         Ok((forge, budget))
     }
 

@@ -121,7 +121,7 @@ pub(super) struct Feeds<'a> {
     fetched: Mutex<BTreeSet<String>>,
 }
 
-/// Digests of [`aeterna_forge::RepositoryDetails::stamp`], by the forge's id of each repository.
+/// Digests of [`aeterna_forge::ListedRepository::stamp`], by the forge's id of each repository.
 #[derive(Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct Stamps(BTreeMap<String, u32>);
 

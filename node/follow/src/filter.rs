@@ -61,6 +61,9 @@ mod tests {
             bytes: Some(3 << 20),
             pushed: String::new(),
             has_wiki: false,
+            clone_urls: Vec::new(),
+            stamp: String::new(),
+            sets: None,
         };
         change(&mut filter, &mut listed);
         Filter::new(&filter).unwrap().passes(&listed)

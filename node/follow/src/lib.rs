@@ -35,6 +35,9 @@
 //! #   bytes: None,
 //! #   pushed: String::new(),
 //! #   has_wiki: false,
+//! #   clone_urls: Vec::new(),
+//! #   stamp: String::new(),
+//! #   sets: None,
 //! };
 //! let wanted = ConnectionFilter { include: vec!["acme/api-*".to_owned()], ..Default::default() };
 //! let filter = Filter::new(&wanted)?;

@@ -13,7 +13,7 @@ use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use aeterna_forge::sets::requests_for;
-use aeterna_forge::{Forge, ForgeError, IdentifiedReaders, Kind, ListedRepository, Visibility};
+use aeterna_forge::{Forge, ForgeError, Kind, ListedRepository, Readers, Visibility};
 use aeterna_repo::catalog::readings::{Reading, StoredReading};
 use aeterna_repo::catalog::{Catalog, CatalogError, Connection, ForgeProblem};
 use parking_lot::Mutex;
@@ -145,10 +145,10 @@ impl<'a> Readings<'a> {
         };
         let found = match self.forge.sets().filter(|_| source.sets.is_some()) {
             Some(sets) => sets.direct_readers(listed).await,
-            None => self.forge.identified_readers(listed).await,
+            None => self.forge.readers(listed).await,
         };
         let nobody = Reading { at, source: Some(to_stored(&source)), ..Reading::default() };
-        let IdentifiedReaders { logins, ids, pull_requests, .. } = match found {
+        let Readers { code, issues, ids, pull_requests } = match found {
             Err(error) if self.affects_one_repository(&error) => {
                 let problem = ForgeProblem { reason: error.to_string(), missing_since: None };
                 return Ok((nobody, Some(problem)));
@@ -156,9 +156,8 @@ impl<'a> Readings<'a> {
             found => found?,
         };
         self.note_response();
-        let code =
-            logins.code.iter().map(|login| (login.clone(), ids.get(login).copied())).collect();
-        let (requests, issues) = (requests_for(logins.code.len()), logins.issues);
+        let requests = requests_for(code.len());
+        let code = code.iter().map(|login| (login.clone(), ids.get(login).copied())).collect();
         Ok((Reading { requests, code, issues, pull_requests, sets: source.sets, ..nobody }, None))
     }
 

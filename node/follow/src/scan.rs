@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use aeterna_access::without_secrets;
 use aeterna_backoff::Backoff;
-use aeterna_forge::{Address, AddressError, Forge, ForgeError, Priority, RepositoryDetails};
+use aeterna_forge::{Address, AddressError, Forge, ForgeError, Priority};
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::{CatalogError, Connection, Restrictions, TrackedRepository, Work};
 use futures_util::{FutureExt, StreamExt, stream};
@@ -312,33 +312,33 @@ impl<'a> Scan<'a> {
     async fn list(&self, known: &mut HashMap<String, TrackedRepository>) -> Result<(), ScanError> {
         let (mut next, mut seen) = (None::<String>, HashSet::new());
         for _ in 0..MAX_PAGES {
-            let page = self.forge.details_page(next.as_deref()).await;
+            let page = self.forge.page(next.as_deref()).await;
             if next.is_none() && page.as_ref().is_err_and(missing::hides_list) {
                 self.unstored.lock().extend(missing::of_hidden_list(self.connection, known));
             }
             let mut page = page?;
             // Pages overlap if the list changes between them.
-            page.repositories.retain(|one| seen.insert(one.repository.id.clone()));
+            page.repositories.retain(|one| seen.insert(one.id.clone()));
             if self.connection.by_forge && is_list(self.connection) {
                 self.classify(&mut page.repositories, known).await?;
             }
             for one in &mut page.repositories {
-                self.stamps.lock().insert(&one.repository.id, &one.stamp);
-                one.repository.shown_to = self.forge.visibility(&one.repository).await;
-                if one.repository.shown_to.has_readers() && self.filter.passes(&one.repository) {
-                    self.readings.announce(&one.repository.id);
+                self.stamps.lock().insert(&one.id, &one.stamp);
+                one.shown_to = self.forge.visibility(one).await;
+                if one.shown_to.has_readers() && self.filter.passes(one) {
+                    self.readings.announce(&one.id);
                 }
             }
             // Requests for readers may have to wait, and the page gets old meanwhile. So repositories that need none come
             // first, and then those that have just become private.
-            page.repositories.sort_by_key(|RepositoryDetails { repository, .. }| {
+            page.repositories.sort_by_key(|repository| {
                 let was_shown =
                     known.get(&repository.id).is_some_and(|one| one.connected.readers.is_none());
                 (self.connection.by_forge && repository.shown_to.has_readers(), !was_shown)
             });
-            for details in page.repositories {
+            for listed in page.repositories {
                 let mut status =
-                    self.of(details, true).await.map_err(|error| self.of_forge(error))?;
+                    self.of(listed, true).await.map_err(|error| self.of_forge(error))?;
                 let before = known.remove(&status.now.forge_id);
                 if is_list(self.connection) {
                     // A list ends only its own restrictions.

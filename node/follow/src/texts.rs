@@ -53,6 +53,9 @@ mod tests {
             bytes: None,
             pushed: String::new(),
             has_wiki: false,
+            clone_urls: Vec::new(),
+            stamp: String::new(),
+            sets: None,
         };
         assert_eq!(topics(&listed), ["cli", "ruby on rails", "web"]);
         let description = description(&listed);

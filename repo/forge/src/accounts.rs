@@ -9,6 +9,8 @@ pub struct Account {
     pub description: String,
     pub link: String,
     pub is_organisation: bool,
+    /// Whether the forge shows the profile without a sign-in.
+    pub is_public: bool,
 }
 
 #[cfg(test)]
@@ -48,6 +50,7 @@ mod tests {
                     description: description.to_owned(),
                     link: found.link.clone(),
                     is_organisation: login == "acme",
+                    is_public: true,
                 };
                 assert_eq!(found, expected, "{kind}");
             }

@@ -18,9 +18,7 @@ use super::http::Http;
 use super::list::{plain_name, without_login};
 use super::listing::Listing;
 use super::public;
-use super::repository::{
-    DetailsPage, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
-};
+use super::repository::{ListedRepository, Page, Readers, Visibility};
 
 /// The version of Azure DevOps Server 2020, which all later servers accept.
 pub(crate) const API_VERSION: &str = "6.0";
@@ -82,7 +80,7 @@ impl Repository {
         }
     }
 
-    fn details(self, organisation: &str) -> RepositoryDetails {
+    fn listed(self, organisation: &str) -> ListedRepository {
         // A name may consist only of characters that names here cannot have.
         let part = |name: &str, id: &str| match plain_name(name) {
             plain if plain.is_empty() => plain_name(id),
@@ -100,7 +98,7 @@ impl Repository {
             ..ListedRepository::new(self.id, name, without_login(&self.remote_url))
         };
         let others = self.valid_remote_urls.unwrap_or_default();
-        RepositoryDetails::new(listed, self.ssh_url.into_iter().chain(others))
+        listed.with_clone_urls(self.ssh_url.into_iter().chain(others))
     }
 }
 
@@ -165,18 +163,10 @@ fn path_of<'a>(owner: &'a [String], resource: [&'a str; 3]) -> Vec<&'a str> {
 
 #[async_trait]
 impl Forge for Azure {
-    async fn page(&self, after: Option<&str>) -> Result<Page, ForgeError> {
-        self.details_page(after).await.map(Page::from)
-    }
-
-    async fn repository(&self, id: &str) -> Result<Option<ListedRepository>, ForgeError> {
-        Ok(self.details(id).await?.map(|found| found.repository))
-    }
-
-    async fn details_page(&self, _: Option<&str>) -> Result<DetailsPage, ForgeError> {
+    async fn page(&self, _: Option<&str>) -> Result<Page, ForgeError> {
         let all = self.all().await?;
         if all.is_empty() {
-            return Ok(DetailsPage::default());
+            return Ok(Page::default());
         }
         // All repositories at an address belong to one organisation.
         let organisations = all.iter().filter_map(Repository::organisation);
@@ -184,11 +174,11 @@ impl Forge for Azure {
         else {
             return Err(self.http.unexpected(&[], "clone URLs without /_git/".to_owned()));
         };
-        let repositories = all.into_iter().map(|one| one.details(&organisation)).collect();
-        Ok(DetailsPage { repositories, next: None })
+        let repositories = all.into_iter().map(|one| one.listed(&organisation)).collect();
+        Ok(Page { repositories, next: None })
     }
 
-    async fn details(&self, id: &str) -> Result<Option<RepositoryDetails>, ForgeError> {
+    async fn repository(&self, id: &str) -> Result<Option<ListedRepository>, ForgeError> {
         Ok(self.listing.of(self, &self.http).await?.get(id).cloned())
     }
 
@@ -299,9 +289,9 @@ mod tests {
             });
             let found: Repository = serde_json::from_value(found).unwrap();
             let (organisation, _) = found.organisation().unwrap();
-            let details = found.details(&organisation);
-            assert_eq!(details.repository.name, expected, "{url}");
-            assert_eq!(details.clone_urls, ["git@ssh.example:v3/corp/Pay/app"]);
+            let listed = found.listed(&organisation);
+            assert_eq!(listed.name, expected, "{url}");
+            assert_eq!(listed.clone_urls, ["git@ssh.example:v3/corp/Pay/app"]);
         }
     }
 

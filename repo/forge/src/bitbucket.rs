@@ -12,9 +12,7 @@ use super::hooks;
 use super::http::Http;
 use super::list::without_login;
 use super::pages::ListPage;
-use super::repository::{
-    DetailsPage, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
-};
+use super::repository::{ListedRepository, Page, Readers, Visibility};
 
 pub(crate) struct Bitbucket {
     http: Http,
@@ -56,12 +54,12 @@ pub(crate) struct Link {
     pub(crate) href: String,
 }
 
-impl From<Repository> for RepositoryDetails {
+impl From<Repository> for ListedRepository {
     fn from(repository: Repository) -> Self {
         let https = repository.links.clone.iter().find(|link| link.name == "https");
         let is_private =
             repository.is_private || repository.project.is_some_and(|one| one.is_private);
-        let listed = ListedRepository {
+        let listed = Self {
             url: https.map(|link| without_login(&link.href)).unwrap_or_default(),
             id: repository.uuid,
             name: repository.full_name,
@@ -75,8 +73,11 @@ impl From<Repository> for RepositoryDetails {
             bytes: Some(repository.size),
             pushed: repository.updated_on,
             has_wiki: false,
+            clone_urls: Vec::new(),
+            stamp: String::new(),
+            sets: None,
         };
-        Self::new(listed, repository.links.clone.into_iter().map(|link| link.href))
+        listed.with_clone_urls(repository.links.clone.into_iter().map(|link| link.href))
     }
 }
 
@@ -89,26 +90,18 @@ impl Bitbucket {
 #[async_trait]
 impl Forge for Bitbucket {
     async fn page(&self, after: Option<&str>) -> Result<Page, ForgeError> {
-        self.details_page(after).await.map(Page::from)
-    }
-
-    async fn repository(&self, id: &str) -> Result<Option<ListedRepository>, ForgeError> {
-        Ok(self.details(id).await?.map(|found| found.repository))
-    }
-
-    async fn details_page(&self, after: Option<&str>) -> Result<DetailsPage, ForgeError> {
         let (path, query) =
             (["repositories", &self.workspace], [("pagelen", "100"), ("sort", "created_on")]);
         let found: Option<ListPage<Repository>> = self.http.list_page(&path, &query, after).await?;
         let part = found.ok_or_else(|| self.http.no_owner(&self.workspace))?;
-        let repositories = part.entries.into_iter().map(RepositoryDetails::from).collect();
-        Ok(DetailsPage { repositories, next: part.next })
+        let repositories = part.entries.into_iter().map(ListedRepository::from).collect();
+        Ok(Page { repositories, next: part.next })
     }
 
-    async fn details(&self, id: &str) -> Result<Option<RepositoryDetails>, ForgeError> {
+    async fn repository(&self, id: &str) -> Result<Option<ListedRepository>, ForgeError> {
         let path = ["repositories", &self.workspace, id];
         let found: Result<Option<Repository>, _> = self.http.get(&path, &[]).await;
-        Ok(found.map_err(ForgeError::of_repository)?.map(RepositoryDetails::from))
+        Ok(found.map_err(ForgeError::of_repository)?.map(ListedRepository::from))
     }
 
     async fn readers(&self, _: &ListedRepository) -> Result<Readers, ForgeError> {
@@ -131,8 +124,8 @@ impl Forge for Bitbucket {
 
 #[cfg(test)]
 mod tests {
-    use super::super::testing::{FakeForge, login};
-    use super::super::{Address, ClientOptions, Kind, Visibility, open};
+    use super::super::testing::{FakeForge, login, unmetered_client};
+    use super::super::{Address, ClientOptions, Kind, Visibility};
 
     const LIST: &str = "/2.0/repositories/acme?pagelen=100&sort=created_on";
     /// Response as in Bitbucket's description of its REST API.
@@ -152,8 +145,7 @@ mod tests {
         let found = &page.repositories[0];
         assert_eq!(found.url, "https://bitbucket.org/acme/api.git");
         assert_eq!((found.shown_to, found.fork, found.empty), (Visibility::Members, false, false));
-        let details = forge.details_page(None).await.unwrap().repositories;
-        assert_eq!(details[0].clone_urls, ["git@bitbucket.org:acme/api.git"]);
+        assert_eq!(found.clone_urls, ["git@bitbucket.org:acme/api.git"]);
         let last = forge.page(page.next.as_deref()).await.unwrap();
         assert!(last.repositories.is_empty() && last.next.is_none());
         assert!(server.asked.lock().unwrap()[0].ends_with(" basic"));
@@ -165,7 +157,7 @@ mod tests {
         let address = Address::new(Kind::Bitbucket, &format!("{}/acme", server.url), true).unwrap();
         let access =
             ClientOptions { login: Some(login("x-token-auth")), ..ClientOptions::default() };
-        open(&address, access).unwrap().page(None).await.unwrap();
+        unmetered_client(&address, access).page(None).await.unwrap();
         assert!(server.asked.lock().unwrap()[0].ends_with(" bearer"));
     }
 }

@@ -17,9 +17,7 @@ use super::listing::Listing;
 use super::members;
 use super::pages::ListPage;
 use super::public;
-use super::repository::{
-    DetailsPage, IdentifiedReaders, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
-};
+use super::repository::{ListedRepository, Page, Readers, Visibility};
 
 /// The default of the server's limit on the size of a page.
 const SIZE: (&str, &str) = ("limit", "1000");
@@ -60,21 +58,21 @@ struct User {
     active: bool,
 }
 
-impl From<Repository> for RepositoryDetails {
+impl From<Repository> for ListedRepository {
     fn from(repository: Repository) -> Self {
         // An administrator can turn HTTP off for git.
         let link = repository.links.clone.iter().min_by_key(|link| link.name != "http");
         let url = link.map(|link| without_login(&link.href)).unwrap_or_default();
         let name = format!("{}/{}", repository.project.key.to_lowercase(), repository.slug);
         let is_public = repository.public || repository.project.public;
-        let listed = ListedRepository {
+        let listed = Self {
             shown_to: if is_public { Visibility::Everyone } else { Visibility::Members },
             fork: repository.origin.is_some(),
             archived: repository.archived,
             description: repository.description.unwrap_or_default(),
-            ..ListedRepository::new(repository.id.to_string(), plain_name(&name), url)
+            ..Self::new(repository.id.to_string(), plain_name(&name), url)
         };
-        Self::new(listed, repository.links.clone.into_iter().map(|link| link.href))
+        listed.with_clone_urls(repository.links.clone.into_iter().map(|link| link.href))
     }
 }
 
@@ -87,25 +85,17 @@ impl BitbucketDc {
 #[async_trait]
 impl Forge for BitbucketDc {
     async fn page(&self, after: Option<&str>) -> Result<Page, ForgeError> {
-        self.details_page(after).await.map(Page::from)
-    }
-
-    async fn repository(&self, id: &str) -> Result<Option<ListedRepository>, ForgeError> {
-        Ok(self.details(id).await?.map(|found| found.repository))
-    }
-
-    async fn details_page(&self, after: Option<&str>) -> Result<DetailsPage, ForgeError> {
         let found: Option<ListPage<Repository>> = match &self.project {
             Some(key) => self.http.list_page(&["projects", key, "repos"], &[SIZE], after).await?,
             None => self.http.list_page(&["repos"], &[SIZE, ("archived", "ALL")], after).await?,
         };
         let part =
             found.ok_or_else(|| self.http.no_owner(self.project.as_deref().unwrap_or("repos")))?;
-        let repositories = part.entries.into_iter().map(RepositoryDetails::from).collect();
-        Ok(DetailsPage { repositories, next: part.next })
+        let repositories = part.entries.into_iter().map(ListedRepository::from).collect();
+        Ok(Page { repositories, next: part.next })
     }
 
-    async fn details(&self, id: &str) -> Result<Option<RepositoryDetails>, ForgeError> {
+    async fn repository(&self, id: &str) -> Result<Option<ListedRepository>, ForgeError> {
         Ok(self.listing.of(self, &self.http).await?.get(id).cloned())
     }
 
@@ -125,10 +115,6 @@ impl Forge for BitbucketDc {
         public::visibility(&self.http, (repository, Visibility::Members), is_open).await
     }
 
-    async fn readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError> {
-        Ok(self.identified_readers(repository).await?.logins)
-    }
-
     async fn account_id(&self, login: &str) -> Result<Option<u64>, ForgeError> {
         // The filter also matches parts of names.
         let found: Option<Vec<User>> =
@@ -140,10 +126,7 @@ impl Forge for BitbucketDc {
     }
 
     /// The server resolves groups, and the permissions that come from the project or are global.
-    async fn identified_readers(
-        &self,
-        repository: &ListedRepository,
-    ) -> Result<IdentifiedReaders, ForgeError> {
+    async fn readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError> {
         let query = [
             SIZE,
             ("permission.1", "LICENSED_USER"),
@@ -195,8 +178,7 @@ mod tests {
         let forge = server.client(Kind::BitbucketDc, "projects/SHOP");
         let app = forge.repository("1").await.unwrap().unwrap();
         assert_eq!((&*app.name, &*app.url), ("shop/app", "https://git.example/scm/shop/app.git"));
-        let details = forge.details("1").await.unwrap().unwrap();
-        assert_eq!(details.clone_urls, ["ssh://git@git.example:7999/shop/app.git"]);
+        assert_eq!(app.clone_urls, ["ssh://git@git.example:7999/shop/app.git"]);
         assert_eq!(Vec::from_iter(forge.readers(&app).await.unwrap().code), ["ann"]);
         let web = forge.repository("2").await.unwrap().unwrap();
         assert_eq!((web.shown_to, web.fork, web.archived), (Visibility::Everyone, true, true));

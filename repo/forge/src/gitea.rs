@@ -21,10 +21,7 @@ use super::members::{self, MemberCache, Members};
 use super::pages::ListPage;
 use super::public;
 use super::pull_requests::{self, PullRequest};
-use super::repository::{
-    DetailsPage, Identified, IdentifiedReaders, ListedRepository, Page, Readers, RepositoryDetails,
-    Visibility,
-};
+use super::repository::{Identified, ListedRepository, Page, Readers, Visibility};
 use super::tickets::{Issues, Tickets};
 
 /// Largest page size that servers allow by default.
@@ -119,10 +116,10 @@ fn is_unknown_private() -> bool {
     true
 }
 
-impl From<Repository> for RepositoryDetails {
+impl From<Repository> for ListedRepository {
     fn from(repository: Repository) -> Self {
         let of_owner = repository.owner.map(|owner| owner.visibility).unwrap_or_default();
-        let listed = ListedRepository {
+        let listed = Self {
             id: repository.id.to_string(),
             name: repository.full_name,
             url: repository.clone_url,
@@ -141,8 +138,11 @@ impl From<Repository> for RepositoryDetails {
             bytes: Some(repository.size << 10),
             pushed: repository.updated_at,
             has_wiki: repository.has_wiki,
+            clone_urls: Vec::new(),
+            stamp: String::new(),
+            sets: None,
         };
-        Self::new(listed, repository.ssh_url)
+        listed.with_clone_urls(repository.ssh_url)
     }
 }
 
@@ -177,7 +177,7 @@ impl Gitea {
         found.ok_or_else(|| self.http.no_owner("repositories"))
     }
 
-    fn read(&self, repository: Repository) -> RepositoryDetails {
+    fn read(&self, repository: Repository) -> ListedRepository {
         if let Some(owner) = repository.owner.as_ref().and_then(|owner| owner.id) {
             self.repository_owners.lock().insert(repository.id.to_string(), owner);
         }
@@ -188,10 +188,7 @@ impl Gitea {
         self.members.get(&self.http, path, SIZE).await
     }
 
-    async fn readers_of(
-        &self,
-        repository: &ListedRepository,
-    ) -> Result<IdentifiedReaders, ForgeError> {
+    async fn readers_of(&self, repository: &ListedRepository) -> Result<Readers, ForgeError> {
         let (owner, name) = repository.name.split_once('/').unwrap_or_default();
         let path = ["repos", owner, name, "collaborators"];
         let collaborators = members::list(&self.http, &path, &[SIZE]).await?;
@@ -211,13 +208,12 @@ impl Gitea {
             members::add(&mut readers, self.members(&["orgs", owner, "members"]).await?, true);
         }
         // One team may give access to the code, and another to the pull requests.
-        let mut of_pulls = readers.logins.issues.clone();
+        let mut of_pulls = readers.issues.clone();
         for team in teams.iter().filter(|team| team.reads(PULLS)) {
             let members = self.members(&["teams", &team.id.to_string(), "members"]).await?;
-            of_pulls
-                .extend(members.into_keys().filter(|login| readers.logins.code.contains(login)));
+            of_pulls.extend(members.into_keys().filter(|login| readers.code.contains(login)));
         }
-        readers.pull_requests = (of_pulls != readers.logins.issues).then_some(of_pulls);
+        readers.pull_requests = (of_pulls != readers.issues).then_some(of_pulls);
         Ok(readers)
     }
 
@@ -230,20 +226,12 @@ impl Gitea {
 #[async_trait]
 impl Forge for Gitea {
     async fn page(&self, after: Option<&str>) -> Result<Page, ForgeError> {
-        self.details_page(after).await.map(Page::from)
+        let part = self.list(&[SIZE], after).await?;
+        let repositories = part.entries.into_iter().map(|one| self.read(one)).collect();
+        Ok(Page { repositories, next: part.next })
     }
 
     async fn repository(&self, id: &str) -> Result<Option<ListedRepository>, ForgeError> {
-        Ok(self.details(id).await?.map(|found| found.repository))
-    }
-
-    async fn details_page(&self, after: Option<&str>) -> Result<DetailsPage, ForgeError> {
-        let part = self.list(&[SIZE], after).await?;
-        let repositories = part.entries.into_iter().map(|one| self.read(one)).collect();
-        Ok(DetailsPage { repositories, next: part.next })
-    }
-
-    async fn details(&self, id: &str) -> Result<Option<RepositoryDetails>, ForgeError> {
         let found = match self.http.get(&["repositories", id], &[]).await {
             Err(ForgeError::SignIn { has_login: false, .. }) => self.find_in_list(id).await,
             found => found,
@@ -257,18 +245,11 @@ impl Forge for Gitea {
         public::visibility(&self.http, (repository, Visibility::Accounts), is_open).await
     }
 
-    async fn readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError> {
-        Ok(self.identified_readers(repository).await?.logins)
-    }
-
     async fn account_id(&self, login: &str) -> Result<Option<u64>, ForgeError> {
         members::account_id(&self.http, login).await
     }
 
-    async fn identified_readers(
-        &self,
-        repository: &ListedRepository,
-    ) -> Result<IdentifiedReaders, ForgeError> {
+    async fn readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError> {
         self.readers_of(repository).await.map_err(ForgeError::of_repository)
     }
 
@@ -294,10 +275,6 @@ impl Forge for Gitea {
     }
 
     async fn account(&self, login: &str) -> Result<Option<Account>, ForgeError> {
-        Ok(self.profile(login).await?.map(|(account, _)| account))
-    }
-
-    async fn profile(&self, login: &str) -> Result<Option<(Account, bool)>, ForgeError> {
         let mut is_organisation = true;
         let mut found: Option<Profile> = self.http.get(&["orgs", login], &[]).await?;
         if found.is_none() {
@@ -308,14 +285,14 @@ impl Forge for Gitea {
             // A private user's name is visible to others, but not the profile.
             let is_shown = is_organisation || found.visibility != "private";
             let shown = |text: String| if is_shown { text } else { String::new() };
-            let account = Account {
+            Account {
                 login: found.login.or(found.username).unwrap_or_else(|| login.to_owned()),
                 name: shown(found.full_name),
                 description: shown(found.description),
                 link: self.http.page(login),
                 is_organisation,
-            };
-            (account, matches!(found.visibility.as_str(), "public" | ""))
+                is_public: matches!(found.visibility.as_str(), "public" | ""),
+            }
         }))
     }
 
@@ -335,7 +312,7 @@ impl Forge for Gitea {
 #[cfg(test)]
 mod tests {
     use super::super::testing::FakeForge;
-    use super::super::{Kind, Readers, Visibility};
+    use super::super::{Kind, Visibility};
 
     const REPOSITORY: &str = r#"{"id": 7, "full_name": "acme/app", "clone_url": "", "ssh_url": "git@ssh.example:acme/app.git", "private": true}"#;
     /// Excerpts of teams as Gitea 1.26 returns them.
@@ -360,14 +337,11 @@ mod tests {
         .await;
         let forge = server.client(Kind::Gitea, "acme");
         let repository = forge.repository("7").await.unwrap().unwrap();
-        let details = forge.details("7").await.unwrap().unwrap();
-        assert_eq!(details.clone_urls, ["git@ssh.example:acme/app.git"]);
-        let names = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
-        let expected =
-            Readers { code: names(&["ann", "bob", "eve"]), issues: names(&["ann", "eve"]) };
-        assert_eq!(forge.readers(&repository).await.unwrap(), expected);
-        let readers = forge.identified_readers(&repository).await.unwrap();
-        assert_eq!(readers.pull_requests, Some(expected.code));
+        assert_eq!(repository.clone_urls, ["git@ssh.example:acme/app.git"]);
+        let readers = forge.readers(&repository).await.unwrap();
+        assert_eq!(Vec::from_iter(&readers.code), ["ann", "bob", "eve"]);
+        assert_eq!(Vec::from_iter(&readers.issues), ["ann", "eve"]);
+        assert_eq!(readers.pull_requests, Some(readers.code));
     }
 
     #[tokio::test]

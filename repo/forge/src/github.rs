@@ -22,9 +22,7 @@ use super::members::{self, MemberCache};
 use super::pages::ListPage;
 use super::public;
 use super::pull_requests::{self, PullRequest};
-use super::repository::{
-    DetailsPage, IdentifiedReaders, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
-};
+use super::repository::{ListedRepository, Page, Readers, Visibility};
 use super::sets::Sets;
 use super::tickets::{Issues, Tickets};
 
@@ -85,14 +83,14 @@ struct Repository {
     open_issues_count: Option<u64>,
 }
 
-impl From<Repository> for RepositoryDetails {
+impl From<Repository> for ListedRepository {
     fn from(repository: Repository) -> Self {
         let shown_to = match repository.visibility.as_deref() {
             Some("internal") => Visibility::Accounts,
             Some("public") | None if !repository.private => Visibility::Everyone,
             _ => Visibility::Members,
         };
-        let listed = ListedRepository {
+        let listed = Self {
             id: repository.id.to_string(),
             name: repository.full_name,
             url: repository.clone_url,
@@ -105,8 +103,11 @@ impl From<Repository> for RepositoryDetails {
             bytes: Some(repository.size << 10),
             pushed: repository.pushed_at.unwrap_or_default(),
             has_wiki: repository.has_wiki,
+            clone_urls: Vec::new(),
+            stamp: String::new(),
+            sets: None,
         };
-        Self::new(listed, [repository.ssh_url, repository.git_url].into_iter().flatten())
+        listed.with_clone_urls([repository.ssh_url, repository.git_url].into_iter().flatten())
     }
 }
 
@@ -142,11 +143,7 @@ impl Github {
 
     /// Returns a page of a user's repositories. GitHub's list for a user only has public ones, so repositories that are
     /// shared with the credential come first.
-    async fn page_of_user(
-        &self,
-        owner: &str,
-        after: Option<&str>,
-    ) -> Result<DetailsPage, ForgeError> {
+    async fn page_of_user(&self, owner: &str, after: Option<&str>) -> Result<Page, ForgeError> {
         let public = after.and_then(|after| after.strip_prefix(PUBLIC));
         let shared = match public {
             None if self.http.has_login() => {
@@ -173,21 +170,20 @@ impl Github {
             of.is_some_and(|of| of.eq_ignore_ascii_case(owner))
         };
         let found = found.into_iter().filter(|one| is_theirs(one) && listed.insert(one.id));
-        Ok(DetailsPage { repositories: found.map(|one| self.read(one)).collect(), next })
+        Ok(Page { repositories: found.map(|one| self.read(one)).collect(), next })
     }
 
-    fn read(&self, repository: Repository) -> RepositoryDetails {
+    fn read(&self, repository: Repository) -> ListedRepository {
         let Repository { full_name, has_wiki, has_issues, open_issues_count, .. } = &repository;
         let stamp = json!([full_name, has_wiki, has_issues, open_issues_count]).to_string();
-        let mut details = RepositoryDetails { stamp, ..repository.into() };
-        let listed = &mut details.repository;
+        let mut listed = ListedRepository { stamp, ..repository.into() };
         // On github.com, anyone can have an account. There, an `internal` repository is visible to members of an
         // enterprise.
         if listed.shown_to == Visibility::Accounts && self.http.host() == "github.com" {
             listed.shown_to = Visibility::Organisation;
         }
-        details.sets = self.sets_of(&details.repository);
-        details
+        listed.sets = self.sets_of(&listed);
+        listed
     }
 }
 
@@ -212,14 +208,6 @@ const EVENTS: [&str; 15] = [
 #[async_trait]
 impl Forge for Github {
     async fn page(&self, after: Option<&str>) -> Result<Page, ForgeError> {
-        self.details_page(after).await.map(Page::from)
-    }
-
-    async fn repository(&self, id: &str) -> Result<Option<ListedRepository>, ForgeError> {
-        Ok(self.details(id).await?.map(|found| found.repository))
-    }
-
-    async fn details_page(&self, after: Option<&str>) -> Result<DetailsPage, ForgeError> {
         let part = if let Some(owner) = &self.owner {
             if !self.is_organisation(owner).await? {
                 return self.page_of_user(owner, after).await;
@@ -235,10 +223,10 @@ impl Forge for Github {
         };
         let part = part.ok_or_else(|| self.http.no_owner("repositories"))?;
         let repositories = part.entries.into_iter().map(|one| self.read(one)).collect();
-        Ok(DetailsPage { repositories, next: part.next })
+        Ok(Page { repositories, next: part.next })
     }
 
-    async fn details(&self, id: &str) -> Result<Option<RepositoryDetails>, ForgeError> {
+    async fn repository(&self, id: &str) -> Result<Option<ListedRepository>, ForgeError> {
         let found = self.http.get(&["repositories", id], &[]).await;
         Ok(found.map_err(ForgeError::of_repository)?.map(|found| self.read(found)))
     }
@@ -250,18 +238,11 @@ impl Forge for Github {
         public::visibility(&self.http, (repository, Visibility::Accounts), is_open).await
     }
 
-    async fn readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError> {
-        Ok(self.identified_readers(repository).await?.logins)
-    }
-
     async fn account_id(&self, login: &str) -> Result<Option<u64>, ForgeError> {
         members::account_id(&self.http, login).await
     }
 
-    async fn identified_readers(
-        &self,
-        repository: &ListedRepository,
-    ) -> Result<IdentifiedReaders, ForgeError> {
+    async fn readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError> {
         let (owner, name) = repository.name.split_once('/').unwrap_or_default();
         let path = ["repos", owner, name, "collaborators"];
         let found = members::list(&self.http, &path, &[("affiliation", "all"), SIZE]).await;
@@ -334,6 +315,7 @@ impl Forge for Github {
             name: found.name.unwrap_or_default(),
             description: found.description.or(found.bio).unwrap_or_default(),
             link: found.html_url,
+            is_public: true,
         }))
     }
 
@@ -415,7 +397,7 @@ mod tests {
         assert_eq!((last.repositories.len(), last.next), (1, None));
         assert_eq!(forge.repository("1296269").await.unwrap().as_ref(), Some(found));
         assert_eq!(
-            forge.details("1296269").await.unwrap().unwrap().clone_urls,
+            found.clone_urls,
             [
                 "git://github.com/octo-org/Hello-World.git",
                 "git@github.com:octo-org/Hello-World.git"

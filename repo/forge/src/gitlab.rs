@@ -19,10 +19,7 @@ use super::http::Http;
 use super::pages::ListPage;
 use super::public;
 use super::pull_requests::{self, PullRequest};
-use super::repository::{
-    DetailsPage, Identified, IdentifiedReaders, ListedRepository, Page, Readers, RepositoryDetails,
-    Visibility,
-};
+use super::repository::{Identified, ListedRepository, Page, Readers, Visibility};
 use super::sets::Sets;
 use super::tickets::Tickets;
 
@@ -109,9 +106,9 @@ struct Project {
     description: Option<String>,
 }
 
-impl From<Project> for RepositoryDetails {
+impl From<Project> for ListedRepository {
     fn from(project: Project) -> Self {
-        let listed = ListedRepository {
+        let listed = Self {
             id: project.id.to_string(),
             name: project.path_with_namespace,
             url: project.http_url_to_repo,
@@ -129,9 +126,11 @@ impl From<Project> for RepositoryDetails {
             // Left empty, because GitLab's `last_activity_at` can lag by an hour.
             pushed: String::new(),
             has_wiki: false,
+            clone_urls: Vec::new(),
+            stamp: String::new(),
+            sets: None,
         };
-        Self::new(
-            listed,
+        listed.with_clone_urls(
             [project.ssh_url_to_repo, project.kerberos_url_to_repo].into_iter().flatten(),
         )
     }
@@ -184,7 +183,7 @@ impl Gitlab {
     }
 
     /// Omits projects that are about to be deleted.
-    fn listed(&self, mut projects: Vec<Project>) -> Vec<RepositoryDetails> {
+    fn listed(&self, mut projects: Vec<Project>) -> Vec<ListedRepository> {
         projects.retain(|one| {
             one.marked_for_deletion_on.is_none() && one.marked_for_deletion_at.is_none()
         });
@@ -194,30 +193,22 @@ impl Gitlab {
                 project.visibility.get_or_insert_with(|| "private".to_owned());
             }
         }
-        let details = |one: Project| {
+        let describe = |one: Project| {
             let levels = [
                 &one.repository_access_level,
                 &one.issues_access_level,
                 &one.merge_requests_access_level,
             ];
             let stamp = json!([one.visibility, levels, one.default_branch]).to_string();
-            RepositoryDetails { stamp, sets: one.sets(), ..one.into() }
+            ListedRepository { stamp, sets: one.sets(), ..one.into() }
         };
-        projects.into_iter().map(details).collect()
+        projects.into_iter().map(describe).collect()
     }
 }
 
 #[async_trait]
 impl Forge for Gitlab {
     async fn page(&self, after: Option<&str>) -> Result<Page, ForgeError> {
-        self.details_page(after).await.map(Page::from)
-    }
-
-    async fn repository(&self, id: &str) -> Result<Option<ListedRepository>, ForgeError> {
-        Ok(self.details(id).await?.map(|found| found.repository))
-    }
-
-    async fn details_page(&self, after: Option<&str>) -> Result<DetailsPage, ForgeError> {
         let Some(owner) = &self.owner else {
             // GitLab lists more than 50,000 projects only with keyset pagination.
             let last = after.unwrap_or("0");
@@ -226,7 +217,7 @@ impl Forge for Gitlab {
             // A server without this endpoint is probably not GitLab.
             let found = found.ok_or_else(|| self.http.no_owner("projects"))?.entries;
             let next = found.last().map(|last| last.id.to_string());
-            return Ok(DetailsPage { repositories: self.listed(found), next });
+            return Ok(Page { repositories: self.listed(found), next });
         };
         // Projects of other groups can be shared with this one.
         let of_group = [("include_subgroups", "true"), ("with_shared", "false")];
@@ -238,10 +229,10 @@ impl Forge for Gitlab {
                 found.ok_or_else(|| self.http.no_owner(owner))?
             }
         };
-        Ok(DetailsPage { repositories: self.listed(part.entries), next: part.next })
+        Ok(Page { repositories: self.listed(part.entries), next: part.next })
     }
 
-    async fn details(&self, id: &str) -> Result<Option<RepositoryDetails>, ForgeError> {
+    async fn repository(&self, id: &str) -> Result<Option<ListedRepository>, ForgeError> {
         let found: Result<Option<Project>, _> = self.http.get(&["projects", id], &[]).await;
         let found = found.map_err(ForgeError::of_repository)?;
         Ok(self.listed(found.into_iter().collect()).pop())
@@ -254,20 +245,13 @@ impl Forge for Gitlab {
         public::visibility(&self.http, (repository, Visibility::Accounts), is_open).await
     }
 
-    async fn readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError> {
-        Ok(self.identified_readers(repository).await?.logins)
-    }
-
     async fn account_id(&self, login: &str) -> Result<Option<u64>, ForgeError> {
         let users: Option<Vec<Identified>> =
             self.http.get(&["users"], &[("username", login)]).await?;
         Ok(users.and_then(|users| users.into_iter().next()).map(|user| user.id))
     }
 
-    async fn identified_readers(
-        &self,
-        repository: &ListedRepository,
-    ) -> Result<IdentifiedReaders, ForgeError> {
+    async fn readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError> {
         self.readers_at(&["projects", &repository.id, "members", "all"], repository.shown_to).await
     }
 
@@ -321,6 +305,7 @@ impl Forge for Gitlab {
             description: found.description.or(found.bio).unwrap_or_default(),
             link: found.web_url,
             is_organisation: id.is_none(),
+            is_public: true,
         }))
     }
 
@@ -379,8 +364,7 @@ mod tests {
                 (found.name.as_str(), found.shown_to, found.fork),
                 ("group/sub/client", Visibility::Members, true)
             );
-            let details = forge.details_page(None).await.unwrap().repositories;
-            assert_eq!(details[0].clone_urls, ["git@ssh.example.com:group/sub/client.git"]);
+            assert_eq!(found.clone_urls, ["git@ssh.example.com:group/sub/client.git"]);
             match owner {
                 "group/sub" => assert_eq!(page.next, None),
                 "" => assert_eq!(forge.page(page.next.as_deref()).await.unwrap().next, None),

@@ -12,10 +12,9 @@
 //!
 //! ```
 //! use aeterna_forge::webhook::{self, Event};
-//! use aeterna_forge::{Address, ClientOptions, ForgeError, Kind, Page};
+//! use aeterna_forge::{Address, Forge, ForgeError, Kind, Page};
 //!
-//! async fn first_page(address: &Address) -> Result<Page, ForgeError> {
-//!     let forge = aeterna_forge::open(address, ClientOptions::default())?;
+//! async fn first_page(forge: &dyn Forge) -> Result<Page, ForgeError> {
 //!     forge.page(None).await
 //! }
 //!
@@ -78,9 +77,7 @@ pub use error::ForgeError;
 pub use http::{ClientOptions, Login};
 pub use pauses::Pause;
 pub use pull_requests::PullRequest;
-pub use repository::{
-    DetailsPage, IdentifiedReaders, ListedRepository, Page, Readers, RepositoryDetails, Visibility,
-};
+pub use repository::{ListedRepository, Page, Readers, Visibility};
 pub use tickets::{Comment, CommentCounts, EditedComment, Names, Ticket, TicketPage, Tickets};
 
 #[async_trait]
@@ -95,17 +92,6 @@ pub trait Forge: Send + Sync {
     /// After [`ForgeError::Repository`], other repositories can still be read.
     async fn repository(&self, id: &str) -> Result<Option<ListedRepository>, ForgeError>;
 
-    /// Like [`Forge::page`], with all clone URLs.
-    async fn details_page(&self, after: Option<&str>) -> Result<DetailsPage, ForgeError> {
-        let Page { repositories, next } = self.page(after).await?;
-        Ok(DetailsPage { repositories: repositories.into_iter().map(Into::into).collect(), next })
-    }
-
-    /// Like [`Forge::repository`], with all clone URLs.
-    async fn details(&self, id: &str) -> Result<Option<RepositoryDetails>, ForgeError> {
-        Ok(self.repository(id).await?.map(Into::into))
-    }
-
     /// Returns who may read a repository. A server can switch public access off while its repositories stay marked as
     /// public, so that mark counts only if the server answers a request without a credential. A client asks once.
     async fn visibility(&self, repository: &ListedRepository) -> Visibility {
@@ -118,20 +104,12 @@ pub trait Forge: Send + Sync {
     /// As for [`Forge::repository`], and always for forges that do not reveal readers: see [`Kind::reveals_readers`].
     async fn readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError>;
 
-    /// Like [`Forge::readers`], with the ids of their accounts.
-    async fn identified_readers(
-        &self,
-        repository: &ListedRepository,
-    ) -> Result<IdentifiedReaders, ForgeError> {
-        Ok(self.readers(repository).await?.into())
-    }
-
     /// Returns a client for teams and groups; `None` if this kind of forge has to be asked for each repository.
     fn sets(&self) -> Option<&dyn sets::Sets> {
         None
     }
 
-    /// Returns the id that [`Forge::identified_readers`] gives a login name; `None` if there is no such account.
+    /// Returns the id that [`Forge::readers`] gives a login name; `None` if there is no such account.
     async fn account_id(&self, _login: &str) -> Result<Option<u64>, ForgeError> {
         Ok(None)
     }
@@ -142,7 +120,7 @@ pub trait Forge: Send + Sync {
     }
 
     /// Returns the newest open pull requests of a repository, up to a limit. Returns `None` if the forge has no such
-    /// list, or hides it from readers whom [`IdentifiedReaders`] cannot tell apart.
+    /// list, or hides it from readers whom [`Readers`] cannot tell apart.
     async fn open_pull_requests(
         &self,
         _id: &str,
@@ -179,11 +157,6 @@ pub trait Forge: Send + Sync {
         Ok(None)
     }
 
-    /// Like [`Forge::account`], and whether the forge shows the profile without a sign-in.
-    async fn profile(&self, login: &str) -> Result<Option<(Account, bool)>, ForgeError> {
-        Ok(self.account(login).await?.map(|account| (account, true)))
-    }
-
     /// Creates a webhook that sends the address's events to `url`, signed with `secret`. Returns false if the
     /// credential may not create webhooks, which is common.
     async fn add_webhook(&self, _url: &Url, _secret: &Secret) -> Result<bool, ForgeError> {
@@ -195,24 +168,11 @@ pub trait Forge: Send + Sync {
     }
 }
 
-/// Returns a client that waits a few seconds at a rate limit, and then fails with [`ForgeError::Limited`].
-pub fn open(address: &Address, access: ClientOptions) -> Result<Box<dyn Forge>, ForgeError> {
-    Ok(client(address, http::Http::new(address, access)?))
-}
-
-/// Returns a client whose requests wait at a rate limit until their [`Pause`] is ended. Calls of many requests, such as
-/// for a long list of readers, then continue where they were.
-pub fn open_with_pauses(
-    address: &Address,
-    access: ClientOptions,
-) -> Result<(Box<dyn Forge>, mpsc::Receiver<Pause>), ForgeError> {
-    let (sender, pauses) = mpsc::channel(1);
-    Ok((client(address, http::Http::new(address, access)?.with_pauses(Some(sender))), pauses))
-}
-
-/// Returns a client for one task, which asks a budget before each request. It waits like that of [`open_with_pauses`] if
-/// it has `pauses`, and otherwise like that of [`open`].
-pub fn open_with_budget(
+/// Returns a client for one task, which asks a budget before each request.
+///
+/// With `pauses`, a request waits at a rate limit until its [`Pause`] is ended, so that a call of many requests continues
+/// where it was. Otherwise it waits a few seconds, and then fails with [`ForgeError::Limited`].
+pub fn open(
     address: &Address,
     access: ClientOptions,
     budget: Arc<dyn Budget>,

@@ -7,25 +7,23 @@ use tokio::sync::OnceCell;
 use super::Forge;
 use super::error::ForgeError;
 use super::http::{Http, MAX_PAGES};
-use super::repository::RepositoryDetails;
+use super::repository::ListedRepository;
 
 /// All repositories at a client's address, by id. They are listed on first use.
 #[derive(Default)]
-pub(crate) struct Listing(OnceCell<HashMap<String, RepositoryDetails>>);
+pub(crate) struct Listing(OnceCell<HashMap<String, ListedRepository>>);
 
 impl Listing {
     pub(crate) async fn of(
         &self,
         forge: &dyn Forge,
         http: &Http,
-    ) -> Result<&HashMap<String, RepositoryDetails>, ForgeError> {
+    ) -> Result<&HashMap<String, ListedRepository>, ForgeError> {
         let list = async || {
             let (mut all, mut next) = (HashMap::new(), None);
             for _ in 0..MAX_PAGES {
-                let page = forge.details_page(next.as_deref()).await?;
-                all.extend(
-                    page.repositories.into_iter().map(|one| (one.repository.id.clone(), one)),
-                );
+                let page = forge.page(next.as_deref()).await?;
+                all.extend(page.repositories.into_iter().map(|one| (one.id.clone(), one)));
                 next = page.next;
                 if next.is_none() {
                     return Ok(all);

@@ -7,7 +7,7 @@ use serde::Deserialize;
 
 use super::error::ForgeError;
 use super::http::Http;
-use super::repository::{IdentifiedReaders, Readers};
+use super::repository::Readers;
 
 /// Login names in lower case, each with the id of its account if the forge tells it.
 pub(crate) type Members = BTreeMap<String, Option<u64>>;
@@ -35,17 +35,17 @@ pub(crate) async fn account_id(http: &Http, login: &str) -> Result<Option<u64>, 
 }
 
 /// Returns the readers of a repository whose code and issues these members may read.
-pub(crate) fn readers(members: Members) -> IdentifiedReaders {
-    let mut readers = IdentifiedReaders::from(Readers::default());
+pub(crate) fn readers(members: Members) -> Readers {
+    let mut readers = Readers::default();
     add(&mut readers, members, true);
     readers
 }
 
-pub(crate) fn add(readers: &mut IdentifiedReaders, members: Members, reads_issues: bool) {
+pub(crate) fn add(readers: &mut Readers, members: Members, reads_issues: bool) {
     for (login, id) in members {
         readers.ids.extend(id.map(|id| (login.clone(), id)));
-        readers.logins.issues.extend(reads_issues.then(|| login.clone()));
-        readers.logins.code.insert(login);
+        readers.issues.extend(reads_issues.then(|| login.clone()));
+        readers.code.insert(login);
     }
 }
 
@@ -101,7 +101,7 @@ mod tests {
         let repository = ListedRepository::new("7".into(), "acme/app".into(), String::new());
         for kind in [Kind::Gitea, Kind::Github, Kind::Gitlab, Kind::BitbucketDc] {
             let forge = server.client(kind, "");
-            let readers = forge.identified_readers(&repository).await.unwrap();
+            let readers = forge.readers(&repository).await.unwrap();
             assert_eq!(Vec::from_iter(readers.ids), [("ann".to_owned(), 9)], "{kind}");
             assert_eq!(forge.account_id("ann").await.unwrap(), Some(9), "{kind}");
             assert_eq!(forge.account_id("an").await.unwrap(), None, "{kind}");

@@ -112,10 +112,9 @@ pub(crate) fn pause(status: StatusCode, headers: &HeaderMap, message: &str) -> O
 mod tests {
     use reqwest::header::HeaderValue;
 
+    use super::super::http::Http;
     use super::super::testing::{FakeForge, login};
-    use super::super::{
-        Address, ClientOptions, ForgeError, Kind, ListedRepository, open_with_pauses,
-    };
+    use super::super::{Address, ClientOptions, ForgeError, Kind, ListedRepository, client};
     use super::*;
 
     #[tokio::test]
@@ -126,7 +125,9 @@ mod tests {
         let server = FakeForge::start(&[(FIRST, 200, ANN), (SECOND, 429, "")]).await;
         let address = Address::new(Kind::BitbucketDc, &server.url, true).unwrap();
         let access = ClientOptions { login: Some(login("svc")), ..ClientOptions::default() };
-        let (forge, mut pauses) = open_with_pauses(&address, access).unwrap();
+        let (sender, mut pauses) = tokio::sync::mpsc::channel(1);
+        let http = Http::new(&address, access).unwrap().with_pauses(Some(sender));
+        let forge = client(&address, http);
         let app = ListedRepository::new("1".to_owned(), "shop/app".to_owned(), String::new());
         let attend = async {
             pauses.recv().await.unwrap().resume(None);

@@ -9,8 +9,7 @@ use super::list::without_login;
 /// Maximum number of further clone URLs of a repository.
 const MAX_CLONE_URLS: usize = 16;
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListedRepository {
     /// The forge's id, which stays the same when the repository is renamed or transferred.
     pub id: String,
@@ -31,8 +30,14 @@ pub struct ListedRepository {
     /// Text that changes with each push. Empty if the forge has none; the repository is then polled with git.
     pub pushed: String,
     /// Whether the repository may have a wiki, which is a separate git repository whose name ends in `.wiki`.
-    #[serde(default)]
     pub has_wiki: bool,
+    /// The clone URLs other than [`Self::url`], such as the one for SSH. They are sorted, and have no
+    /// passwords.
+    pub clone_urls: Vec<String>,
+    /// Text that changes with the settings and counts that no [`Feed`](crate::Feed) reports.
+    pub stamp: String,
+    /// The sets that have all its readers besides its teams and direct members, if there are such sets.
+    pub sets: Option<Vec<String>>,
 }
 
 impl ListedRepository {
@@ -51,7 +56,17 @@ impl ListedRepository {
             bytes: None,
             pushed: String::new(),
             has_wiki: false,
+            clone_urls: Vec::new(),
+            stamp: String::new(),
+            sets: None,
         }
+    }
+
+    pub(crate) fn with_clone_urls(self, urls: impl IntoIterator<Item = String>) -> Self {
+        let urls = urls.into_iter().map(|url| without_login(&url));
+        let urls = urls.filter(|url| !url.is_empty() && *url != self.url);
+        let clone_urls = Vec::from_iter(urls.take(MAX_CLONE_URLS).collect::<BTreeSet<_>>());
+        Self { clone_urls, ..self }
     }
 }
 
@@ -88,29 +103,10 @@ pub struct Readers {
     pub code: BTreeSet<String>,
     /// Readers who may also read issues, pull requests and the wiki.
     pub issues: BTreeSet<String>,
-}
-
-impl From<BTreeSet<String>> for Readers {
-    /// For forges that have the same readers for code and issues.
-    fn from(all: BTreeSet<String>) -> Self {
-        Self { code: all.clone(), issues: all }
-    }
-}
-
-/// [`Readers`] with the ids of their accounts, which stay the same when an account is renamed.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct IdentifiedReaders {
-    pub logins: Readers,
-    /// By login name. A reader whose id the forge does not tell is missing.
+    /// The ids of the accounts by login name, as far as the forge tells them. An id stays the same after a rename.
     pub ids: BTreeMap<String, u64>,
-    /// The readers of both the code and the pull requests, if they differ from [`Readers::issues`].
+    /// The readers of both the code and the pull requests, if they differ from [`Self::issues`].
     pub pull_requests: Option<BTreeSet<String>>,
-}
-
-impl From<Readers> for IdentifiedReaders {
-    fn from(logins: Readers) -> Self {
-        Self { logins, ids: BTreeMap::new(), pull_requests: None }
-    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -118,49 +114,4 @@ pub struct Page {
     pub repositories: Vec<ListedRepository>,
     /// Token of the next page; `None` on the last one.
     pub next: Option<String>,
-}
-
-/// A repository with all its clone URLs.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RepositoryDetails {
-    pub repository: ListedRepository,
-    /// The clone URLs other than [`ListedRepository::url`], such as the one for SSH. They are sorted, and have no
-    /// passwords.
-    pub clone_urls: Vec<String>,
-    /// Text that changes with the settings and counts that no [`Feed`](crate::Feed) reports.
-    pub stamp: String,
-    /// The sets that have all its readers besides its teams and direct members, if there are such sets.
-    pub sets: Option<Vec<String>>,
-}
-
-impl RepositoryDetails {
-    pub(crate) fn new(
-        repository: ListedRepository,
-        clone_urls: impl IntoIterator<Item = String>,
-    ) -> Self {
-        let urls = clone_urls.into_iter().map(|url| without_login(&url));
-        let urls = urls.filter(|url| !url.is_empty() && *url != repository.url);
-        let clone_urls = Vec::from_iter(urls.take(MAX_CLONE_URLS).collect::<BTreeSet<_>>());
-        Self { stamp: String::new(), sets: None, repository, clone_urls }
-    }
-}
-
-impl From<ListedRepository> for RepositoryDetails {
-    fn from(repository: ListedRepository) -> Self {
-        Self { stamp: String::new(), sets: None, repository, clone_urls: Vec::new() }
-    }
-}
-
-/// A [`Page`] with all clone URLs.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct DetailsPage {
-    pub repositories: Vec<RepositoryDetails>,
-    /// Token of the next page; `None` on the last one.
-    pub next: Option<String>,
-}
-
-impl From<DetailsPage> for Page {
-    fn from(DetailsPage { repositories, next }: DetailsPage) -> Self {
-        Self { repositories: repositories.into_iter().map(|one| one.repository).collect(), next }
-    }
 }

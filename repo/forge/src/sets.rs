@@ -9,7 +9,7 @@ use async_trait::async_trait;
 
 use super::error::ForgeError;
 use super::members::Members;
-use super::repository::{IdentifiedReaders, ListedRepository};
+use super::repository::{ListedRepository, Readers};
 
 /// Has no members, but names the sets of a GitHub organisation.
 pub const INDEX: &str = "index/";
@@ -60,11 +60,8 @@ pub trait Sets: Send + Sync {
     /// Returns `None` if the forge has no such set, or does not show all of it to the credential.
     async fn set(&self, name: &str) -> Result<Option<Set>, ForgeError>;
 
-    /// Returns the readers of a repository besides its teams and its [sets](crate::RepositoryDetails::sets).
-    async fn direct_readers(
-        &self,
-        repository: &ListedRepository,
-    ) -> Result<IdentifiedReaders, ForgeError>;
+    /// Returns the readers of a repository besides its teams and its [sets](crate::ListedRepository::sets).
+    async fn direct_readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError>;
 
     async fn reach(&self, team: &Team) -> Result<Option<Reach>, ForgeError>;
 }

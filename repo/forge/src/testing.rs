@@ -7,7 +7,8 @@ use aeterna_access::token::Secret;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
 
-use super::{Address, ClientOptions, Forge, Kind, Login, ResponseCache, open};
+use super::http::Http;
+use super::{Address, ClientOptions, Forge, Kind, Login, ResponseCache};
 
 /// Canned responses: request path with query, status and body.
 type Responses = &'static [(&'static str, u16, &'static str)];
@@ -81,7 +82,7 @@ impl FakeForge {
 
     pub(crate) fn anonymous_client(&self, kind: Kind) -> Box<dyn Forge> {
         let address = Address::new(kind, &self.url, true).unwrap();
-        open(&address, ClientOptions { login: None, public_only: false, answers: None }).unwrap()
+        unmetered_client(&address, ClientOptions { login: None, public_only: false, answers: None })
     }
 
     pub(crate) fn client_with(
@@ -91,12 +92,16 @@ impl FakeForge {
         answers: Option<ResponseCache>,
     ) -> Box<dyn Forge> {
         let address = Address::new(kind, &format!("{}/{owner}", self.url), true).unwrap();
-        open(
+        unmetered_client(
             &address,
             ClientOptions { login: Some(login("x-access-token")), public_only: false, answers },
         )
-        .unwrap()
     }
+}
+
+/// Returns a client that has no budget.
+pub(crate) fn unmetered_client(address: &Address, options: ClientOptions) -> Box<dyn Forge> {
+    super::client(address, Http::new(address, options).unwrap())
 }
 
 pub(crate) fn login(user: &str) -> Login {

@@ -401,20 +401,8 @@ mod tests {
     const COMMENTS: &str = r#"[{"user": {"login": "ann"}, "body": "Here, too.", "created_at": "2026-01-02T03:04:05Z"}]"#;
 
     fn repository() -> ListedRepository {
-        ListedRepository {
-            id: "1".to_owned(),
-            name: "o/r".to_owned(),
-            url: String::new(),
-            shown_to: Visibility::Everyone,
-            fork: false,
-            archived: false,
-            empty: false,
-            topics: Vec::new(),
-            description: String::new(),
-            bytes: None,
-            pushed: String::new(),
-            has_wiki: false,
-        }
+        let listed = ListedRepository::new("1".to_owned(), "o/r".to_owned(), String::new());
+        ListedRepository { shown_to: Visibility::Everyone, ..listed }
     }
 
     #[tokio::test]

@@ -96,13 +96,13 @@ impl Forges {
         known: &ForgeRepository,
     ) -> Result<bool, ScanError> {
         let forge = self.open_connection(connection, Priority::Permissions).await?;
-        let Some(found) = forge.details(&known.forge_id).await? else { return Ok(false) };
+        let Some(found) = forge.repository(&known.forge_id).await? else { return Ok(false) };
         // GitLab also names the visibility of a project that was moved or deleted.
         let has_become_private =
             change.is_private && (!change.may_lose || connection.kind == Kind::Github.as_str());
         Ok(match has_become_private {
-            true => found.repository.shown_to != Visibility::Members,
-            false => found.repository.name == known.name,
+            true => found.shown_to != Visibility::Members,
+            false => found.name == known.name,
         })
     }
 

@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
 use std::time::{Duration, Instant};
 
-use aeterna_forge::{ListedRepository, RepositoryDetails, Visibility};
+use aeterna_forge::{ListedRepository, Visibility};
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::TrackedRepository;
 use futures_util::future::join_all;
@@ -24,16 +24,15 @@ impl Scan<'_> {
     /// Sets the visibility of a list's repositories. Without an answer from its remote, a new one counts as private.
     pub(super) async fn classify(
         &self,
-        all: &mut [RepositoryDetails],
+        all: &mut [ListedRepository],
         known: &HashMap<String, TrackedRepository>,
     ) -> Result<(), ManagerError> {
         let catalog = self.forges.manager.catalog();
         let own = catalog.own_repositories(self.connection.id).await?;
-        let urls: Vec<String> = all.iter().map(|one| one.repository.url.clone()).collect();
+        let urls: Vec<String> = all.iter().map(|one| one.url.clone()).collect();
         let resolutions = catalog.resolve_urls(&self.connection.tenant, &urls).await?;
         let mut unknown = Vec::new();
-        for (details, resolution) in all.iter_mut().zip(resolutions) {
-            let listed = &mut details.repository;
+        for (listed, resolution) in all.iter_mut().zip(resolutions) {
             let stored = known.get(&listed.id).map(|one| &one.connected);
             let was_restricted = stored.is_some_and(|one| one.readers.is_some());
             let is_own = own.contains_key(&listed.id);

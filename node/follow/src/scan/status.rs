@@ -1,6 +1,6 @@
 //! Determines the state of one repository on its forge, including who may read it.
 
-use aeterna_forge::{Address, ForgeError, ListedRepository, RepositoryDetails, Visibility};
+use aeterna_forge::{Address, ForgeError, ListedRepository, Visibility};
 use aeterna_repo::catalog::readings::Reading;
 use aeterna_repo::catalog::{Connection, ForgeProblem, ForgeRepository, TrackedRepository};
 use time::OffsetDateTime;
@@ -84,10 +84,9 @@ impl Scan<'_> {
     /// With `may_keep`, stored readers may wait for their turn.
     pub(super) async fn of(
         &self,
-        details: RepositoryDetails,
+        listed: ListedRepository,
         may_keep: bool,
     ) -> Result<RepositoryStatus, ScanError> {
-        let RepositoryDetails { repository: listed, clone_urls, sets, .. } = details;
         let wanted = self.filter.passes(&listed);
         let has_readers = listed.shown_to.has_readers();
         let (mut readers, mut why) = (NewReaders::Nobody, None);
@@ -96,11 +95,12 @@ impl Scan<'_> {
             // Readers of a repository that the filter excludes are needed only if someone has added
             // it manually.
             let is_added = |url: &String| self.restrictions.has_repository(url);
-            if wanted || is_added(&listed.url) || clone_urls.iter().any(is_added) {
-                (readers, why) = match self.readings.of(&listed, sets, may_keep).await? {
-                    Some((reading, why)) => (NewReaders::Read(Box::new(reading)), why),
-                    None => (NewReaders::Kept, None),
-                };
+            if wanted || is_added(&listed.url) || listed.clone_urls.iter().any(is_added) {
+                (readers, why) =
+                    match self.readings.of(&listed, listed.sets.clone(), may_keep).await? {
+                        Some((reading, why)) => (NewReaders::Read(Box::new(reading)), why),
+                        None => (NewReaders::Kept, None),
+                    };
             } else if !self.readings.has_reading(&listed.id) {
                 readers = NewReaders::NotNeeded;
             }
@@ -110,7 +110,7 @@ impl Scan<'_> {
         let decides = self.restrictions.is_decided_by(self.connection, &listed.url);
         let public = decides && listed.shown_to == Visibility::Everyone;
         let (topics, description) = (texts::topics(&listed), texts::description(&listed));
-        let ListedRepository { id, name, url, fork, archived, pushed, .. } = listed;
+        let ListedRepository { id, name, url, fork, archived, pushed, clone_urls, .. } = listed;
         let pushed = settled(pushed, OffsetDateTime::now_utc());
         let now = ForgeRepository {
             forge_id: id,
@@ -137,12 +137,12 @@ impl Scan<'_> {
         known: Option<&TrackedRepository>,
         forge_id: &str,
     ) -> Result<Option<RepositoryStatus>, ScanError> {
-        let mut status = match (self.forge.details(forge_id).await, known) {
+        let mut status = match (self.forge.repository(forge_id).await, known) {
             (Ok(found), _) => {
                 self.readings.note_response();
-                let Some(mut details) = found else { return Ok(None) };
-                details.repository.shown_to = self.forge.visibility(&details.repository).await;
-                self.of(details, false).await?
+                let Some(mut listed) = found else { return Ok(None) };
+                listed.shown_to = self.forge.visibility(&listed).await;
+                self.of(listed, false).await?
             }
             (Err(error), Some(known)) if self.readings.affects_one_repository(&error) => {
                 let status = RepositoryStatus::unconfirmed(

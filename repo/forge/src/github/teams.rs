@@ -8,7 +8,7 @@ use serde::Deserialize;
 use super::{Github, SIZE};
 use crate::error::ForgeError;
 use crate::members;
-use crate::repository::{Identified, IdentifiedReaders, ListedRepository, Visibility};
+use crate::repository::{Identified, ListedRepository, Readers, Visibility};
 use crate::sets::{
     BASE, INDEX, ORGANISATION, Reach, Set, Sets, TEAMS, Team, requests_for, team_set,
     unless_refused,
@@ -135,10 +135,7 @@ impl Sets for Github {
         })
     }
 
-    async fn direct_readers(
-        &self,
-        repository: &ListedRepository,
-    ) -> Result<IdentifiedReaders, ForgeError> {
+    async fn direct_readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError> {
         let (owner, name) = repository.name.split_once('/').unwrap_or_default();
         let path = ["repos", owner, name, "collaborators"];
         let found = members::list(&self.http, &path, &[("affiliation", "direct"), SIZE]).await;

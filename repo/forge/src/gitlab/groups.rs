@@ -6,7 +6,7 @@ use serde::Deserialize;
 use super::{GUEST, Gitlab, Member, PLANNER, Project, REPORTER, SIZE};
 use crate::error::ForgeError;
 use crate::members;
-use crate::repository::{IdentifiedReaders, ListedRepository, Visibility};
+use crate::repository::{ListedRepository, Readers, Visibility};
 use crate::sets::{GROUPS, Reach, Set, Sets, Team, requests_for, unless_refused};
 
 #[derive(Default, Deserialize)]
@@ -48,7 +48,7 @@ impl Gitlab {
         &self,
         path: &[&str],
         shown_to: Visibility,
-    ) -> Result<IdentifiedReaders, ForgeError> {
+    ) -> Result<Readers, ForgeError> {
         let found = self.people(path, shown_to).await.map_err(ForgeError::of_repository)?;
         Ok(members::readers(found.ok_or_else(|| self.http.no_list(path))?.members))
     }
@@ -62,10 +62,7 @@ impl Sets for Gitlab {
         unless_refused(self.people(&["groups", path, "members", "all"], Visibility::Members).await)
     }
 
-    async fn direct_readers(
-        &self,
-        repository: &ListedRepository,
-    ) -> Result<IdentifiedReaders, ForgeError> {
+    async fn direct_readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError> {
         self.readers_at(&["projects", &repository.id, "members"], repository.shown_to).await
     }
 
@@ -99,8 +96,8 @@ mod tests {
         ])
         .await;
         let forge = server.client(Kind::Gitlab, "a");
-        assert_eq!(forge.details("2").await.unwrap().unwrap().sets, None);
-        let names = forge.details("1").await.unwrap().unwrap().sets.unwrap();
+        assert_eq!(forge.repository("2").await.unwrap().unwrap().sets, None);
+        let names = forge.repository("1").await.unwrap().unwrap().sets.unwrap();
         let group = forge.sets().unwrap().set(&names[0]).await.unwrap().unwrap();
         assert!(group.members.keys().eq(["ann"]));
     }
