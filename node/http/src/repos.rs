@@ -112,10 +112,11 @@ pub async fn list(
         tenant: call.caller.tenant.clone(),
         name: parameters.name,
         state: None,
+        stage,
         after,
         limit: limit + 1,
     };
-    let mut found = visible_repositories(&call.state, &call.caller, filter, stage).await?;
+    let mut found = visible_repositories(&call.state, &call.caller, filter).await?;
     let more = found.len() > limit as usize;
     found.truncate(limit as usize);
     let next_cursor = found.last().filter(|_| more).map(|last| encode_cursor(last.name.as_bytes()));

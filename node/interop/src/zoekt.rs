@@ -262,11 +262,12 @@ async fn repositories_where(
         tenant: by.caller.tenant.clone(),
         name: None,
         state: None,
+        stage: None,
         after: None,
         limit: LISTED_AT_ONCE,
     };
     loop {
-        let page = visible_repositories(&*by.state, &by.caller, filter.clone(), None).await?;
+        let page = visible_repositories(&*by.state, &by.caller, filter.clone()).await?;
         let is_last = page.len() < LISTED_AT_ONCE as usize;
         filter.after = page.last().map(|last| last.name.clone());
         wanted.extend(page.into_iter().filter(&is_wanted));

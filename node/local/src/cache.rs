@@ -87,7 +87,14 @@ impl LocalServer {
 
     pub(crate) async fn repositories(&self) -> Result<Vec<Repository>, ManagerError> {
         let limit = 2 * MAX_LISTED as u32;
-        let all = ListFilter { tenant: String::new(), name: None, state: None, after: None, limit };
+        let all = ListFilter {
+            tenant: String::new(),
+            name: None,
+            state: None,
+            stage: None,
+            after: None,
+            limit,
+        };
         self.state.manager.for_tenant(DEFAULT_TENANT).list(all).await
     }
 

@@ -61,10 +61,11 @@ impl TriedRepository {
                 tenant: caller.tenant.clone(),
                 name: (!text.is_empty()).then(|| text.to_owned()),
                 state: None,
+                stage: None,
                 after: all.last().map(|last| last.name.clone()),
                 limit: PAGE_SIZE,
             };
-            let page = visible_repositories(state, caller, filter, None).await?;
+            let page = visible_repositories(state, caller, filter).await?;
             has_more = page.len() == PAGE_SIZE as usize;
             all.extend(page.into_iter().map(Self::found));
         }

@@ -2,7 +2,7 @@
 
 use aeterna_access::Actor;
 use aeterna_index::RepositoryId;
-use aeterna_repo::{ListFilter, Stage};
+use aeterna_repo::ListFilter;
 
 use crate::Server;
 use crate::problem::Problem;
@@ -11,12 +11,11 @@ pub async fn visible_repositories(
     state: &dyn Server,
     caller: &Actor,
     mut filter: ListFilter,
-    stage: Option<Stage>,
 ) -> Result<Vec<aeterna_repo::Repository>, Problem> {
     let (repositories, wanted) = (state.manager().for_caller(caller), filter.limit as usize);
     let mut found = Vec::new();
     loop {
-        let page = repositories.list_in(filter.clone(), stage).await?;
+        let page = repositories.list(filter.clone()).await?;
         let is_last = page.len() < wanted;
         filter.after = page.last().map(|last| last.name.clone());
         let ids: Vec<RepositoryId> = page.iter().map(|one| one.id).collect();

@@ -167,7 +167,8 @@ impl RepositoryLists {
         let (sender, list) = watch::channel(None);
         let (manager, lists, began) = (Arc::clone(manager), self.clone(), Instant::now());
         let (tenant, limit) = (tenant.to_owned(), MAX_REPOSITORIES);
-        let filter = ListFilter { tenant, name: None, state: None, after: None, limit };
+        let filter =
+            ListFilter { tenant, name: None, state: None, stage: None, after: None, limit };
         self.runtime.spawn(async move {
             let read = async {
                 let version = Version::read(manager.catalog()).await?;

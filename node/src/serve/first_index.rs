@@ -85,7 +85,7 @@ async fn next_step(manager: &Arc<RepoManager>, ready: &[String], server: &str) -
 
 async fn has_no_repository(manager: &RepoManager) -> bool {
     let tenant = Actor::local().tenant.clone();
-    let filter = ListFilter { tenant, name: None, state: None, after: None, limit: 1 };
+    let filter = ListFilter { tenant, name: None, state: None, stage: None, after: None, limit: 1 };
     manager.catalog().list(&filter).await.is_ok_and(|all| all.is_empty())
 }
 

@@ -73,6 +73,15 @@ async fn open(data: &TempDir) -> Arc<RepoManager> {
     RepoManager::open(config(data)).await.unwrap()
 }
 
+/// Compares a node's copies with the catalog. A single attempt may time out on a busy machine.
+async fn compare_copies(manager: &RepoManager) {
+    let deadline = Instant::now() + TIMEOUT;
+    while !manager.compare_for_search(false).await {
+        assert!(Instant::now() < deadline, "the copies cannot be compared");
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+}
+
 async fn add(manager: &RepoManager, origin: &TempDir) -> RepositoryId {
     let add = NewUrl {
         url: origin.path().to_str().unwrap().to_owned(),
@@ -460,7 +469,7 @@ async fn a_promoted_copy_hides_repositories_removed_during_the_takeover() {
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     assert!(b.searched_copy(0).is_some(), "it is searched as a copy");
-    b.compare_copies().await.unwrap();
+    compare_copies(&b).await;
     assert!(!is_seen(&b, id));
     fail::remove("shard-restored");
     taking_over.await.unwrap().unwrap();

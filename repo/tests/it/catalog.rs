@@ -89,6 +89,7 @@ fn filter(name: Option<&str>, state: Option<State>, after: Option<&str>) -> List
         tenant: "default".to_owned(),
         name: name.map(str::to_owned),
         state,
+        stage: None,
         after: after.map(str::to_owned),
         limit: 2,
     }

@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep};
 use crate::catalog::{inserted, new, postgres};
 use crate::shared::{SharedStorage, activate_all, quiet, search, settled};
 use crate::silent_database::DatabaseProxy;
-use crate::support::{Origin, TIMEOUT, add, sync, wait};
+use crate::support::{Origin, TIMEOUT, add, compare_copies, sync, wait};
 
 const NEVER: Duration = Duration::from_secs(3600);
 
@@ -60,13 +60,13 @@ impl Pair {
     }
 
     async fn are_equal(&self) -> bool {
-        self.replica.compare_copies().await.unwrap();
+        compare_copies(&self.replica).await;
         let open = self.replica.index().shard(self.shard).map(|open| open.generation());
         self.replica.shard_table()[self.shard as usize].equals_owner(Instant::now(), open)
     }
 
     async fn are_equal_after_poll(&self) -> bool {
-        self.replica.compare_copies().await.unwrap();
+        compare_copies(&self.replica).await;
         let asked = Instant::now();
         self.replica.request_poll(self.shard);
         let copy = || self.replica.shard_table()[self.shard as usize].copy.unwrap();

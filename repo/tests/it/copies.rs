@@ -13,7 +13,7 @@ use aeterna_repo::{DEFAULT_TENANT, RepoManager, Repository, ShardSource, ShardSt
 use crate::shared::{
     Owner, SHARDS, SharedStorage, activate_all, number_of, quiet, search, settled,
 };
-use crate::support::{Origin, TIMEOUT, add, sync};
+use crate::support::{Origin, TIMEOUT, add, compare_copies, sync};
 
 /// Opens a node whose copies are updated quickly.
 async fn follower(shared: &SharedStorage, node: &str) -> Arc<RepoManager> {
@@ -157,7 +157,7 @@ async fn a_new_owner_forgets_removed_repositories() {
     let origin = Origin::with_file("a", "needle");
     let Repository { id, name, .. } = add(&a, &origin.url(), &[]).await;
     let shard = number_of(b.index(), id);
-    b.compare_copies().await.unwrap();
+    compare_copies(&b).await;
     assert_eq!(b.outdated(&[shard]), [name]);
 
     a.for_tenant(DEFAULT_TENANT).remove(id).await.unwrap();

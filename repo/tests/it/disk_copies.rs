@@ -10,7 +10,7 @@ use aeterna_repo::{DEFAULT_TENANT, RepoManager, ShardSource};
 use crate::proxy::ProxyFault;
 use crate::s3_faults::{open, proxied};
 use crate::shared::{SHARDS, SharedStorage, activate_all, quiet, search, settled};
-use crate::support::{Origin, add, s3_reader, sync};
+use crate::support::{Origin, add, compare_copies, s3_reader, sync};
 use crate::upkeep::until;
 
 async fn start(shared: &SharedStorage, node: &str, bucket: &ColdStorageConfig) -> Arc<RepoManager> {
@@ -50,7 +50,7 @@ async fn an_owner_searches_its_disk_and_keeps_what_it_could_not_upload() {
     }
     assert_eq!(a.for_tenant(DEFAULT_TENANT).sync(id).await.unwrap_err().code(), "shard-not-held");
     proxy.set_fault(ProxyFault::Nothing);
-    assert!(a.compare_copies().await.is_ok());
+    compare_copies(&a).await;
     assert!(a.update_copies(&[shard], &Visible::All).await.is_empty());
     assert_eq!(search(&a, "needle").len(), 2);
     assert!(a.disk_report().copies.is_empty());

@@ -474,6 +474,7 @@ async fn many_repositories_are_indexed_by_few_workers() {
         tenant: DEFAULT_TENANT.to_owned(),
         name: None,
         state: Some(State::Ready),
+        stage: None,
         after: None,
         limit: 100,
     };

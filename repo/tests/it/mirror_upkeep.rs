@@ -14,7 +14,7 @@ use aeterna_testkit::Random;
 
 use crate::remote::served;
 use crate::shared::{SHARDS, SharedStorage, activate_all, quiet, search, settled};
-use crate::support::{Node, Origin, TIMEOUT, add, adding, git, sync, wait};
+use crate::support::{Node, Origin, TIMEOUT, add, adding, compare_copies, git, sync, wait};
 
 async fn until(what: &str, holds: impl AsyncFn() -> bool) {
     let deadline = Instant::now() + TIMEOUT;
@@ -223,7 +223,7 @@ async fn the_mirror_of_a_replica_follows_pushes_tags_and_the_removal() {
     until("downloaded without a read", async || has_commit(&mirror, &first)).await;
     let second = push(&origin, "a", b"two");
     sync(&a, id).await;
-    b.compare_copies().await.unwrap();
+    compare_copies(&b).await;
     until("followed without a read", async || has_commit(&mirror, &second)).await;
     origin.git(&["tag", "v1", &first]);
     sync(&a, id).await;
@@ -242,7 +242,7 @@ async fn the_mirror_of_a_replica_follows_pushes_tags_and_the_removal() {
     until("rebuilt", async || !has_commit(&mirror, &first)).await;
 
     a.for_tenant(DEFAULT_TENANT).remove(id).await.unwrap();
-    b.compare_copies().await.unwrap();
+    compare_copies(&b).await;
     until("removed", async || !mirror.exists()).await;
     a.shutdown().await;
     b.shutdown().await;
@@ -272,7 +272,7 @@ async fn a_replica_gets_tags_that_are_uploaded_after_their_sync_was_recorded() {
     let recorded = sync(&a, id).await.indexed_at.unwrap().unix_timestamp_nanos() / 1_000_000;
     let mark = home(&shared, "b", id).join("stored");
     until("the replica counts as current", async || {
-        b.compare_copies().await.unwrap();
+        compare_copies(&b).await;
         fs::read_to_string(&mark).unwrap().contains(&format!("\"indexed_at\":{recorded}"))
     })
     .await;
@@ -280,7 +280,7 @@ async fn a_replica_gets_tags_that_are_uploaded_after_their_sync_was_recorded() {
 
     fs::remove_file(&obstacle).unwrap();
     until("followed", async || {
-        b.compare_copies().await.unwrap();
+        compare_copies(&b).await;
         read(&b, id, Some("moved"), "a").await == b"two"
     })
     .await;

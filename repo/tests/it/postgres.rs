@@ -42,7 +42,14 @@ pub async fn for_user(url: &DatabaseUrl) -> DatabaseUrl {
 }
 
 fn all() -> ListFilter {
-    ListFilter { tenant: "default".to_owned(), name: None, state: None, after: None, limit: 10 }
+    ListFilter {
+        tenant: "default".to_owned(),
+        name: None,
+        state: None,
+        stage: None,
+        after: None,
+        limit: 10,
+    }
 }
 
 /// Sets whether new sessions of a database are read-only, as after a failover. Switching to read-only also ends

@@ -27,6 +27,7 @@ async fn try_names(catalog: &Catalog) -> Result<Vec<String>, CatalogError> {
         tenant: "default".to_owned(),
         name: None,
         state: None,
+        stage: None,
         after: None,
         limit: 1_000,
     };

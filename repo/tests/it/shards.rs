@@ -371,7 +371,7 @@ async fn an_emptied_database_does_not_empty_the_index() {
         assert!(activated.awaits_catalog);
     }
     assert_eq!(search(&manager, "needle count:all"), found);
-    assert!(manager.compare_copies().await.is_err());
+    assert!(!manager.compare_for_search(false).await);
     assert_eq!(search(&manager, "needle count:all"), found);
     manager.shutdown().await;
     drop(manager);

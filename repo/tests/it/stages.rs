@@ -47,6 +47,7 @@ async fn listing_by_stage_agrees_with_each_repositorys_stage() {
             tenant: DEFAULT_TENANT.to_owned(),
             name: None,
             state: None,
+            stage: None,
             after: None,
             limit: 100,
         };
@@ -61,7 +62,8 @@ async fn listing_by_stage_agrees_with_each_repositorys_stage() {
                 keeping.stage(repository.state) == stage
             });
             let shown: Vec<_> = shown.map(|repository| &*repository.name).collect();
-            let found = catalog.list_in(&filter, Some(stage)).await.unwrap();
+            let filter = ListFilter { stage: Some(stage), ..filter.clone() };
+            let found = catalog.list(&filter).await.unwrap();
             let found: Vec<_> = found.iter().map(|record| &*record.repository.name).collect();
             assert_eq!(found, shown, "{stage:?}");
             listed += found.len();

@@ -198,6 +198,15 @@ pub fn adding(url: &str) -> NewUrl {
     NewUrl { url: url.to_owned(), name: None, branches: Vec::new() }
 }
 
+/// Compares a node's copies with the catalog. A single attempt may time out on a busy machine.
+pub async fn compare_copies(manager: &RepoManager) {
+    let deadline = Instant::now() + TIMEOUT;
+    while !manager.compare_for_search(false).await {
+        assert!(Instant::now() < deadline, "the copies cannot be compared");
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+}
+
 pub async fn add(manager: &RepoManager, url: &str, branches: &[&str]) -> Repository {
     let mut adding = adding(url);
     adding.branches = branches.iter().map(|glob| (*glob).to_owned()).collect();

@@ -42,11 +42,12 @@ impl Searched {
             tenant: visitor.caller.tenant.clone(),
             name: None,
             state: None,
+            stage: None,
             after: None,
             limit: LISTED_REPOSITORIES + 1,
         };
         let mut repositories =
-            visible_repositories(&visitor.state, &visitor.caller, filter, None).await?;
+            visible_repositories(&visitor.state, &visitor.caller, filter).await?;
         let has_more = repositories.len() > LISTED_REPOSITORIES as usize;
         repositories.truncate(LISTED_REPOSITORIES as usize);
         Ok(Self {

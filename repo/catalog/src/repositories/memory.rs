@@ -11,7 +11,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 use aeterna_index::RepositoryId;
-use aeterna_repo_model::stage::Stage;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
@@ -171,8 +170,8 @@ impl Memory {
         ids.map(|id| Some((id, entries.by_id.get(&id)?.details.clone()?))).collect()
     }
 
-    /// Like [`Catalog::list_in`]. Returns `None` unless all repositories are known.
-    pub(crate) fn list(&self, filter: &ListFilter, stage: Option<Stage>) -> Option<Vec<Record>> {
+    /// Like [`Catalog::list`]. Returns `None` unless all repositories are known.
+    pub(crate) fn list(&self, filter: &ListFilter) -> Option<Vec<Record>> {
         let entries = self.entries.lock();
         if !entries.is_complete() {
             return None;
@@ -183,7 +182,7 @@ impl Memory {
             let state = record.repository.state;
             // The caller combines the states of a split repository's parts.
             record.repository.is_in_parts()
-                || match stage {
+                || match filter.stage {
                     Some(stage) => details.status.stage(state) == stage,
                     None => filter.state.is_none_or(|wanted| wanted == state),
                 }
@@ -249,6 +248,7 @@ impl Catalog {
 
 #[cfg(test)]
 mod tests {
+    use aeterna_repo_model::stage::Stage;
     use std::time::Duration;
 
     use aeterna_repo_model::DatabaseUrl;
@@ -316,8 +316,9 @@ mod tests {
         let memory = memory_with(&all, Instant::now());
         let list = |name: Option<&str>, after: Option<&str>, stage| {
             let (name, after) = (name.map(str::to_owned), after.map(str::to_owned));
-            let filter = ListFilter { tenant: "t".to_owned(), name, state: None, after, limit: 9 };
-            let listed = memory.list(&filter, stage)?;
+            let filter =
+                ListFilter { tenant: "t".to_owned(), name, state: None, stage, after, limit: 9 };
+            let listed = memory.list(&filter)?;
             Some(Vec::from_iter(listed.into_iter().map(|one| one.repository.name)).join(" "))
         };
         assert_eq!(list(None, None, None), None);

@@ -45,14 +45,16 @@ pub struct ListFilter {
     /// Text that the name contains; ASCII case is ignored.
     pub name: Option<String>,
     pub state: Option<State>,
+    /// If set, it replaces `state`.
+    pub stage: Option<Stage>,
     /// Name of the last repository on the previous page.
     pub after: Option<String>,
     pub limit: u32,
 }
 
 impl ListFilter {
-    pub fn state_in(&self, stage: Option<Stage>) -> Option<State> {
-        stage.map_or(self.state, Stage::matching_state)
+    pub fn wanted_state(&self) -> Option<State> {
+        self.stage.map_or(self.state, Stage::matching_state)
     }
 }
 
@@ -197,25 +199,13 @@ impl Catalog {
         Ok(self.with_parts(rows).await?.pop())
     }
 
+    /// Lists repositories, sorted by name.
     pub async fn list(&self, filter: &ListFilter) -> Result<Vec<Record>, CatalogError> {
-        self.list_in(filter, None).await
+        let read = self.read_list(filter).await;
+        self.or_from_memory(read, |memory| memory.list(filter)).await
     }
 
-    /// Lists repositories, sorted by name. If `stage` is set, it replaces the filter's state.
-    pub async fn list_in(
-        &self,
-        filter: &ListFilter,
-        stage: Option<Stage>,
-    ) -> Result<Vec<Record>, CatalogError> {
-        let read = self.read_list(filter, stage).await;
-        self.or_from_memory(read, |memory| memory.list(filter, stage)).await
-    }
-
-    async fn read_list(
-        &self,
-        filter: &ListFilter,
-        stage: Option<Stage>,
-    ) -> Result<Vec<Record>, CatalogError> {
+    async fn read_list(&self, filter: &ListFilter) -> Result<Vec<Record>, CatalogError> {
         if [&filter.name, &filter.after].into_iter().flatten().any(|text| text.contains('\0')) {
             return Ok(Vec::new());
         }
@@ -224,8 +214,8 @@ impl Catalog {
         );
         let pattern = filter.name.as_deref().filter(|name| !name.is_empty());
         let pattern = pattern.map(|name| format!("%{}%", escape_like(name)));
-        let state = filter.state_in(stage).map(State::as_str);
-        if let Some(stage) = stage {
+        let state = filter.wanted_state().map(State::as_str);
+        if let Some(stage) = filter.stage {
             sql.push_str(" AND ");
             sql.push_str(&archive_condition(stage));
         }

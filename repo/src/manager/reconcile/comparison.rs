@@ -33,8 +33,9 @@ const IDLE_FACTOR: u32 = 16;
 
 #[boxed]
 impl RepoManager {
-    /// Like [`Self::compare_copies`], and returns whether that succeeded in time. With `fails_fast`, returns false at
-    /// once after a failure, until a comparison in the background succeeds.
+    /// Compares copies with the catalog, so that [`Self::outdated`] is up to date, and returns whether that succeeded in
+    /// time. With `fails_fast`, returns false at once after a failure, until a comparison in the background
+    /// succeeds.
     pub async fn compare_for_search(&self, fails_fast: bool) -> bool {
         let Some(cluster) = &self.inner.cluster else { return true };
         let comparisons = &self.inner.comparisons;

@@ -49,7 +49,8 @@ impl Operations<'_> {
         may_find: impl Fn(&Repository) -> bool,
     ) -> Result<Vec<Repository>, ManagerError> {
         let (tenant, config) = (self.tenant.to_owned(), &self.manager.inner.config.git);
-        let mut filter = ListFilter { tenant, name: None, state, after: None, limit: PAGE_SIZE };
+        let mut filter =
+            ListFilter { tenant, name: None, state, stage: None, after: None, limit: PAGE_SIZE };
         let connections = self.manager.inner.catalog.connections(Some(self.tenant)).await?;
         let is_covered = |url: RemoteUrl| {
             let layouts = layouts_of(&url, &connections);

@@ -16,7 +16,6 @@ use crate::manager::model::validation::{check_globs, check_name, shortened};
 use crate::manager::state::attempts;
 use crate::manager::state::handle::RepoManager;
 use crate::repository::{Event, EventKind, Repository, State};
-use crate::stage::Stage;
 use crate::{ManagerError, StoredUrl, blocking};
 
 /// Number of names tried if the default name is taken: `name-2` and so on.
@@ -213,22 +212,14 @@ impl<'a> Operations<'a> {
         blocking::run("parse-url", move || Ok(Source::parse(&inner, &url)?)).await
     }
 
-    pub async fn list(&self, filter: ListFilter) -> Result<Vec<Repository>, ManagerError> {
-        self.list_in(filter, None).await
-    }
-
-    /// Lists repositories, sorted by name. If `stage` is set, it replaces the filter's state.
-    pub async fn list_in(
-        &self,
-        mut filter: ListFilter,
-        stage: Option<Stage>,
-    ) -> Result<Vec<Repository>, ManagerError> {
+    /// Lists repositories, sorted by name.
+    pub async fn list(&self, mut filter: ListFilter) -> Result<Vec<Repository>, ManagerError> {
         filter.tenant = self.tenant.to_owned();
         let wanted = filter.limit as usize;
-        let wanted_state = filter.state_in(stage);
+        let wanted_state = filter.wanted_state();
         let mut found = Vec::new();
         loop {
-            let records = self.manager.inner.catalog.list_in(&filter, stage).await?;
+            let records = self.manager.inner.catalog.list(&filter).await?;
             let is_last = records.len() < filter.limit as usize;
             filter.after = records.last().map(|last| last.repository.name.clone());
             let inner = &self.manager.inner;

@@ -9,7 +9,6 @@ use tracing::Instrument;
 use tracing::field::Empty;
 
 use crate::cold_storage::ColdProgress;
-use crate::manager::reconcile::comparison;
 use crate::manager::state::counters::RestoredMirrors;
 use crate::manager::state::handle::RepoManager;
 use crate::shards::{
@@ -155,11 +154,6 @@ impl RepoManager {
     pub fn ask_owners_every(&self) -> Duration {
         let every = self.inner.cluster.as_ref().map(|cluster| cluster.config.follow_every);
         every.map_or(MAX_ASK_INTERVAL, |every| every.min(MAX_ASK_INTERVAL))
-    }
-
-    /// Compares copies with the catalog immediately, so that [`Self::outdated`] is up to date.
-    pub async fn compare_copies(&self) -> Result<(), ManagerError> {
-        comparison::compare_with_catalog(&self.inner, &*self.cluster()?).await
     }
 
     /// Releases a shard: cancels its jobs, uploads changes if `upload` is set, and closes it. A

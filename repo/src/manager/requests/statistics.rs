@@ -83,8 +83,14 @@ impl Operations<'_> {
 
     async fn found(&self, may_find: MayFind<'_>) -> Result<HashSet<RepositoryId>, ManagerError> {
         let tenant = self.tenant.to_owned();
-        let mut filter =
-            ListFilter { tenant, name: None, state: None, after: None, limit: PAGE_SIZE };
+        let mut filter = ListFilter {
+            tenant,
+            name: None,
+            state: None,
+            stage: None,
+            after: None,
+            limit: PAGE_SIZE,
+        };
         let mut found = HashSet::new();
         loop {
             let page = self.manager.inner.catalog.list(&filter).await?;
