@@ -42,7 +42,7 @@ async fn index_and_search(
     let request = SearchRequest { page_size: 10, ..SearchRequest::new(query, visible) };
     let response =
         tokio::task::spawn_blocking(move || index.find(&request).map(|r| (request, r))).await??;
-    print_results(&response.0.query, &response.1);
+    print_results(response.0.query.text(), &response.1);
     Ok(())
 }
 

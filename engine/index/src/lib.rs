@@ -91,7 +91,6 @@ mod options;
 mod owners;
 mod parallel;
 pub mod plan;
-pub mod query;
 mod remote;
 mod residency;
 mod rounds;
@@ -102,29 +101,13 @@ mod sort;
 mod ticket;
 pub mod trigram;
 
-/// Detects languages, and recognizes vendored and generated files, documentation and tests.
-pub mod languages {
-    pub use aeterna_syntax::languages::{
-        Language, LanguageType, detect, is_documentation, is_example, is_generated, is_test,
-        is_vendored,
-    };
-    pub use aeterna_syntax::languages::{further_languages, is_build_output};
-
-    pub use crate::attributes::{Attributes, PathAttributes};
-}
-
-/// Finds definitions in source code.
-pub mod symbols {
-    pub use aeterna_syntax::package;
-    pub use aeterna_syntax::{Extractor, Limits, Symbol, SymbolError, SymbolKind};
-}
-
 pub use allocator::{configure_allocator, release_memory};
+pub use attributes::{Attributes, PathAttributes};
 pub use commit::{CommitKey, FileDiff, FileStatus, NewCommit, commit_subject};
 pub use document::{
     BranchKind, ContentId, ContentReader, ContentSource, FileEntry, FileKind, ForgeTexts,
-    OmitReason, Part, PathAttributes, ReadError, RepositoryId, RepositoryInfo, RepositoryUpdate,
-    RevisionChange, RevisionName,
+    OmitReason, Part, ReadError, RepositoryId, RepositoryInfo, RepositoryUpdate, RevisionChange,
+    RevisionName,
 };
 pub use error::IndexError;
 pub use mailmap::Mailmap;
@@ -141,4 +124,4 @@ pub use shard::{
     ShardStats, Sharing, Snapshot, StoredCommits, Updates,
 };
 pub use shard::{ChangeLog, CommitSource, Erasure, LogPosition, RevisionSource, Scratch};
-pub use ticket::{Ticket, TicketKind};
+pub use ticket::Ticket;

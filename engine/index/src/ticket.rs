@@ -2,8 +2,7 @@
 //! Attributes such as state and labels are encoded in the path, so that the path index finds them.
 
 pub(crate) use aeterna_query::TicketAttribute as Attribute;
-pub use aeterna_query::TicketKind;
-use aeterna_query::{LATEST_TICKET_TIME, TicketFilter};
+use aeterna_query::{LATEST_TICKET_TIME, TicketFilter, TicketKind};
 use percent_encoding::percent_encode_byte;
 
 use crate::document::RepositoryId;

@@ -42,6 +42,6 @@ pub(crate) fn order_files(search: Search<'_>, sink: &mut dyn Sink, next: Next<'_
     let mut response = next.run(&ordered, &mut Inspected(&mut *sink, &mut track))?;
     let last = last.as_ref().and_then(RankKey::file_position).cloned();
     let position = response.next.and(last).map(Position::File);
-    response.next = position.and_then(|at| at.encode(&next.typed.request.query));
+    response.next = position.and_then(|at| at.encode(next.typed.request.query.text()));
     Ok(response)
 }

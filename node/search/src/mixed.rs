@@ -34,7 +34,7 @@ pub(crate) fn search_each_kind(search: Search<'_>, sink: &mut dyn Sink, next: Ne
         return next.run(request, sink);
     }
     let queries = parsed.of_each_kind()?;
-    let query = xxh3_64(request.query.as_bytes());
+    let query = xxh3_64(request.query.text().as_bytes());
     let before = match request.position() {
         Position::Kinds(one) if one.query == query && one.kinds.len() == queries.len() => Some(one),
         _ if request.is_first_page() => None,
@@ -85,7 +85,8 @@ pub(crate) fn search_each_kind(search: Search<'_>, sink: &mut dyn Sink, next: Ne
     let has_more = nexts.iter().any(|next| *next != InKind::End);
     let (results, turn) = interleave(kinds, turn);
     let cursor = Arc::new(KindsCursor { query, kinds: nexts, turn, counts: response.counts });
-    response.next = has_more.then(|| Position::Kinds(cursor).encode(&request.query)).flatten();
+    response.next =
+        has_more.then(|| Position::Kinds(cursor).encode(request.query.text())).flatten();
     if sink.send(results).is_break() {
         return Err(SearchFailure::Cancelled.into());
     }

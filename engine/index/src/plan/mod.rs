@@ -6,7 +6,6 @@
 mod analysis;
 mod borders;
 mod classes;
-mod compat;
 mod edges;
 mod expr;
 mod fours;
@@ -23,7 +22,6 @@ use aeterna_query::tree::Pattern;
 use regex_syntax::hir::Hir;
 
 pub(crate) use borders::{Borders, States};
-pub use compat::*;
 pub(crate) use edges::{Cost, Edge};
 pub use expr::{GramExpr, MAX_GRAMS};
 pub(crate) use fragments::Fragments;

@@ -5,7 +5,6 @@
 //! those searches differ.
 
 mod candidates;
-mod compat;
 mod compile;
 mod counting;
 mod dependencies;
@@ -20,11 +19,7 @@ mod snapshots;
 mod submodules;
 mod verify;
 
-pub use aeterna_dependencies::{
-    Entry as DependencyEntry, Question as DependencyQuestion, Version as DependencyVersion,
-};
 pub use candidates::possible::PossibleFiles;
-pub use compat::*;
 pub use compile::mode::results_per_page;
 pub use compile::prepared::PreparedQuery;
 pub use compile::query::{Linguist, new_query};
@@ -55,13 +50,11 @@ pub use results::response::{
     Limits, MatchKind, MatchRange, NotInIndex, Position, Progress, Relation, SearchFailure,
     SearchOutcome, SearchRequest, StepTime, SymbolHit, UnindexedRepository, Visible,
 };
-pub(crate) use results::serializer::Writer;
-pub use results::serializer::{ResultWriter, WriteFinding};
+pub use results::serializer::ResultWriter;
 pub use results::summary::SourceSummary;
 pub use running::budget::Cancel;
 pub use running::execute::SearchRun;
 pub(crate) use running::execute::Searcher;
-pub use snapshots::pin::cursor_fits;
 pub use submodules::mounted::PIN_NOT_FETCHED;
 pub use submodules::{
     FoundSubmodule, Gitlinks, Mount, Parent, SELECTS_SUBMODULES, SubmoduleReport, SubmoduleScope,

@@ -25,9 +25,10 @@ use super::sharing::Sharing;
 use super::{Maintenance, Shard, Snapshot, now_ms};
 use crate::IndexError;
 use crate::allocator::release_memory_of;
+use crate::attributes::PathAttributes;
 use crate::commit::{CommitKey, NewCommit, file_path};
 use crate::document::{
-    FileEntry, FileKind, OmitReason, PathAttributes, RepositoryId, RepositoryInfo, RevisionName,
+    FileEntry, FileKind, OmitReason, RepositoryId, RepositoryInfo, RevisionName,
 };
 use crate::options::{NoProgress, ShardOptions};
 use crate::segment::Segment;

@@ -112,8 +112,12 @@ impl RepositoryState {
     }
 
     pub(super) fn is_of_working_folders(&self) -> bool {
-        let kind = self.branch_kind.unwrap_or_else(|| super::compat::branch_kind(&self.info));
-        kind == BranchKind::WorkingFolders
+        if let Some(kind) = self.branch_kind {
+            return kind == BranchKind::WorkingFolders;
+        }
+        // Old manifests lack the kind. The local server gives these names to its repository and its branches.
+        let default = self.info.default_branch.as_deref().unwrap_or_default();
+        default.starts_with(RepositoryInfo::ON_DISK) && self.info.name.starts_with("local/")
     }
 
     /// Whether some of its commits are not covered by the history yet.

@@ -13,7 +13,6 @@ mod commit_order;
 mod commit_reach;
 mod commit_views;
 mod commits;
-mod compat;
 mod contents;
 mod count;
 mod damage;

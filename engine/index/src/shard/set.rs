@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_query::Query;
 use parking_lot::{Condvar, Mutex, RwLock};
 use uuid::Uuid;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -19,8 +18,7 @@ use crate::document::RepositoryId;
 use crate::options::ShardOptions;
 use crate::remote::RemoteFiles;
 use crate::search::{
-    ResultWriter, SearchFailure, SearchOutcome, SearchRequest, SearchRun, Searcher, WriteFinding,
-    Writer,
+    ResultWriter, SearchFailure, SearchOutcome, SearchRequest, SearchRun, Searcher,
 };
 
 const LOCK_FILE: &str = "lock";
@@ -265,45 +263,19 @@ impl ShardSet {
     /// # Errors
     /// When the query or cursor is invalid, or no shard could be read.
     pub fn find(&self, request: &SearchRequest) -> Result<SearchOutcome, SearchFailure> {
-        self.run_with(request, None).response()
+        self.searcher.start(self.shards(), self.count, request, None).response()
     }
 
-    /// Like [`Self::find`], for a query that the caller has parsed already. If that is not of the request's text, it is
-    /// ignored.
-    ///
-    /// # Errors
-    /// As [`Self::find`].
-    pub fn find_with_query(
-        &self,
-        request: &SearchRequest,
-        query: &Query,
-    ) -> Result<SearchOutcome, SearchFailure> {
-        self.run_with(request, None).with_query(query).response()
-    }
-
-    /// Like [`Self::find`], but the caller pulls the results, which `write` has serialized. If a page is larger than
+    /// Like [`Self::find`], but the caller pulls the results, which `writer` has serialized. If a page is larger than
     /// [`Limits::held_bytes`], only a part of it is in memory at a time.
     ///
     /// [`Limits::held_bytes`]: crate::search::Limits::held_bytes
-    pub fn run<'a>(&'a self, request: &SearchRequest, write: WriteFinding<'a>) -> SearchRun<'a> {
-        self.run_with(request, Some(Writer::Findings(write)))
-    }
-
-    /// Like [`Self::run`], but the writer reads the lines of results where the search has them, which saves copying them.
-    pub fn run_in_steps<'a>(
+    pub fn run<'a>(
         &'a self,
         request: &SearchRequest,
         writer: &'a dyn ResultWriter,
     ) -> SearchRun<'a> {
-        self.run_with(request, Some(Writer::Steps(writer)))
-    }
-
-    pub(crate) fn run_with<'a>(
-        &'a self,
-        request: &SearchRequest,
-        writer: Option<Writer<'a>>,
-    ) -> SearchRun<'a> {
-        self.searcher.start(self.shards(), self.count, request, writer)
+        self.searcher.start(self.shards(), self.count, request, Some(writer))
     }
 }
 

@@ -10,7 +10,7 @@ use aeterna_index::search::{
 };
 
 use crate::naive::{Expected, Naive};
-use crate::support::{request, search, sent, serialized};
+use crate::support::{PATHS, request, search, sent, serialized};
 use crate::world::Doc;
 
 /// Identity of a document: repository, path, content and branches.
@@ -81,7 +81,6 @@ fn check_lines(
     query: &str,
     results: &[Finding],
 ) {
-    let write = |found: Finding, into: &mut Vec<u8>| into.extend(found.path);
     let write_lines = |file: FileLines<'_>, into: &mut Vec<u8>| {
         into.extend([file.repository.as_bytes(), file.path, file.text].join(&0));
     };
@@ -89,7 +88,7 @@ fn check_lines(
     // Without memory, the lines are listed after the verification.
     request.limits.held_bytes = [usize::MAX, 0][query.len() % 2];
     let mut written = Vec::new();
-    for event in set.run(&request, &write).with_lines(&write_lines) {
+    for event in set.run(&request, &PATHS).with_lines(&write_lines) {
         if let SearchEvent::Results(ranked) = event.unwrap() {
             written.extend(ranked.into_iter().flat_map(|one| one.results));
         }
@@ -122,7 +121,7 @@ fn check_counting(
     expected: &BTreeMap<Key, (&Doc, Expected)>,
     every: &SearchOutcome,
 ) {
-    let query = &all.query;
+    let query = all.query.text();
     let counted = search(set, &SearchRequest { chunks: false, ..all.clone() }).unwrap();
     let ranks = |response: &SearchOutcome| {
         let rank = |one: &Finding| (key_of_result(one), one.match_count, one.score.to_bits());
@@ -147,7 +146,7 @@ fn all_pages(
         let documents = response.counts.documents;
         assert!(response.results.len() <= request.page_size, "{}", request.query);
         match documents.relation {
-            Relation::Equal => check_totals(&request.query, expected, &response),
+            Relation::Equal => check_totals(request.query.text(), expected, &response),
             Relation::GreaterOrEqual => assert!(documents.value <= expected.len() as u64),
         }
         assert!(

@@ -1,9 +1,9 @@
 //! Tests that a word in most units has the same pages whether or not all of its documents are listed first.
 
 use aeterna_index::ShardSet;
-use aeterna_index::search::{Finding, Progress, SearchEvent, SearchRequest};
+use aeterna_index::search::{Progress, SearchEvent, SearchRequest};
 
-use crate::support::{indexed, path, request};
+use crate::support::{PATHS, indexed, path, request};
 
 /// Number of files that fill a unit each.
 const LARGE_FILES: usize = 1_400;
@@ -41,8 +41,7 @@ fn all_pages(set: &ShardSet, query: &str, explain: bool) -> Vec<String> {
 }
 
 fn last_progress(set: &ShardSet, request: &SearchRequest) -> Progress {
-    let write = |_: Finding, _: &mut Vec<u8>| {};
-    let reports = set.run(request, &write).filter_map(|event| match event.unwrap() {
+    let reports = set.run(request, &PATHS).filter_map(|event| match event.unwrap() {
         SearchEvent::Progress(progress) => Some(progress),
         _ => None,
     });

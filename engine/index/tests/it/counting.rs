@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use aeterna_index::search::{
-    CountMethod, FacetValue, Finding, Mount, Relation, SearchOutcome, SearchRequest, SourceSummary,
+    CountMethod, FacetValue, Mount, Relation, SearchOutcome, SearchRequest, SourceSummary,
     SubmoduleScope, SubmoduleStep, Visible,
 };
 use aeterna_index::{ForgeTexts, NoProgress, RevisionChange, ShardSet};
@@ -13,14 +13,13 @@ use serde_json::json;
 
 use crate::generate::{self, Queries};
 use crate::support::{
-    Memory, file, index, indexed, info, open, options, replace, repository_id, request, search,
-    settle,
+    Memory, PATHS, file, index, indexed, info, open, options, replace, repository_id, request,
+    search, settle,
 };
 
 fn counted(set: &ShardSet, request: &SearchRequest, method: CountMethod) -> SearchOutcome {
-    let request = SearchRequest { facets: true, ..request.clone() };
-    let write = |_: Finding, _: &mut Vec<u8>| {};
-    set.run(&request, &write).counting(method).response().unwrap()
+    let request = SearchRequest { facets: true, count_method: Some(method), ..request.clone() };
+    set.run(&request, &PATHS).response().unwrap()
 }
 
 fn count_of(values: &[FacetValue], name: &str) -> u64 {
@@ -68,9 +67,10 @@ fn repositories_are_counted_without_reading_all_of_their_matches() {
         index(&set, &Memory::default(), &info(number, name), &files);
     }
     settle(&set);
-    let write = |_: Finding, _: &mut Vec<u8>| {};
-    let request = request("type:repo needle");
-    let counts = |method| set.run(&request, &write).counting(method).response().unwrap().counts;
+    let counts = |method| {
+        let request = SearchRequest { count_method: Some(method), ..request("type:repo needle") };
+        set.run(&request, &PATHS).response().unwrap().counts
+    };
     let (all, some) = (counts(CountMethod::Exact), counts(CountMethod::Repositories));
     assert_eq!((all.documents.value, all.documents.relation), (3, Relation::Equal));
     assert_eq!(some.documents, all.documents);
@@ -104,10 +104,13 @@ fn a_match_in_a_library_does_not_end_the_count_of_its_parents() {
     };
     let mounts = vec![mount(2), mount(3)];
     let scope = Arc::new(SubmoduleScope { step: SubmoduleStep::Search, mounts });
-    let write = |_: Finding, _: &mut Vec<u8>| {};
     for method in [CountMethod::Exact, CountMethod::Repositories] {
-        let search = set.run(&request("type:repo needle"), &write).counting(method);
-        let found = search.with_submodules(Some(Arc::clone(&scope))).response().unwrap();
+        let request = SearchRequest {
+            count_method: Some(method),
+            submodules: Some(Arc::clone(&scope)),
+            ..request("type:repo needle")
+        };
+        let found = set.run(&request, &PATHS).response().unwrap();
         assert_eq!(found.counts.documents.value, 3, "{method:?}");
     }
 }

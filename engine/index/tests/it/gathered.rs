@@ -6,9 +6,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use aeterna_index::search::{
-    Finding, Gap, GapReason, GatheredPage, Gatherer, Place, Progress, RankKey, Ranked, Relation,
+    Gap, GapReason, GatheredPage, Gatherer, Place, Progress, RankKey, Ranked, Relation,
     SearchEvent, SearchOutcome, SearchRequest, SourceEnd, SourceSummary, Step, cursor_at,
-    new_query, results_per_page,
+    results_per_page,
 };
 use aeterna_index::{ContentId, HistoryUpdate, LastChange, NoProgress, RepositoryInfo, ShardSet};
 use aeterna_testkit::Random;
@@ -16,7 +16,7 @@ use aeterna_testkit::Random;
 use crate::generate::{self, Queries};
 use crate::naive::Naive;
 use crate::support::{
-    Memory, Stored, file, info, items, options, replace, request, search, settle,
+    Memory, Stored, Whole, file, info, items, options, replace, request, search, settle,
 };
 use crate::world::World;
 
@@ -62,7 +62,7 @@ fn over_the_wire(response: SearchOutcome) -> SourceEnd {
 }
 
 pub fn part(set: &ShardSet, request: &SearchRequest) -> Part {
-    let write = |found: Finding, into: &mut Vec<u8>| into.extend(format!("{found:?}").bytes());
+    let write = Whole(|found, into| into.extend(format!("{found:?}").bytes()));
     let encoded = |ranked: Ranked| {
         let key = RankKey::decode(&ranked.key.encode()).unwrap();
         Ranked { key, ..ranked }
@@ -116,8 +116,7 @@ fn gather(
         .collect();
     let begin: Vec<Place> =
         (0..parts.len()).map(|n| at(n).map(|(_, place)| place).unwrap_or_default()).collect();
-    let mut gather =
-        Gatherer::new(&begin, results_per_page(whole, &new_query(&whole.query)).unwrap());
+    let mut gather = Gatherer::new(&begin, results_per_page(whole).unwrap());
     let mut taken = Vec::new();
     loop {
         // Deliver some results before the gatherer asks for them.

@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use aeterna_index::search::{
-    GapReason, Gatherer, Place, SearchOutcome, SearchRequest, Step, cursor_at, new_query,
-    results_per_page,
+    GapReason, Gatherer, Place, SearchOutcome, SearchRequest, Step, cursor_at, results_per_page,
 };
 use aeterna_index::{NoProgress, ShardSet};
 use aeterna_testkit::Random;
@@ -144,10 +143,7 @@ fn all_pages(
             set,
             whole,
             share: parts.len(),
-            gather: Gatherer::new(
-                &begin,
-                results_per_page(whole, &new_query(&whole.query)).unwrap(),
-            ),
+            gather: Gatherer::new(&begin, results_per_page(whole).unwrap()),
             sources: Vec::new(),
             streams: Vec::new(),
             taken: Vec::new(),

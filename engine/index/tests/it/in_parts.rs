@@ -1,16 +1,16 @@
 //! Tests that a repository that is indexed in parts, in several shards, is found as one.
 
-use std::ops::ControlFlow;
-use std::sync::Mutex;
 use std::time::Duration;
 
 use aeterna_index::search::{
-    Finding, GapReason, Gatherer, Place, Ranked, SearchOutcome, SearchRequest, SourceEnd, Step,
+    Finding, GapReason, Gatherer, Place, Ranked, SearchEvent, SearchOutcome, SearchRequest,
+    SourceEnd, Step,
 };
 use aeterna_index::{NoProgress, Part, RepositoryInfo, ShardSet};
 
-use crate::released_results::{Receiver, search_into};
-use crate::support::{Memory, all, file, info, items, options, replace, repository_id, request};
+use crate::support::{
+    Memory, Whole, all, file, info, items, options, replace, repository_id, request,
+};
 
 const SHARDS: u32 = 16;
 const FILES: usize = 40;
@@ -79,38 +79,27 @@ fn shown(found: &Finding) -> String {
     format!("{found:?}")
 }
 
-#[derive(Default)]
-struct Kept {
-    ranked: Mutex<Vec<Ranked>>,
-    in_parts: Mutex<Vec<Ranked>>,
-}
-
-impl Receiver for Kept {
-    fn write(&self, found: Finding, into: &mut Vec<u8>) {
-        into.extend_from_slice(shown(&found).as_bytes());
-    }
-
-    fn send(&self, ranked: Vec<Ranked>) -> ControlFlow<()> {
-        self.ranked.lock().unwrap().extend(ranked);
-        ControlFlow::Continue(())
-    }
-
-    fn in_parts(&self, found: Vec<Ranked>) -> bool {
-        self.in_parts.lock().unwrap().extend(found);
-        true
-    }
-}
-
 fn gathered(set: &ShardSet, query: &str) -> (Vec<Ranked>, SearchOutcome) {
     let mut gather = Gatherer::new(&[Place::default(); 2], 1_000);
+    let writer = Whole(|found, into| into.extend(shown(&found).bytes()));
     for source in 0..2 {
         let shards = (0..SHARDS).filter(|shard| shard % 2 == source).collect();
-        let request = SearchRequest { shards: Some(shards), share: 2, ..request(query) };
-        let output = Kept::default();
-        let ending = SourceEnd::from(search_into(set, &request, &output).unwrap());
+        let request =
+            SearchRequest { shards: Some(shards), share: 2, is_merged: true, ..request(query) };
         let source = source as usize;
-        gather.in_parts(source, output.in_parts.into_inner().unwrap());
-        gather.push(source, output.ranked.into_inner().unwrap());
+        let mut search = set.run(&request, &writer);
+        let mut in_parts = Vec::new();
+        let mut results = Vec::new();
+        for event in &mut search {
+            match event.unwrap() {
+                SearchEvent::InParts(found) => in_parts.extend(found),
+                SearchEvent::Results(ranked) => results.extend(ranked),
+                SearchEvent::Pinned { .. } | SearchEvent::Progress(_) => {}
+            }
+        }
+        gather.in_parts(source, in_parts);
+        gather.push(source, results);
+        let ending = SourceEnd::from(search.response().unwrap());
         let over_the_wire = serde_json::to_vec(&ending).unwrap();
         gather.end(source, serde_json::from_slice(&over_the_wire).unwrap());
     }

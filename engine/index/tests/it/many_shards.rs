@@ -1,10 +1,10 @@
 //! Tests that a search of many small segments costs little, and answers as if it had read all of them.
 
 use aeterna_index::ShardSet;
-use aeterna_index::search::{Finding, SearchOutcome, SearchRequest};
+use aeterna_index::search::{SearchOutcome, SearchRequest};
 use tempfile::TempDir;
 
-use crate::support::{Memory, index, info, options, path, request, search, settle};
+use crate::support::{Memory, PATHS, index, info, options, path, request, search, settle};
 
 const SHARDS: u32 = 48;
 const REPOSITORIES: usize = 60;
@@ -95,9 +95,9 @@ fn three_nodes_verify_about_as_much_as_one() {
     let whole = SearchRequest { page_size: 30, explain: true, ..request("everywhere") };
     let of_node = |node: u32| {
         let shards = Some((0..SHARDS).filter(|shard| shard % 3 == node).collect());
-        let request = SearchRequest { shards, share: 3, first: Some(10), ..whole.clone() };
-        let write = |_: Finding, _: &mut Vec<u8>| {};
-        set.run(&request, &write).merged().response().unwrap().explain.unwrap().verified
+        let request =
+            SearchRequest { shards, share: 3, first: Some(10), is_merged: true, ..whole.clone() };
+        set.run(&request, &PATHS).response().unwrap().explain.unwrap().verified
     };
     let (three, one) =
         ((0..3).map(of_node).sum::<u64>(), explained(&set, &whole).explain.unwrap().verified);

@@ -4,21 +4,15 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use aeterna_index::ShardSet;
-use aeterna_index::search::{
-    Finding, SearchEvent, SearchFailure, SearchRequest, SearchRun, new_query,
-};
+use aeterna_index::search::{SearchEvent, SearchFailure, SearchRequest, SearchRun};
 use tempfile::TempDir;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::support::{indexed, path, request};
+use crate::support::{PATHS, indexed, path, request};
 
 fn needles(count: usize) -> (TempDir, ShardSet) {
     let files: Vec<_> = (0..count).map(|n| (format!("{n}.txt"), format!("needle {n}\n"))).collect();
     indexed(&files.iter().map(|(path, text)| (&**path, text.as_bytes())).collect::<Vec<_>>())
-}
-
-fn write_path(found: Finding, into: &mut Vec<u8>) {
-    into.extend(found.path);
 }
 
 /// Returns the results up to the end of the events.
@@ -36,7 +30,7 @@ fn pull(search: &mut SearchRun) -> Vec<String> {
 fn pulled_results_equal_those_of_a_whole_response() {
     let (_folder, set) = needles(80);
     let whole = set.find(&request("needle")).unwrap();
-    let mut search = set.run(&request("needle"), &write_path);
+    let mut search = set.run(&request("needle"), &PATHS);
     let Some(Ok(SearchEvent::Pinned { cursor, .. })) = search.next() else { panic!("not pinned") };
     assert_eq!(cursor, whole.pinned);
     assert!(search.repositories().is_empty());
@@ -48,18 +42,9 @@ fn pulled_results_equal_those_of_a_whole_response() {
 }
 
 #[test]
-fn a_search_ignores_the_parse_of_another_text() {
-    let (_folder, set) = needles(5);
-    let parsed = new_query("needle count:2");
-    let found =
-        |query: &str| pull(&mut set.run(&request(query), &write_path).with_query(&parsed)).len();
-    assert_eq!([found("needle count:2"), found("needle"), found("haystack")], [2, 5, 0]);
-}
-
-#[test]
 fn a_resumed_search_returns_every_result_once() {
     let (_folder, set) = needles(80);
-    let mut search = set.run(&SearchRequest { first: Some(10), ..request("needle") }, &write_path);
+    let mut search = set.run(&SearchRequest { first: Some(10), ..request("needle") }, &PATHS);
     let mut batches = vec![pull(&mut search)];
     while search.can_resume() {
         search.resume();
@@ -74,7 +59,7 @@ fn a_slow_caller_does_not_use_up_the_deadline() {
     let (_folder, set) = needles(10);
     let mut request = request("needle count:all");
     request.limits.deadline = Duration::from_secs(5);
-    let mut search = set.run(&request, &write_path);
+    let mut search = set.run(&request, &PATHS);
     // This is the progress before the first candidate is verified.
     assert!(matches!(search.nth(1), Some(Ok(SearchEvent::Progress(at))) if at.verified == 0));
     std::thread::sleep(request.limits.deadline);
@@ -85,7 +70,7 @@ fn a_slow_caller_does_not_use_up_the_deadline() {
 #[test]
 fn an_error_is_the_last_event() {
     let (_folder, set) = needles(1);
-    let mut search = set.run(&request("/(/"), &write_path);
+    let mut search = set.run(&request("/(/"), &PATHS);
     assert!(matches!(search.next(), Some(Err(SearchFailure::Query { .. }))));
     assert!(search.next().is_none());
     assert!(search.response().is_err());

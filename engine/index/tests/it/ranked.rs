@@ -1,44 +1,37 @@
 //! Tests for the order of sent results, for cursors after each of them, and for searches of some shards.
 
-use std::ops::ControlFlow;
 use std::path::Path;
-use std::sync::Mutex;
 
 use aeterna_index::search::{
-    Finding, GapReason, RankKey, Ranked, Relation, SearchFailure, SearchOutcome, SearchRequest,
-    cursor_at, place_of,
+    Finding, GapReason, RankKey, Ranked, Relation, SearchEvent, SearchFailure, SearchOutcome,
+    SearchRequest, cursor_at, place_of,
 };
 use aeterna_index::{NoProgress, ShardSet};
 use aeterna_testkit::Random;
 
-use crate::released_results::{Receiver, search_into};
 use crate::support::{
-    Memory, file, info, items, open, options, replace, request, search, settle, skips,
+    Memory, Whole, file, info, items, open, options, replace, request, search, settle, skips,
 };
 
-/// Collects sent results as text: repository, path and, for a definition, its name.
-#[derive(Default)]
-struct Collected(Mutex<Vec<Ranked>>);
-
-impl Receiver for Collected {
-    fn write(&self, found: Finding, into: &mut Vec<u8>) {
-        into.extend_from_slice(found.repository.name.as_bytes());
-        into.extend_from_slice(b" ");
-        into.extend_from_slice(&found.path);
-        let symbol = found.symbol.map(|symbol| format!(" {}", symbol.name));
-        into.extend_from_slice(symbol.unwrap_or_default().as_bytes());
-    }
-
-    fn send(&self, ranked: Vec<Ranked>) -> ControlFlow<()> {
-        self.0.lock().unwrap().extend(ranked);
-        ControlFlow::Continue(())
-    }
+/// Writes the repository, the path and, for a definition, its name.
+fn write_names(found: Finding, into: &mut Vec<u8>) {
+    into.extend_from_slice(found.repository.name.as_bytes());
+    into.extend_from_slice(b" ");
+    into.extend_from_slice(&found.path);
+    let symbol = found.symbol.map(|symbol| format!(" {}", symbol.name));
+    into.extend_from_slice(symbol.unwrap_or_default().as_bytes());
 }
 
 fn ranked(set: &ShardSet, request: &SearchRequest) -> (Vec<Ranked>, SearchOutcome) {
-    let output = Collected::default();
-    let response = search_into(set, request, &output).unwrap();
-    (output.0.into_inner().unwrap(), response)
+    let writer = Whole(write_names);
+    let mut search = set.run(request, &writer);
+    let mut all = Vec::new();
+    for event in &mut search {
+        if let SearchEvent::Results(ranked) = event.unwrap() {
+            all.extend(ranked);
+        }
+    }
+    (all, search.response().unwrap())
 }
 
 fn texts(ranked: &[Ranked]) -> Vec<String> {
@@ -118,7 +111,7 @@ fn definitions_of_a_document_stay_together() {
 
 /// Checks that a search can continue after any result, and then returns the same results as a single search.
 fn check_places(set: &ShardSet, first: &SearchRequest, step: usize) {
-    let query = &first.query;
+    let query = first.query.text();
     let wanted = rest(set, first, None);
     assert!(wanted.len() > 4, "{query}");
     let (mut request, mut before) = (first.clone(), 0);

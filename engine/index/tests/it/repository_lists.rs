@@ -1,6 +1,6 @@
 //! Tests the lists of repositories that replace `repo:has…` in a query.
 
-use aeterna_index::search::{SearchFailure, new_query};
+use aeterna_index::search::{SearchFailure, SearchRequest, new_query};
 use aeterna_query::RepositoryNames;
 
 use crate::support::{Memory, index, info, open, request};
@@ -28,9 +28,10 @@ fn a_predicate_is_refused_until_a_list_of_any_length_replaces_it() {
 
         let typed = new_query(text);
         let query = typed.with_repositories(&typed.predicates()[0], names);
-        let request = request(query.text());
+        let from_text = request(query.text());
+        let parsed = SearchRequest { query, ..from_text.clone() };
         // Another node gets only the text.
-        for outcome in [set.find_with_query(&request, &query), set.find(&request)] {
+        for outcome in [set.find(&parsed), set.find(&from_text)] {
             let results = outcome.unwrap().results;
             let mut found = Vec::from_iter(results.iter().map(|one| one.repository.name.as_str()));
             found.sort_unstable();

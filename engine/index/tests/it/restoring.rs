@@ -5,7 +5,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use aeterna_index::search::{
-    Finding, GapReason, Relation, SearchEvent, SearchFailure, SearchOutcome, SearchRequest,
+    GapReason, Relation, SearchEvent, SearchFailure, SearchOutcome, SearchRequest,
 };
 use aeterna_index::{
     CommitKey, CommitNode, CommitUpdate, FileDiff, FileStatus, HistoryUpdate, IndexError,
@@ -16,7 +16,8 @@ use tempfile::TempDir;
 
 use crate::bucket::{Bucket, Health, Restoring};
 use crate::support::{
-    Memory, file, id_of, index, info, items, open, paths, replace, repository_id, request, settle,
+    Memory, PATHS, file, id_of, index, info, items, open, paths, replace, repository_id, request,
+    settle,
 };
 
 const AUTHOR: &str = "Ada <old@example.org>";
@@ -210,8 +211,7 @@ fn a_broken_bucket_leaves_the_results_of_other_shards() {
 
     // A search that has sent results cannot start again.
     bucket.set(Health::Working);
-    let write = |found: Finding, into: &mut Vec<u8>| into.extend(found.path);
-    let mut search = copy.run(&SearchRequest { first: Some(1), ..request("hay") }, &write);
+    let mut search = copy.run(&SearchRequest { first: Some(1), ..request("hay") }, &PATHS);
     assert!(search.any(|event| matches!(event, Ok(SearchEvent::Results(_)))));
     bucket.set(Health::Failing);
     let mut response = search.response().unwrap();

@@ -4,11 +4,11 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use aeterna_index::ShardSet;
-use aeterna_index::search::{Finding, SearchEvent, SearchRequest, Visible};
+use aeterna_index::search::{SearchEvent, SearchRequest, Visible};
 use tempfile::TempDir;
 
 use crate::bucket::Bucket;
-use crate::support::{Memory, index, indexed, info, open, repository_id, request, settle};
+use crate::support::{Memory, Whole, index, indexed, info, open, repository_id, request, settle};
 
 fn prepared() -> (TempDir, ShardSet) {
     let folder = tempfile::tempdir().unwrap();
@@ -25,10 +25,10 @@ fn prepared() -> (TempDir, ShardSet) {
 }
 
 fn similar(set: &ShardSet, request: &SearchRequest) -> Vec<String> {
-    let write =
-        |found: Finding, into: &mut Vec<u8>| into.extend(found.symbol.unwrap().name.bytes());
+    let write = Whole(|found, into| into.extend(found.symbol.unwrap().name.bytes()));
+    let request = SearchRequest { similar_names: true, ..request.clone() };
     let mut names = Vec::new();
-    for event in set.run(request, &write).with_similar_names() {
+    for event in set.run(&request, &write) {
         if let SearchEvent::Results(ranked) = event.unwrap() {
             let results = ranked.into_iter().flat_map(|one| one.results);
             names.extend(results.map(|name| String::from_utf8_lossy(&name).into_owned()));

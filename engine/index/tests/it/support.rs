@@ -1,5 +1,6 @@
 //! Shared helpers: contents in memory, small indexes and searches.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap};
 use std::io::Write;
 use std::path::Path;
@@ -207,6 +208,30 @@ pub fn search(set: &ShardSet, request: &SearchRequest) -> Result<SearchOutcome, 
     set.find(request)
 }
 
+/// Passes each result with its chunks to a function that writes it.
+pub struct Whole(pub fn(Finding, &mut Vec<u8>));
+
+pub const PATHS: Whole = Whole(|found, into| into.extend(found.path));
+
+thread_local! {
+    /// The chunks of the result that this thread is writing.
+    static CHUNKS: RefCell<Vec<Chunk>> = const { RefCell::new(Vec::new()) };
+}
+
+impl ResultWriter for Whole {
+    fn begin(&self, _: &Finding, _: &mut Vec<u8>) {
+        CHUNKS.with_borrow_mut(Vec::clear);
+    }
+
+    fn chunk(&self, chunk: ChunkView<'_>, _: &mut Vec<u8>) {
+        CHUNKS.with_borrow_mut(|chunks| chunks.push(chunk.into()));
+    }
+
+    fn end(&self, result: &Finding, into: &mut Vec<u8>) {
+        (self.0)(Finding { chunks: CHUNKS.take(), ..result.clone() }, into);
+    }
+}
+
 /// Writes the chunks of a result, and then the `Debug` form of its other fields.
 struct AllFields;
 
@@ -253,7 +278,7 @@ pub fn serialized(result: &Finding) -> Vec<u8> {
 pub fn sent(set: &ShardSet, request: &SearchRequest, held_bytes: usize) -> Vec<Vec<u8>> {
     let limits = Limits { held_bytes, ..request.limits.clone() };
     let request = SearchRequest { limits, ..request.clone() };
-    let (mut search, mut sent) = (set.run_in_steps(&request, &AllFields), Vec::new());
+    let (mut search, mut sent) = (set.run(&request, &AllFields), Vec::new());
     for event in &mut search {
         if let SearchEvent::Results(ranked) = event.unwrap() {
             sent.extend(ranked.into_iter().flat_map(|ranked| ranked.results));

@@ -57,11 +57,6 @@ impl RegionSet {
     pub fn names(self) -> impl Iterator<Item = &'static str> {
         self.members().map(|(name, _)| name)
     }
-
-    /// Returns the set of the regions with these names, if there are any.
-    pub fn from_names<'a>(names: impl IntoIterator<Item = &'a str>) -> Option<Self> {
-        names.into_iter().filter_map(Self::named).reduce(|all, one| Self(all.0 | one.0))
-    }
 }
 
 /// The value that `select:value.…` names.

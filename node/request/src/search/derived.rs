@@ -11,11 +11,10 @@ use super::{Flag, Output, Position, Purpose, Request};
 
 impl Request {
     /// Returns the same search for a query with the same meaning, such as one without sets.
-    pub fn resolved(&self, parsed: Query) -> Self {
-        let parsed = parsed.with_oldest_first(self.parsed.is_oldest_first());
-        let engine = SearchRequest { query: parsed.text().to_owned(), ..self.engine.clone() };
-        let (position, submodules) = (self.position.clone(), self.submodules.clone());
-        Self { engine, parsed, position, submodules, withheld: self.withheld.clone(), ..*self }
+    pub fn resolved(&self, query: Query) -> Self {
+        let mut resolved = self.clone();
+        resolved.engine.query = query.with_oldest_first(self.engine.query.is_oldest_first());
+        resolved
     }
 
     /// Returns a search for another query. Its results are ranked and in JSON, as the node itself may read them.
@@ -53,7 +52,7 @@ impl Request {
 
     /// Continues at a cursor, or starts in rank order without one.
     pub fn after(self, cursor: Option<String>) -> Self {
-        let position = Position::decode(cursor.as_deref(), &self.engine.query);
+        let position = Position::decode(cursor.as_deref(), self.engine.query.text());
         Self { engine: SearchRequest { cursor, ..self.engine }, position, ..self }
     }
 
@@ -71,7 +70,7 @@ impl Request {
     /// Searches these repositories, and reports those that are not indexed now.
     pub fn with_visible(self, visible: Visible, manager: &RepoManager) -> Self {
         let unindexed = manager.unindexed();
-        let sees_pull_requests = self.parsed.searches_pull_requests();
+        let sees_pull_requests = self.engine.query.searches_pull_requests();
         Self { engine: SearchRequest { visible, unindexed, ..self.engine }, ..self }
             .with(Flag::SeesPullRequests, sees_pull_requests)
     }
@@ -142,6 +141,10 @@ impl Request {
 
     pub fn requiring_complete(self, require_complete: bool) -> Self {
         Self { engine: SearchRequest { require_complete, ..self.engine }, ..self }
+    }
+
+    pub fn with_similar_names(self, similar_names: bool) -> Self {
+        Self { engine: SearchRequest { similar_names, ..self.engine }, ..self }
     }
 
     pub fn with_share(self, share: u32) -> Self {

@@ -60,6 +60,7 @@ impl Request {
         let withheld = server.access().withheld_for(caller, &query);
         let visible = server.access().visible_for(caller, &query);
         let engine = SearchRequest {
+            query: query.clone(),
             page_size: page.unwrap_or(size(usual_page)),
             context_lines: context.unwrap_or(0),
             chunks: asked.chunks.unwrap_or(!is_count),
@@ -81,14 +82,14 @@ impl Request {
         };
         let output = Output::new(takes_lines, None);
         let sees_pull_requests = query.searches_pull_requests();
-        let request = Self { purpose, mode, output, withheld, ..Self::with_parse(engine, query) };
+        let request = Self { purpose, mode, output, withheld, ..Self::from(engine) };
         Ok(request.with(Flag::SeesPullRequests, sees_pull_requests))
     }
 
     /// Returns an alert if `timeout:` exceeds the maximum.
     pub fn timeout_alert(&self) -> Option<Alert> {
         let longest = self.limits.deadline;
-        requested_timeout(&self.parsed).filter(|asked| *asked > longest).map(|_| Alert {
+        requested_timeout(&self.engine.query).filter(|asked| *asked > longest).map(|_| Alert {
         code: "timeout-shortened".to_owned(),
         message: format!(
             "a search may take {} s at most (`search.max_timeout_seconds`); `timeout:` asked for more",

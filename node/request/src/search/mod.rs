@@ -11,7 +11,7 @@ use std::sync::Arc;
 use aeterna_index::RepositoryId;
 use aeterna_index::search::{
     CountMethod, FilePosition, Limits, Mount, SearchFailure, SearchRequest, SubmoduleScope,
-    SubmoduleStep, new_query, results_per_page,
+    SubmoduleStep, results_per_page,
 };
 use aeterna_node_api::question::SearchMode;
 use aeterna_query::Query;
@@ -71,18 +71,16 @@ impl Output {
 pub struct Request {
     #[deref]
     engine: SearchRequest,
-    parsed: Query,
     purpose: Purpose,
     mode: SearchMode,
     output: Output,
     position: Position,
-    submodules: Option<Arc<SubmoduleScope>>,
     withheld: Arc<HashSet<RepositoryId>>,
     /// The [`Flag`]s that are set, as bits.
     flags: u16,
 }
 
-/// Options for the stages before the engine. Only [`Self::SimilarNames`] affects the results of a shard.
+/// Options for the stages before the engine.
 #[derive(Clone, Copy, Debug)]
 pub enum Flag {
     /// The caller's default set does not apply. Sets that the query names still do.
@@ -95,34 +93,15 @@ pub enum Flag {
     MayDecline = 8,
     /// The visible repositories are those with the files of pull requests.
     SeesPullRequests = 16,
-    /// `sym:NAME` matches the names that `NAME` may be a typo of, except in cold storage.
-    SimilarNames = 32,
     /// The copies of a file become one result.
-    FoldsCopies = 64,
+    FoldsCopies = 32,
     /// The repositories that are found do not count as used, since the search only serves advice or a page's details.
-    Incidental = 128,
+    Incidental = 64,
 }
 
 impl Request {
-    /// Returns a probe with these options. `parsed` must have the text of their query.
-    pub fn with_parse(engine: SearchRequest, parsed: Query) -> Self {
-        let position = Position::decode(engine.cursor.as_deref(), &engine.query);
-        let (purpose, mode) = (Purpose::Probe, SearchMode::Exact);
-        Self {
-            engine,
-            parsed,
-            purpose,
-            mode,
-            output: Output::Json,
-            position,
-            submodules: None,
-            withheld: Arc::default(),
-            flags: 0,
-        }
-    }
-
     pub fn query(&self) -> Query {
-        self.parsed.clone()
+        self.engine.query.clone()
     }
 
     /// Returns the repositories that forges withheld from the caller just before the visible ones were determined.
@@ -151,15 +130,16 @@ impl Request {
     }
 
     pub fn submodules(&self) -> Option<&Arc<SubmoduleScope>> {
-        self.submodules.as_ref()
+        self.engine.submodules.as_ref()
     }
 
     pub fn mounts(&self) -> &[Mount] {
-        self.submodules.as_ref().map_or(&[], |scope| &scope.mounts)
+        self.engine.submodules.as_ref().map_or(&[], |scope| &scope.mounts)
     }
 
     pub fn with_submodules(self, step: SubmoduleStep, mounts: Vec<Mount>) -> Self {
-        Self { submodules: Some(Arc::new(SubmoduleScope { step, mounts })), ..self }
+        let submodules = Some(Arc::new(SubmoduleScope { step, mounts }));
+        Self { engine: SearchRequest { submodules, ..self.engine }, ..self }
     }
 
     pub fn has(&self, flag: Flag) -> bool {
@@ -177,26 +157,16 @@ impl Request {
 
     /// Returns the number of results per page, or the error of an invalid query.
     pub fn results_per_page(&self) -> Result<usize, SearchFailure> {
-        results_per_page(&self.engine, &self.parsed)
+        results_per_page(&self.engine)
     }
 
     /// Returns the options on which a cached page depends, besides the query, the repositories and the shards. Returns `None`
     /// for later pages, explanations, and queries of the time or the history, which the states of shards do not reflect.
     pub fn cache_key(&self) -> Option<String> {
         // The patterns have no `..`, so that a new field causes a compile error until it is added to the key or ignored.
-        let Self {
-            engine,
-            parsed,
-            purpose: _,
-            mode: _,
-            output,
-            position,
-            submodules,
-            withheld: _,
-            flags: _,
-        } = self;
+        let Self { engine, purpose: _, mode: _, output, position, withheld: _, flags: _ } = self;
         let SearchRequest {
-            query: _,
+            query,
             visible: _,
             unindexed: _,
             page_size,
@@ -214,6 +184,13 @@ impl Request {
             cancel: _,
             caller: _,
             weights,
+            submodules,
+            similar_names,
+            // The search of this node's shards sets these.
+            is_merged: _,
+            after_file: _,
+            count_method: _,
+            facts: _,
         } = engine;
         // The deadline and the memory limit do not affect the content of a complete response.
         let Limits {
@@ -226,15 +203,15 @@ impl Request {
             line_bytes,
         } = limits;
         let is_later = !matches!(position, Position::Start);
-        if is_later || *explain || parsed.depends_on_time() || parsed.history_kind().is_some() {
+        if is_later || *explain || query.depends_on_time() || query.history_kind().is_some() {
             return None;
         }
         // Pinned commits are read from the mirrors, like the history.
-        if !self.mounts().is_empty() || names_commit(parsed) {
+        if !self.mounts().is_empty() || names_commit(query) {
             return None;
         }
         // Similar names are missing while a shard is restored.
-        if self.has(Flag::SimilarNames) {
+        if *similar_names {
             return None;
         }
         let step = submodules.as_ref().map(|scope| scope.step);
@@ -253,9 +230,18 @@ fn names_commit(query: &Query) -> bool {
     query.names_past_revision() && query.tree().is_ok_and(|tree| tree.root.any_filter(&has_id))
 }
 
+/// Makes a [probe](Purpose::Probe).
 impl From<SearchRequest> for Request {
     fn from(engine: SearchRequest) -> Self {
-        let parsed = new_query(&engine.query);
-        Self::with_parse(engine, parsed)
+        let position = Position::decode(engine.cursor.as_deref(), engine.query.text());
+        Self {
+            engine,
+            purpose: Purpose::Probe,
+            mode: SearchMode::Exact,
+            output: Output::Json,
+            position,
+            withheld: Arc::default(),
+            flags: 0,
+        }
     }
 }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use aeterna_node_api::search::{Chunk, SearchAnswer, SearchNotice, SearchResult, Span};
 use aeterna_node_api::similar::{COMMIT_ID, OTHER_SPELLING};
-use aeterna_node_request::search::{Flag, Output};
+use aeterna_node_request::search::Output;
 use aeterna_query::past::is_commit_id;
 use aeterna_query::{OnlyWord, Qualifier};
 
@@ -84,7 +84,7 @@ impl Advisor<'_> {
         let find = |term: String, is_typo: bool| {
             let request = self.probe(typed.with_term(word.term.clone(), &term), FILES);
             let request = request.with_chunks(true).with_context(0).with_ranges(MATCHES);
-            let request = request.with_bytes(MAX_BYTES).with(Flag::SimilarNames, is_typo);
+            let request = request.with_bytes(MAX_BYTES).with_similar_names(is_typo);
             let (results, _) = advisor.run(request)?;
             let names = name.nearest(results.iter().flat_map(matched_names), &word.text);
             (!names.is_empty()).then_some(names)

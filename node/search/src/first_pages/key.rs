@@ -29,7 +29,7 @@ pub fn key_of(
     let numbers =
         states.iter().map(|(shard, state)| [u64::from(*shard), *state].map(u64::to_le_bytes));
     let digest = Digester::of_release()
-        .with(&request.query)
+        .with(request.query.text())
         .with(options)
         .with(manager.index().count().to_le_bytes())
         .with(visible.as_ref().map_or(&[][..], |digest| digest))
@@ -110,7 +110,7 @@ mod tests {
     }
 
     const OTHERS: &[Change] = &[
-        |request| request.query.push('s'),
+        |request| request.query = request.query.for_text("needles"),
         |request| request.visible = Visible::All,
         |request| request.visible = only([]),
         |request| request.visible = only([1]),
@@ -143,7 +143,8 @@ mod tests {
     const NONE: &[Change] = &[
         |request| request.cursor = Some("next".to_owned()),
         |request| request.explain = true,
-        |request| request.query.push_str(" updated:<30d"),
+        |request| request.similar_names = true,
+        |request| request.query = request.query.for_text("needle updated:<30d"),
         |request| request.shards = Some(vec![0, 1_000_000]),
         |request| request.visible = only(0..200_000),
     ];

@@ -140,24 +140,20 @@ impl<'a> LocalRun<'a> {
         true
     }
 
-    fn search_index(&self, request: &SearchRequest) -> SearchRun<'a> {
-        let search = self.pages.manager.index().run_in_steps(request, AS_JSON);
-        let search = search.with_query(&self.request.query()).with_facts(self.facts.clone());
-        let search = search.with_submodules(self.request.submodules().cloned());
-        let search = match self.request.has(Flag::SimilarNames) {
-            true => search.with_similar_names(),
-            false => search,
+    fn search_index(&self, request: &Request) -> SearchRun<'a> {
+        let count_method = match request.output() {
+            Output::Counts(method) => Some(method),
+            Output::Json | Output::Lines => None,
         };
-        let search = match self.request.output() {
-            Output::Json => search,
-            Output::Lines => search.with_lines(&write_file),
-            Output::Counts(method) => search.counting(method),
+        let local = SearchRequest {
+            is_merged: self.reader == Reader::Merger,
+            after_file: self.request.file_order().cloned(),
+            count_method,
+            facts: self.facts.clone(),
+            ..SearchRequest::clone(request)
         };
-        let search = match self.request.file_order().cloned() {
-            Some(after) => search.in_file_order(after),
-            None => search,
-        };
-        if self.reader == Reader::Merger { search.merged() } else { search }
+        let search = self.pages.manager.index().run(&local, AS_JSON);
+        if request.output() == Output::Lines { search.with_lines(&write_file) } else { search }
     }
 
     /// Returns the response without its results. Valid only after the iterator has ended without an error.

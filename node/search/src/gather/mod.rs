@@ -208,7 +208,7 @@ pub(crate) fn find(
     }
     (plan.cursor.united, plan.cursor.repeats) = (gathered.united, gathered.repeats);
     let position = gathered.more.then(|| next(plan, gathered.cursors));
-    response.next = position.and_then(|position| position.encode(&request.query));
+    response.next = position.and_then(|position| position.encode(request.query.text()));
     Ok(response)
 }
 

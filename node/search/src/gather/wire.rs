@@ -6,7 +6,7 @@ use std::time::Duration;
 use aeterna_access::{Actor, SignInMethod};
 use aeterna_index::search::{
     CountMethod, FilePosition, Limits, Place, Progress, RankKey, Ranked, SearchRequest, SourceEnd,
-    SubmoduleScope, SubmoduleStep, Visible, new_query,
+    SubmoduleScope, SubmoduleStep, Visible,
 };
 use aeterna_node_api::json;
 use aeterna_node_api::problem::Refusal;
@@ -49,7 +49,7 @@ const BYTES_METADATA: &str = "aeterna-max-bytes";
 const CALLER_METADATA: &str = "aeterna-caller";
 /// Metadata of a search of the history whose oldest results come first.
 const OLDEST_METADATA: &str = "aeterna-oldest-first";
-/// Metadata of a search call with [`Flag::SimilarNames`].
+/// Metadata of a search call with [`SearchRequest::similar_names`].
 const SIMILAR_METADATA: &str = "aeterna-similar-names";
 /// Metadata of a search call with [`Flag::Incidental`].
 const INCIDENTAL_METADATA: &str = "aeterna-incidental";
@@ -69,7 +69,7 @@ pub(super) fn encode_request(
         trace_id: ids.trace,
         tenant: caller.tenant.clone(),
         caller: encode_caller(caller).into(),
-        query: request.query.clone(),
+        query: request.query.text().to_owned(),
         page_size: request.page_size as u64,
         context_lines: request.context_lines as u64,
         chunks: request.chunks,
@@ -104,7 +104,7 @@ pub(super) fn encode_request(
         (LINES_METADATA, request.output() == Output::Lines),
         (OLDEST_METADATA, request.query().is_oldest_first()),
         (DECLINE_METADATA, request.has(Flag::MayDecline)),
-        (SIMILAR_METADATA, request.has(Flag::SimilarNames)),
+        (SIMILAR_METADATA, request.similar_names),
         (INCIDENTAL_METADATA, request.has(Flag::Incidental)),
     ] {
         if is_set {
@@ -146,7 +146,7 @@ pub(super) fn decode_request(
     });
     let size = |number: u64| usize::try_from(number).unwrap_or(usize::MAX);
     let longest = Duration::from_secs(config.max_search_timeout_seconds);
-    let engine = SearchRequest {
+    let mut engine = SearchRequest {
         // The calling node has applied its limits, but this node's limits may be lower.
         page_size: size(message.page_size.min(max_page_size(config, takes_lines))),
         context_lines: size(message.context_lines.min(config.max_context_lines)),
@@ -157,6 +157,7 @@ pub(super) fn decode_request(
         explain: message.explain,
         cursor: (!message.cursor.is_empty()).then_some(message.cursor),
         share: message.share.max(1),
+        similar_names: metadata.contains_key(SIMILAR_METADATA),
         first: (message.first > 0).then(|| size(message.first)),
         caller: large_number(CALLER_METADATA).unwrap_or_else(|| number_of(caller)),
         limits: Limits {
@@ -171,8 +172,8 @@ pub(super) fn decode_request(
         // `part::start` replaces this set, once it has determined which shards are searched.
         ..SearchRequest::new(message.query, Visible::Only(Arc::default()))
     };
-    let query = new_query(&engine.query).with_oldest_first(metadata.contains_key(OLDEST_METADATA));
-    let mut request = Request::with_parse(engine, query);
+    engine.query = engine.query.with_oldest_first(metadata.contains_key(OLDEST_METADATA));
+    let mut request = Request::from(engine);
     if let Some(SubmoduleScope { step, mounts }) = scope {
         request = request.with_submodules(step, mounts);
     }
@@ -180,7 +181,6 @@ pub(super) fn decode_request(
         .with_output(Output::new(takes_lines, method))
         .with_file_order(after.transpose()?)
         .with(Flag::Incidental, metadata.contains_key(INCIDENTAL_METADATA))
-        .with(Flag::SimilarNames, metadata.contains_key(SIMILAR_METADATA))
         .with(Flag::MayDecline, metadata.contains_key(DECLINE_METADATA)))
 }
 
@@ -266,7 +266,8 @@ fn encoded_ranked(ranked: Vec<Ranked>) -> proto::Found {
 
 fn ending(end: proto::End) -> Option<SourceEnd> {
     let next = end.more.then_some(Place { window: end.window, within: end.within });
-    Some(SourceEnd::new(serde_json::from_slice(&end.summary).ok()?, end.pinned, next))
+    let summary = serde_json::from_slice(&end.summary).ok()?;
+    Some(SourceEnd { summary, pinned: end.pinned, next })
 }
 
 fn encoded_ending(end: &SourceEnd) -> proto::End {

@@ -49,7 +49,7 @@ pub(crate) fn fill_page(search: Search<'_>, sink: &mut dyn Sink, next: Next<'_>)
     };
     let Some(next) = next else { return Ok(response) };
     let after = position.advance(&page, &next, lacks_shards(&response));
-    response.next = Position::Page(after).encode(&request.query);
+    response.next = Position::Page(after).encode(request.query.text());
     Ok(response)
 }
 
@@ -72,7 +72,7 @@ impl<'a> Beginning<'a> {
     fn read(Search { state, caller, request, .. }: Search<'a>) -> Result<Self, Problem> {
         let owner = format!("{:?} {:?}", caller.tenant, caller.principal);
         let options = u64::from(request.facets) + 2 * u64::from(request.query().is_oldest_first());
-        let hash = xxh3_64_with_seed(request.query.as_bytes(), options);
+        let hash = xxh3_64_with_seed(request.query.text().as_bytes(), options);
         let Position::Page(cursor) = request.position() else {
             let cursor = PageCursor { request: hash, id: 0, listed: Some(Vec::new()) };
             return Ok(Self { state, owner, cursor, entry: Entry::default(), is_first: true });

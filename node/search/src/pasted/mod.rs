@@ -127,7 +127,7 @@ impl Search<'_> {
         skipped.iter_mut().for_each(|gap| gap.items.truncate(LISTED_ITEMS));
         if let Some(mut notice) = self.with(&filtered).default_alert() {
             let everywhere = Qualifier::Set.with(GLOBAL_SET);
-            notice.rewrite = Some(all_of([&everywhere, &self.request.query]));
+            notice.rewrite = Some(all_of([everywhere.as_str(), self.request.query.text()]));
             alerts.push(notice.into());
         }
         if let Ok(stale) = self.stale_among(pasted.narrowed(&Qualifier::Type.with("repo"))) {

@@ -287,7 +287,7 @@ async fn found(
             let meant = meant.with_purpose(Purpose::Correction);
             corrected.next_cursor = search.with(&meant).run(&mut results)?.next;
         }
-        answer.query.get_or_insert_with(|| request.query.clone());
+        answer.query.get_or_insert_with(|| request.query.text().to_owned());
         Ok((
             answer,
             read_results(&results).collect(),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aeterna_query::{About, Query};
+use aeterna_query::About;
 use self_cell::self_cell;
 
 use super::file_order::FileOrder;
@@ -19,7 +19,7 @@ use crate::search::counting::CountMethod;
 use crate::search::gaps::definitions;
 use crate::search::gaps::files_left_out;
 use crate::search::gaps::gap::{Gap, GapReason};
-use crate::search::gaps::ledger::{self, CatalogFacts};
+use crate::search::gaps::ledger;
 use crate::search::paging::cursor::Cursor;
 use crate::search::paging::position::FilePosition;
 use crate::search::question::Shortlist;
@@ -37,7 +37,7 @@ use crate::search::snapshots::pin::{Pinned, ShardPlaces, not_open, pin};
 use crate::search::snapshots::rewind::rewind;
 use crate::search::submodules::listing::{Lister, selects_submodules};
 use crate::search::submodules::mounted::{self, Mounted};
-use crate::search::submodules::{Gitlinks, SELECTS_SUBMODULES, SubmoduleScope, SubmoduleStep};
+use crate::search::submodules::{Gitlinks, SELECTS_SUBMODULES, SubmoduleStep};
 use crate::shard::past::PastRevisions;
 use crate::shard::snapshot::Loaded;
 use crate::shard::{Shard, Snapshot};
@@ -52,19 +52,6 @@ pub(crate) struct Task<'a> {
     /// `None` if the response holds the results.
     pub(crate) serializer: Option<Serializer<'a>>,
     pub(crate) workers: Workers<'a>,
-    /// Whether the caller searches elsewhere for the requested shards that are not open.
-    pub(crate) closed_elsewhere: bool,
-    /// Whether the caller merges the repositories that are indexed in parts.
-    pub(crate) parts_elsewhere: bool,
-    /// Whether the caller merges the results with those of other shards.
-    pub(crate) is_merged: bool,
-    /// Set for a search in file order.
-    pub(crate) after: Option<FilePosition>,
-    /// Set if the caller wants only counts.
-    pub(crate) count: Option<CountMethod>,
-    pub(crate) submodules: Option<Arc<SubmoduleScope>>,
-    pub(crate) wants_similar_names: bool,
-    pub(crate) facts: CatalogFacts,
     pub(crate) fetches: Arc<Fetches>,
     /// Shards that are left out because their pages did not arrive.
     pub(crate) unfetched: Vec<u32>,
@@ -72,7 +59,7 @@ pub(crate) struct Task<'a> {
 
 impl Task<'_> {
     fn is_at(&self, step: SubmoduleStep) -> bool {
-        self.submodules.as_ref().is_some_and(|scope| scope.step == step)
+        self.request.submodules.as_ref().is_some_and(|scope| scope.step == step)
     }
 }
 
@@ -130,17 +117,17 @@ impl Planned {
         open: &[Arc<Shard>],
         count: u32,
         task: &Task,
-        parsed: &Query,
         past: &PastRevisions,
     ) -> Result<Self, SearchFailure> {
         let request = &task.request;
-        let after = task.after.as_ref().filter(|_| FilePosition::suits(parsed));
+        let parsed = &request.query;
+        let after = request.after_file.as_ref().filter(|_| FilePosition::suits(parsed));
         if after.is_some() && request.cursor.is_some() {
             return Err(SearchFailure::BadCursor);
         }
         let mut steps = Steps::start();
         let mut query = compile(parsed)?;
-        if task.wants_similar_names {
+        if request.similar_names {
             query.match_similar_names()?;
         }
         query.weights = request.weights;
@@ -148,10 +135,10 @@ impl Planned {
         let budget = Budget::start(&request.limits, query.options.timeout, request.cancel.clone());
         let budget = task.fetches.limit_by(budget);
         past.evict();
-        let mut pinned = pin(open, count, request, parsed, past)?;
+        let mut pinned = pin(open, count, request, past)?;
         let places = ShardPlaces::new(&pinned.shards, count);
         let wanted =
-            task.submodules.as_ref().map(|scope| &scope.mounts).filter(|all| !all.is_empty());
+            request.submodules.as_ref().map(|scope| &scope.mounts).filter(|all| !all.is_empty());
         let rewound = after.map(|after| rewind(past, &query, request, after, &mut pinned, count));
         let not_rewound = rewound.transpose()?.unwrap_or_default();
         let without_commits = add_commits(past, &query, request, &mut pinned);
@@ -178,7 +165,8 @@ impl Planned {
         let has_failed_lookups = !without_commits.is_empty() || unfetched.is_some();
         let file_order = after.cloned().map(FileOrder::new);
         // The other methods would count a submodule's files for its own repository.
-        let method = task.count.map(|method| wanted.map_or(method, |_| CountMethod::Exact));
+        let method =
+            request.count_method.map(|method| wanted.map_or(method, |_| CountMethod::Exact));
         let mode = Mode { file_order, ..Mode::new(&query, request, method, &pinned) };
         steps.end("plan");
 
@@ -206,7 +194,7 @@ impl Planned {
         let Setup { query, mode, budget, .. } = &mut setup;
         let Pinned { shards, snapshots, closed, is_enlarged, .. } = pinned;
         let Task { request, workers, .. } = task;
-        if !closed.is_empty() && !task.closed_elsewhere {
+        if !closed.is_empty() && !request.is_merged {
             report.skipped.insert(0, not_open(&closed));
         }
         request_tables(&snapshots, &request.visible);
@@ -243,7 +231,7 @@ impl Planned {
             }
             (None, None) => {
                 let widening = match request.cursor {
-                    None => Widening::ByCandidates { is_merged: task.is_merged },
+                    None => Widening::ByCandidates { is_merged: request.is_merged },
                     Some(_) => Widening::AsBefore { is_enlarged },
                 };
                 let cursor = &mut report.cursor;
@@ -252,7 +240,8 @@ impl Planned {
         };
         report.steps.end("candidates");
         let context = Context { setup, segments, shortlist, unit_cache: UnitCache::default() };
-        report.caveats = ledger::account(context.running(task), &task.facts, &mut report.skipped);
+        report.caveats =
+            ledger::account(context.running(task), &request.facts, &mut report.skipped);
         Ok((context, order, report))
     }
 }
@@ -266,10 +255,9 @@ impl Context {
             snapshots: &self.segments.borrow_owner().0,
             segments: self.segments.borrow_dependent(),
             places: &self.setup.places,
-            mounts: task.submodules.as_ref().map_or(&[][..], |scope| &scope.mounts),
+            mounts: task.request.submodules.as_ref().map_or(&[][..], |scope| &scope.mounts),
             budget: &self.setup.budget,
             serializer: task.serializer.as_ref(),
-            parts_elsewhere: task.parts_elsewhere,
             has_failed_lookups: self.setup.has_failed_lookups,
             workers: &task.workers,
             unit_cache: &self.unit_cache,

@@ -1,6 +1,5 @@
 //! Settings of a search that follow from its query and its request.
 
-use aeterna_query::Query;
 use aeterna_query::tree::{Count as Wanted, QueryOptions, ResultType, Select};
 
 use super::query::Compiled;
@@ -63,8 +62,8 @@ impl Mode {
 ///
 /// # Errors
 /// Returns an error if the query is invalid.
-pub fn results_per_page(request: &SearchRequest, query: &Query) -> Result<usize, SearchFailure> {
-    Ok(page(&query.for_text(&request.query).tree()?.options, request))
+pub fn results_per_page(request: &SearchRequest) -> Result<usize, SearchFailure> {
+    Ok(page(&request.query.tree()?.options, request))
 }
 
 fn page(options: &QueryOptions, request: &SearchRequest) -> usize {

@@ -8,7 +8,6 @@ use crate::document::{ForgeTexts, RepositoryInfo};
 use crate::rounds::complete;
 use crate::search::candidates::screen;
 use crate::search::candidates::segment::candidates;
-use crate::search::compat::query::ReleasedParse;
 use crate::search::gaps::unindexed::may_match;
 use crate::search::results::response::{Limits, SearchFailure, Visible};
 use crate::search::running::budget::{Budget, Cancel};
@@ -19,7 +18,6 @@ use crate::shard::Snapshot;
 pub struct PreparedQuery {
     compiled: Compiled,
     query: Query,
-    pub(crate) released: ReleasedParse,
 }
 
 impl PreparedQuery {
@@ -28,11 +26,7 @@ impl PreparedQuery {
     /// # Errors
     /// When the query is invalid.
     pub fn compile(query: &Query) -> Result<Self, SearchFailure> {
-        Ok(Self {
-            compiled: compile(query)?,
-            query: query.clone(),
-            released: ReleasedParse::default(),
-        })
+        Ok(Self { compiled: compile(query)?, query: query.clone() })
     }
 
     /// The query that was compiled.

@@ -48,8 +48,7 @@ impl LanguageNames for Linguist {
     }
 }
 
-/// Returns a query that knows the languages of the index. It is parsed on first use. Pass it to
-/// [`SearchRun::with_query`](crate::search::SearchRun::with_query), so that the search does not parse it again.
+/// Returns a query that knows the languages of the index. It is parsed on first use.
 ///
 /// ```
 /// use aeterna_index::search::new_query;

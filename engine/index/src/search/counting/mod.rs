@@ -26,7 +26,7 @@ const FIRST_ROUND: usize = 8;
 const ROUND_GROWTH: usize = 4;
 
 named_enum! {
-    /// How a search [counts](crate::search::SearchRun::counting) its documents.
+    /// How a search [counts](crate::search::SearchRequest::count_method) its documents.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum CountMethod {
         /// Counts every document and every match.

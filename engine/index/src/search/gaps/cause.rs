@@ -35,7 +35,7 @@ macro_rules! causes {
     };
 }
 
-// Earlier releases recognise some causes by their messages, and merge gaps whose messages are equal.
+// Clients recognise some causes by their messages, and 0.6.0 merges gaps whose messages are equal.
 causes! {
     Waiting: RepositoryNotIndexed, "these repositories are not indexed yet";
     Failed: RepositoryNotIndexed, "these repositories could not be indexed; `aeterna repo show` says why";
@@ -72,6 +72,14 @@ causes! {
 }
 
 impl GapCause {
+    /// Recovers a cause where only its message is known: in the API, and in the error of a source of past revisions.
+    pub(crate) fn from_message(message: &str) -> Option<Self> {
+        if message.ends_with(HISTORY_ARCHIVED) {
+            return Some(Self::HistoryArchived);
+        }
+        Self::ALL.iter().copied().find(|cause| cause.message() == message)
+    }
+
     /// Returns a gap without items.
     pub fn gap(self) -> Gap {
         Gap { cause: Some(self), ..Gap::new(self.reason(), self.message()) }

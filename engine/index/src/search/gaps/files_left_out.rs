@@ -207,9 +207,11 @@ pub(crate) fn content_elsewhere(segments: &[SegmentCandidates]) -> u64 {
     segments.iter().map(|segment| segment.left_out.others).sum()
 }
 
-pub(crate) const ALERT_START: &str = "submodules and files in Git LFS are not searched; there are ";
-
 pub(crate) fn alert_of(count: u64) -> Option<Alert> {
-    let message = || format!("{ALERT_START}{count}, and `repo not-indexed` lists them");
+    let message = || {
+        format!(
+            "submodules and files in Git LFS are not searched; there are {count}, and `repo not-indexed` lists them"
+        )
+    };
     (count > 0).then(|| Alert::new(CONTENT_ELSEWHERE, message()))
 }

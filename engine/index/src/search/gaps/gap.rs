@@ -148,12 +148,6 @@ impl Gap {
         }
     }
 
-    /// Declares that there may be more items than were added.
-    #[must_use]
-    pub fn with_more(self) -> Self {
-        Self { may_have_more: true, ..self }
-    }
-
     #[must_use]
     pub(crate) fn with_items(mut self, items: impl IntoIterator<Item = GapItem>) -> Self {
         items.into_iter().for_each(|item| self.add(item));

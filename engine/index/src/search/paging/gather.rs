@@ -59,11 +59,6 @@ impl From<SearchOutcome> for SourceEnd {
 }
 
 impl SourceEnd {
-    /// Assembles the ending that a source has sent.
-    pub fn new(summary: SourceSummary, pinned: String, next: Option<Place>) -> Self {
-        Self { summary, pinned, next }
-    }
-
     /// Converts the ending to a response without results and steps.
     pub fn into_response(self, elapsed: Duration) -> SearchOutcome {
         let next = self.next.and_then(|next| cursor_at(&self.pinned, next.window, next.within));

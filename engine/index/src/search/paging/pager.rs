@@ -178,7 +178,7 @@ impl Pager {
         if running.query.options.result_type == ResultType::Repository {
             self.repositories = Some(count_repositories(&found, &parts, running));
         }
-        if !running.parts_elsewhere {
+        if !running.request.is_merged {
             found.extend(parts);
             found.order_by(|(a, _), (b, _)| a.cmp(b));
         }

@@ -140,7 +140,7 @@ impl RankKey {
         matches!(self.0, Kind::Repository(_))
     }
 
-    /// Returns the position of a result of a search [in file order](crate::search::SearchRun::in_file_order).
+    /// Returns the position of a result of a search [in file order](crate::search::SearchRequest::after_file).
     pub fn file_position(&self) -> Option<&FilePosition> {
         match &self.0 {
             Kind::File(position) => Some(position),

@@ -14,7 +14,7 @@ pub enum SearchEvent {
         closed: Vec<u32>,
     },
     /// The repositories found that are indexed in parts, in rank order. This precedes all results of a search for
-    /// repositories. They are among the results too, unless the search is [`merged`](crate::search::SearchRun::merged).
+    /// repositories. They are among the results too, unless the search is [merged](crate::search::SearchRequest::is_merged).
     InParts(Vec<Ranked>),
     /// The next results in rank order; never empty.
     Results(Vec<Ranked>),
@@ -27,7 +27,7 @@ pub enum SearchEvent {
 pub struct Ranked {
     /// Sort key of the result.
     pub key: RankKey,
-    /// The document or repository, or the document's definitions, as serialized by [`WriteFinding`](crate::search::WriteFinding).
+    /// The document or repository, or the document's definitions, as serialized by a [`ResultWriter`](crate::search::ResultWriter).
     /// Empty if no definition is of the requested kind, or if time ran out.
     pub results: Vec<Vec<u8>>,
     /// Number of candidates before the window of the next result, for [`cursor_at`](crate::search::cursor_at).

@@ -1,6 +1,5 @@
 //! One result of a search.
 
-use std::mem;
 use std::sync::Arc;
 use std::time::SystemTime;
 
@@ -54,21 +53,12 @@ pub struct Finding {
     pub ticket: Option<Box<Ticket>>,
     /// The open pull request that changes the file, for `pr:`. `commit` is then its head, and `branches` is empty.
     pub pull_request: Option<Box<PullRequest>>,
-    /// The path under which the index stores the ticket.
-    pub(crate) stored_path: Option<Box<StoredPath>>,
     /// Set if the repository was searched as a submodule.
     pub submodule: Option<Box<FoundSubmodule>>,
     /// The matching entries, ascending, for `type:dependency`.
     pub dependencies: Vec<Entry>,
     /// Score by which results are sorted, highest first.
     pub score: f32,
-}
-
-/// A path that encodes the attributes of a ticket, with its matched byte ranges.
-#[derive(Clone, Debug)]
-pub(crate) struct StoredPath {
-    pub(crate) path: Vec<u8>,
-    pub(crate) ranges: Vec<(u32, u32)>,
 }
 
 impl Finding {
@@ -93,7 +83,6 @@ impl Finding {
             values: None,
             ticket: None,
             pull_request: None,
-            stored_path: None,
             submodule: None,
             dependencies: Vec::new(),
             score: 0.0,
@@ -109,9 +98,8 @@ impl Finding {
             None if ticket.kind.is_account() => format!("{branch}/{}", ticket.author),
             None => format!("{branch}/{}", ticket.title),
         };
-        let path = mem::replace(&mut self.path, path.into_bytes());
-        let ranges = mem::take(&mut self.path_ranges);
-        self.stored_path = Some(Box::new(StoredPath { path, ranges }));
+        self.path = path.into_bytes();
+        self.path_ranges.clear();
         self.ticket = Some(Box::new(ticket));
     }
 }

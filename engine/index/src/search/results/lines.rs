@@ -23,7 +23,7 @@ pub struct FileLines<'a> {
     pub text: &'a [u8],
 }
 
-/// Function that appends the lines of a file to a buffer. It is called like a [`WriteFinding`](crate::search::WriteFinding), and
+/// Function that appends the lines of a file to a buffer. It is called like a [`ResultWriter`](crate::search::ResultWriter), and
 /// also for some files that turn out not to be on the page.
 pub type WriteLines<'a> = &'a (dyn Fn(FileLines<'_>, &mut Vec<u8>) + Sync);
 

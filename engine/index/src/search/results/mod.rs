@@ -13,3 +13,4 @@ pub(super) mod response;
 pub(super) mod serializer;
 pub(super) mod summary;
 pub(super) mod unit_cache;
+mod wire;

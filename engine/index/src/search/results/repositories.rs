@@ -116,7 +116,7 @@ pub(crate) fn count_repositories(
 ) -> Count {
     let is_first = |found: &Finding| {
         let RepositoryInfo { id, part, .. } = *found.repository;
-        !running.parts_elsewhere
+        !running.request.is_merged
             || running.info(id).is_some() && part.is_none_or(|part| part.number == 0)
     };
     let counted = parts.iter().filter(|(_, found)| is_first(found)).count();

@@ -4,16 +4,21 @@ use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use aeterna_query::Query;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::finding::Finding;
 use crate::document::{ForgeTexts, RepositoryId, RepositoryInfo};
+use crate::search::compile::query::new_query;
+use crate::search::counting::CountMethod;
 use crate::search::gaps::gap::Gap;
+use crate::search::gaps::ledger::CatalogFacts;
 use crate::search::gaps::parts::CoveredPart;
+use crate::search::paging::position::FilePosition;
 use crate::search::rank::weights::Weights;
 use crate::search::running::budget::Cancel;
-use crate::search::submodules::SubmoduleReport;
+use crate::search::submodules::{SubmoduleReport, SubmoduleScope};
 
 /// Repositories that the caller may see. They are applied before lists or contents are read.
 #[derive(Clone, Debug)]
@@ -106,8 +111,8 @@ pub struct UnindexedRepository {
 /// A search request.
 #[derive(Clone, Debug)]
 pub struct SearchRequest {
-    /// The query as typed.
-    pub query: String,
+    /// The query, from [`new_query`]. Clones of the request share its parse.
+    pub query: Query,
     /// Repositories that the caller may see.
     pub visible: Visible,
     /// Repositories that the caller may see and that are not in the index. The answer names those that may have
@@ -149,6 +154,26 @@ pub struct SearchRequest {
     pub caller: u64,
     /// Weights of the score.
     pub weights: Weights,
+    /// Whether the caller merges this search with those of other shards. The response then does not report the shards
+    /// that are not open, and the results do not repeat the repositories of
+    /// [`SearchEvent::InParts`](crate::search::SearchEvent::InParts). The search ranks more than its
+    /// [share](Self::share) of candidates if the first results depend on them.
+    pub is_merged: bool,
+    /// Position after which results are listed by repository id and path, if this order [suits](FilePosition::suits) the
+    /// query. The position's repository is searched at the position's commits, and all others at their current ones.
+    /// There must be no cursor: to continue, pass the [position](crate::search::RankKey::file_position) of the last
+    /// result, to any copy of the index.
+    pub after_file: Option<FilePosition>,
+    /// Method by which the matching documents are only counted, also by folder, and neither ranked nor returned. It has
+    /// no effect without [`facets`](Self::facets), on a question, or if the results are repositories.
+    pub count_method: Option<CountMethod>,
+    /// The step to take of a search with submodules. Mounts cannot be searched in file order.
+    pub submodules: Option<Arc<SubmoduleScope>>,
+    /// Whether `sym:NAME` matches the whole names that `NAME` may be a typo of. The results are then only advice:
+    /// definitions in cold storage are left out without notice.
+    pub similar_names: bool,
+    /// The repositories that are stale, or that lack the searched kind of documents. The answer accounts for them.
+    pub facts: CatalogFacts,
 }
 
 impl SearchRequest {
@@ -156,7 +181,7 @@ impl SearchRequest {
     /// facets or explanation.
     pub fn new(query: impl Into<String>, visible: Visible) -> Self {
         Self {
-            query: query.into(),
+            query: new_query(query),
             visible,
             unindexed: Arc::default(),
             page_size: 50,
@@ -174,6 +199,12 @@ impl SearchRequest {
             cancel: Cancel::default(),
             caller: 0,
             weights: Weights::default(),
+            is_merged: false,
+            after_file: None,
+            count_method: None,
+            submodules: None,
+            similar_names: false,
+            facts: CatalogFacts::default(),
         }
     }
 }
@@ -396,14 +427,14 @@ pub struct SearchOutcome {
     pub submodules: SubmoduleReport,
     /// Facets, if requested.
     pub facets: Option<Facets>,
-    /// For a search of code that only [counts](crate::search::SearchRun::counting): the documents by the subfolders of their
+    /// For a search of code that only [counts](SearchRequest::count_method): the documents by the subfolders of their
     /// deepest common folder, each with a final `/`. That folder itself is listed if it has such documents of its own.
     pub folders: Vec<FacetValue>,
     /// Counts of the languages that `facets` leaves out, because no document was detected as one of them. They are added
     /// if another node lists the language.
     pub(crate) unlisted_languages: Vec<FacetValue>,
     /// Whether the numbers of documents in `counts`, `facets` and `folders` are estimates. Only a
-    /// [`CountMethod`](crate::search::CountMethod) asks for those.
+    /// [`CountMethod`] asks for those.
     pub is_estimate: bool,
     /// Cursor of the next page, if there is one.
     pub next: Option<String>,

@@ -10,7 +10,6 @@ use super::chunks::ChunkView;
 use super::finding::Finding;
 use super::lines::WriteLines;
 use crate::document::{RepositoryId, RepositoryInfo};
-use crate::search::compat::run::MatchWriter;
 use crate::search::running::shared::Running;
 use crate::search::verify::verifier::{Interrupted, Verified, Verifier};
 
@@ -21,12 +20,9 @@ const LINE_BYTES: u64 = 48;
 /// Further lines of context are mostly shared with the next match.
 const MAX_ESTIMATED_CONTEXT: usize = 2;
 
-/// Function that appends a result to a buffer. The search's threads call it as soon as a result's lines are cut,
-/// concurrently and in any order.
-pub type WriteFinding<'a> = &'a (dyn Fn(Finding, &mut Vec<u8>) + Sync);
-
-/// Appends a result to a buffer in three steps, so that its chunks need not be copied out of the index first. It is
-/// called like a [`WriteFinding`]. The [`chunks`](Finding::chunks) of the results that it gets are empty.
+/// Appends a result to a buffer in three steps, so that its chunks need not be copied out of the index first. The
+/// search's threads write each result as soon as its lines are cut, concurrently and in any order. The
+/// [`chunks`](Finding::chunks) of the results that they pass are empty.
 pub trait ResultWriter: Sync {
     /// Writes the part before the chunks. [`Finding::ranges_cut`] may not be set yet.
     fn begin(&self, result: &Finding, into: &mut Vec<u8>);
@@ -36,22 +32,16 @@ pub trait ResultWriter: Sync {
     fn end(&self, result: &Finding, into: &mut Vec<u8>);
 }
 
-pub(crate) enum Writer<'a> {
-    Findings(WriteFinding<'a>),
-    Steps(&'a dyn ResultWriter),
-    Matches(MatchWriter<'a>),
-}
-
 pub(crate) struct Serializer<'a> {
-    write: Writer<'a>,
+    writer: &'a dyn ResultWriter,
     pub(crate) write_lines: Option<WriteLines<'a>>,
     /// Repositories of the results so far. One part stands for a repository that is indexed in parts.
     repositories: Mutex<HashMap<RepositoryId, Arc<RepositoryInfo>>>,
 }
 
 impl<'a> Serializer<'a> {
-    pub(crate) fn new(write: Writer<'a>) -> Self {
-        Self { write, write_lines: None, repositories: Mutex::default() }
+    pub(crate) fn new(writer: &'a dyn ResultWriter) -> Self {
+        Self { writer, write_lines: None, repositories: Mutex::default() }
     }
 
     /// Returns the serialized results of a document.
@@ -61,43 +51,36 @@ impl<'a> Serializer<'a> {
         verifier: &mut Verifier,
         verified: &Verified,
     ) -> Result<Vec<Vec<u8>>, Interrupted> {
-        let writer = match self.write {
-            Writer::Steps(writer) if running.has_plain_chunks(verified) => writer,
-            _ => {
-                let results = running.results_of(verifier, verified)?;
-                return Ok(results.into_iter().map(|result| self.bytes_of(result)).collect());
-            }
-        };
+        if !running.has_plain_chunks(verified) {
+            let results = running.results_of(verifier, verified)?;
+            return Ok(results.into_iter().map(|result| self.bytes_of(result)).collect());
+        }
         let Some(mut result) = running.describe(verified)? else { return Ok(Vec::new()) };
         let again = running.with_more_hits(verifier, verified)?;
         let verified = again.as_ref().unwrap_or(verified);
         let mut bytes = Vec::with_capacity(estimated_bytes(running, verified) as usize);
-        writer.begin(&result, &mut bytes);
+        self.writer.begin(&result, &mut bytes);
         let mut ranges = 0;
         verifier.each_chunk(verified, running.chunk_options(verified), &mut |chunk| {
             ranges += chunk.ranges.len() as u64;
-            writer.chunk(chunk, &mut bytes);
+            self.writer.chunk(chunk, &mut bytes);
         })?;
         result.ranges_cut = ranges < verified.count;
-        writer.end(&result, &mut bytes);
+        self.writer.end(&result, &mut bytes);
         self.add_repository(&result.repository);
         Ok(vec![bytes])
     }
 
     pub(crate) fn bytes_of(&self, mut result: Finding) -> Vec<u8> {
         self.add_repository(&result.repository);
-        let mut bytes = Vec::new();
-        match &self.write {
-            Writer::Findings(write) => write(result, &mut bytes),
-            Writer::Steps(writer) => {
-                let chunks = mem::take(&mut result.chunks);
-                bytes.reserve(RESULT_BYTES as usize + MATCH_BYTES as usize * chunks.len());
-                writer.begin(&result, &mut bytes);
-                chunks.iter().for_each(|chunk| writer.chunk(chunk.into(), &mut bytes));
-                writer.end(&result, &mut bytes);
-            }
-            Writer::Matches(writer) => writer.write(result, &mut bytes),
+        let chunks = mem::take(&mut result.chunks);
+        let capacity = RESULT_BYTES as usize + MATCH_BYTES as usize * chunks.len();
+        let mut bytes = Vec::with_capacity(capacity);
+        self.writer.begin(&result, &mut bytes);
+        for chunk in &chunks {
+            self.writer.chunk(chunk.into(), &mut bytes);
         }
+        self.writer.end(&result, &mut bytes);
         bytes
     }
 

@@ -9,7 +9,6 @@ use super::response::{
     Alert, Count, Counts, Explain, FACET_VALUES, FacetValue, Facets, Relation, SKIPPED_ITEMS,
     STEPS, SearchOutcome, StepTime,
 };
-use crate::search::compat::wire::caveats_of;
 use crate::search::counting::folders::by_subfolder;
 use crate::search::gaps::cause::GapCause;
 use crate::search::gaps::files_left_out::{self, CONTENT_ELSEWHERE};
@@ -28,10 +27,8 @@ pub struct SourceSummary {
     pub complete: bool,
     /// Reasons why results may be missing.
     pub skipped: Vec<Gap>,
-    /// Hints about the query, except for the alert that follows from `archived`.
+    /// Hints about the query, except for the alert about archived repositories.
     pub alerts: Vec<Alert>,
-    /// See [`SearchOutcome::archived`].
-    pub archived: Vec<String>,
     pub(crate) caveats: Vec<Gap>,
     pub(crate) has_exact_repositories: bool,
     /// See [`SearchOutcome::content_elsewhere`].
@@ -63,12 +60,8 @@ impl From<SearchOutcome> for SourceSummary {
             complete: response.complete,
             skipped: response.skipped,
             alerts,
-            caveats: match response.caveats.is_empty() {
-                true => caveats_of(&response.archived),
-                false => response.caveats,
-            },
+            caveats: response.caveats,
             has_exact_repositories: response.has_exact_repositories,
-            archived: response.archived,
             content_elsewhere: response.content_elsewhere,
             submodules: response.submodules,
             facets: response.facets,

@@ -5,8 +5,6 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 
-use aeterna_query::Query;
-
 use super::fetches::{Fetches, cut_short, not_fetched};
 use super::helpers::Helpers;
 use super::turns::Turns;
@@ -15,17 +13,12 @@ use crate::IndexError;
 use crate::document::RepositoryInfo;
 use crate::remote::wait::{self, Entered};
 use crate::search::candidates::context::{Context, Planned, Task};
-use crate::search::compile::query::new_query;
-use crate::search::counting::CountMethod;
-use crate::search::gaps::ledger::CatalogFacts;
 use crate::search::paging::cursor::Cursor;
 use crate::search::paging::pager::Pager;
-use crate::search::paging::position::FilePosition;
 use crate::search::results::event::SearchEvent;
 use crate::search::results::lines::WriteLines;
 use crate::search::results::response::{SearchFailure, SearchOutcome, SearchRequest};
-use crate::search::results::serializer::{Serializer, Writer};
-use crate::search::submodules::SubmoduleScope;
+use crate::search::results::serializer::{ResultWriter, Serializer};
 use crate::shard::Shard;
 use crate::shard::past::PastRevisions;
 
@@ -46,34 +39,25 @@ impl Searcher {
         Ok(Self { pool, turns: Arc::new(Turns::new(threads)), past })
     }
 
-    /// Creates a search of the open `shards`; `count` is the total number of shards, open or not. Without `write`, the
+    /// Creates a search of the open `shards`; `count` is the total number of shards, open or not. Without a writer, the
     /// response holds the results.
     pub(crate) fn start<'a>(
         &'a self,
         shards: Vec<Arc<Shard>>,
         count: u32,
         request: &SearchRequest,
-        write: Option<Writer<'a>>,
+        writer: Option<&'a dyn ResultWriter>,
     ) -> SearchRun<'a> {
         let task = Task {
             request: request.clone(),
-            serializer: write.map(Serializer::new),
+            serializer: writer.map(Serializer::new),
             workers: Workers::new(&self.pool, &self.turns, request.caller).shared_by(request.share),
-            closed_elsewhere: false,
-            parts_elsewhere: false,
-            is_merged: false,
-            after: None,
-            count: None,
-            submodules: None,
-            wants_similar_names: false,
-            facts: CatalogFacts::default(),
             fetches: Arc::new(Fetches::new(Arc::clone(&self.turns))),
             unfetched: Vec::new(),
         };
         let now = Instant::now();
         SearchRun {
             task,
-            parsed: new_query(&request.query),
             past: &self.past,
             shards,
             count,
@@ -91,19 +75,21 @@ impl Searcher {
 /// facets and the next cursor.
 ///
 /// ```
-/// use aeterna_index::search::{Finding, SearchFailure, SearchEvent, SearchRequest, Visible};
+/// use aeterna_index::search::{ResultWriter, SearchEvent, SearchFailure, SearchRequest, Visible};
 ///
-/// fn paths(index: &aeterna_index::ShardSet) -> Result<Vec<Vec<u8>>, SearchFailure> {
-///     let write = |found: Finding, into: &mut Vec<u8>| into.extend(found.path);
-///     let mut search = index.run(&SearchRequest::new("needle", Visible::All), &write);
-///     let mut paths = Vec::new();
+/// fn results(
+///     index: &aeterna_index::ShardSet,
+///     writer: &dyn ResultWriter,
+/// ) -> Result<Vec<Vec<u8>>, SearchFailure> {
+///     let mut search = index.run(&SearchRequest::new("needle", Visible::All), writer);
+///     let mut results = Vec::new();
 ///     for event in &mut search {
 ///         if let SearchEvent::Results(ranked) = event? {
-///             paths.extend(ranked.into_iter().flat_map(|one| one.results));
+///             results.extend(ranked.into_iter().flat_map(|one| one.results));
 ///         }
 ///     }
 ///     println!("{} files match", search.response()?.counts.documents.value);
-///     Ok(paths)
+///     Ok(results)
 /// }
 /// ```
 #[derive(derive_more::Debug)]
@@ -111,8 +97,6 @@ impl Searcher {
 #[debug("SearchRun {{ .. }}")]
 pub struct SearchRun<'a> {
     pub(crate) task: Task<'a>,
-    /// Always of the text of the task's request.
-    parsed: Query,
     past: &'a PastRevisions,
     shards: Vec<Arc<Shard>>,
     count: u32,
@@ -141,56 +125,6 @@ impl<'a> SearchRun<'a> {
         if let Some(serializer) = &mut self.task.serializer {
             serializer.write_lines = Some(write);
         }
-        self
-    }
-
-    /// Declares that the caller merges this search with those of other shards. The response then does not report the
-    /// shards that are not open, and the results do not repeat the repositories of [`SearchEvent::InParts`].
-    /// The search ranks more than its [share](SearchRequest::share) of candidates if the first results depend on them.
-    pub fn merged(mut self) -> Self {
-        (self.task.closed_elsewhere, self.task.parts_elsewhere) = (true, true);
-        self.task.is_merged = true;
-        self
-    }
-
-    /// Returns the results after a position by repository id and path, if this order [suits](FilePosition::suits) the
-    /// query. The position's repository is searched at the position's commits, and all others at their current ones.
-    /// The request must have no cursor: to continue, pass the [position](crate::search::RankKey::file_position) of the last
-    /// result, to any copy of the index.
-    pub fn in_file_order(mut self, after: FilePosition) -> Self {
-        self.task.after = Some(after);
-        self
-    }
-
-    /// Counts the matching documents without ranking or returning them, and also counts them by folder. This has no
-    /// effect without [`SearchRequest::facets`], on a question, or if the results are repositories.
-    pub fn counting(mut self, method: CountMethod) -> Self {
-        self.task.count = Some(method);
-        self
-    }
-
-    /// Takes a step of a search with submodules. Mounts cannot be searched in file order.
-    pub fn with_submodules(mut self, scope: Option<Arc<SubmoduleScope>>) -> Self {
-        self.task.submodules = scope;
-        self
-    }
-
-    /// Makes `sym:NAME` match the whole names that `NAME` may be a typo of. The results are only advice: definitions in
-    /// cold storage are left out without notice.
-    pub fn with_similar_names(mut self) -> Self {
-        self.task.wants_similar_names = true;
-        self
-    }
-
-    /// Makes the answer account for the repositories that are stale, or that lack the searched kind of documents.
-    pub fn with_facts(mut self, facts: CatalogFacts) -> Self {
-        self.task.facts = facts;
-        self
-    }
-
-    /// Uses a query that the caller has parsed already. If it is not of the request's text, it is ignored.
-    pub fn with_query(mut self, query: &Query) -> Self {
-        self.parsed = query.for_text(&self.task.request.query);
         self
     }
 
@@ -257,8 +191,7 @@ impl<'a> SearchRun<'a> {
         let task = &self.task;
         let (mut paging, turn) = match mem::replace(&mut self.stage, Stage::Failed) {
             Stage::New => {
-                let planned =
-                    Planned::new(&self.shards, self.count, task, &self.parsed, self.past)?;
+                let planned = Planned::new(&self.shards, self.count, task, self.past)?;
                 let cursor = Cursor { window: 0, within: 0, ..planned.pinned.cursor.clone() };
                 let (cursor, closed) = (cursor.encode(), planned.pinned.closed.clone());
                 self.stage = Stage::Planned(Box::new(planned));

@@ -47,8 +47,6 @@ pub(crate) struct Running<'a> {
     pub(crate) budget: &'a Budget,
     /// `None` if the response holds the results.
     pub(crate) serializer: Option<&'a Serializer<'a>>,
-    /// Whether the caller merges the repositories that are indexed in parts.
-    pub(crate) parts_elsewhere: bool,
     /// Whether a repository could not be checked for, or searched at, a commit that is not indexed.
     pub(crate) has_failed_lookups: bool,
     pub(crate) workers: &'a Workers<'a>,

@@ -10,9 +10,9 @@ use aeterna_query::{About, ParseOptions, PastRevision, ValueOf};
 use super::pin::Pinned;
 use super::selection::{Selected, selected};
 use crate::document::{RepositoryId, RepositoryInfo};
-use crate::search::compat::wire::cause_of;
 use crate::search::compile::file_filter::QueryFilter;
 use crate::search::compile::query::{Compiled, CompiledFilter, Linguist};
+use crate::search::gaps::cause::GapCause;
 use crate::search::gaps::gap::{Gap, GapReason};
 use crate::search::results::response::SearchRequest;
 use crate::shard::Snapshot;
@@ -261,7 +261,7 @@ impl Gaps {
         match self.0.iter_mut().find(|known| known.message == message) {
             Some(known) => known.add_name(item),
             None => {
-                let cause = cause_of(message);
+                let cause = GapCause::from_message(message);
                 self.0.push(Gap { cause, ..Gap::new(reason, message).with_names([item]) });
             }
         }

@@ -52,7 +52,6 @@ pub(crate) fn pin(
     open: &[Arc<Shard>],
     count: u32,
     request: &SearchRequest,
-    query: &Query,
     past: &PastRevisions,
 ) -> Result<Pinned, SearchFailure> {
     let mut asked = request.shards.clone();
@@ -61,8 +60,8 @@ pub(crate) fn pin(
         |number: u32| asked.as_ref().is_none_or(|all| all.binary_search(&number).is_ok());
     let shards: Vec<_> = open.iter().filter(|shard| is_asked(shard.number())).cloned().collect();
     Ok(match &request.cursor {
-        Some(text) => at_cursor(&shards, text, request, query, count, past)?,
-        None => at_current_states(shards, count, request, query),
+        Some(text) => at_cursor(&shards, text, request, count, past)?,
+        None => at_current_states(shards, count, request),
     })
 }
 
@@ -95,13 +94,8 @@ fn hash_of_visible(visible: &Visible, about: About, snapshots: &[Arc<Snapshot>])
     Some(snapshots.iter().map(|snapshot| snapshot.hash_of_visible(ids)).fold(0, u64::wrapping_add))
 }
 
-fn at_current_states(
-    shards: Vec<Arc<Shard>>,
-    count: u32,
-    request: &SearchRequest,
-    query: &Query,
-) -> Pinned {
-    let is_of_history = query.history_kind().is_some();
+fn at_current_states(shards: Vec<Arc<Shard>>, count: u32, request: &SearchRequest) -> Pinned {
+    let is_of_history = request.query.history_kind().is_some();
     let current = if is_of_history { Shard::commit_view } else { Shard::snapshot };
     let snapshots: Vec<_> = shards.iter().map(|shard| current(shard)).collect();
     let states = shards.iter().zip(&snapshots);
@@ -109,7 +103,7 @@ fn at_current_states(
     let doubles = request.share > 1 || is_of_history;
     let growth = if doubles { Growth::Double } else { Growth::Quarter };
     let cursor = Cursor {
-        request: hash(request, query, count, growth),
+        request: hash(request, count, growth),
         share: request.share.max(1),
         window: 0,
         within: 0,
@@ -136,17 +130,16 @@ fn at_cursor(
     shards: &[Arc<Shard>],
     text: &str,
     request: &SearchRequest,
-    query: &Query,
     count: u32,
     past: &PastRevisions,
 ) -> Result<Pinned, SearchFailure> {
     let mut cursor = Cursor::decode(text).ok_or(SearchFailure::BadCursor)?;
-    let growth = growth_of(&cursor, request, query, count).ok_or(SearchFailure::BadCursor)?;
+    let growth = growth_of(&cursor, request, count).ok_or(SearchFailure::BadCursor)?;
     let is_at_start = (cursor.window, cursor.within) == (0, 0);
     if cursor.ranking.replace(RANKING) != Some(RANKING) && !is_at_start {
         return Err(SearchFailure::ExpiredCursor);
     }
-    let is_of_history = query.history_kind().is_some();
+    let is_of_history = request.query.history_kind().is_some();
     let found = cursor.shards.iter().map(|(number, state)| {
         let shard = &shards[shards.binary_search_by_key(number, |shard| shard.number()).ok()?];
         let snapshot = match is_of_history {
@@ -158,12 +151,13 @@ fn at_cursor(
     });
     let found: Option<Vec<_>> = found.collect();
     let (shards, snapshots) = found.ok_or(SearchFailure::ExpiredCursor)?.into_iter().unzip();
-    let is_enlarged = cursor.request != hash(request, query, count, growth);
+    let is_enlarged = cursor.request != hash(request, count, growth);
     Ok(Pinned { shards, snapshots, cursor, closed: Vec::new(), growth, is_enlarged })
 }
 
 /// Returns a hash of the settings that the results depend on.
-fn hash(request: &SearchRequest, query: &Query, count: u32, growth: Growth) -> u64 {
+fn hash(request: &SearchRequest, count: u32, growth: Growth) -> u64 {
+    let query = &request.query;
     // Nodes compare this hash, so one of an earlier release is not asked for a query that it would misread.
     let history = match query.history_kind().is_some() {
         _ if query.is_oldest_first() => "\0oldest first",
@@ -174,7 +168,7 @@ fn hash(request: &SearchRequest, query: &Query, count: u32, growth: Growth) -> u
         false => "",
     };
     let growth = if growth == Growth::Quarter { "\0quarter" } else { "" };
-    xxh3_64(format!("{}\0{}\0{count}{history}{growth}", request.query, request.facets).as_bytes())
+    xxh3_64(format!("{query}\0{}\0{count}{history}{growth}", request.facets).as_bytes())
 }
 
 /// Returns whether a query names a past commit, or excludes what may be a tag that is not indexed. Earlier releases
@@ -195,21 +189,8 @@ fn needs_ancestry(query: &Query) -> bool {
 }
 
 /// Returns how the windows of a cursor's search grow, or `None` if the cursor is of another request.
-fn growth_of(
-    cursor: &Cursor,
-    request: &SearchRequest,
-    query: &Query,
-    count: u32,
-) -> Option<Growth> {
-    let fits = |growth: &Growth| {
-        [0, ENLARGED].contains(&(cursor.request ^ hash(request, query, count, *growth)))
-    };
+fn growth_of(cursor: &Cursor, request: &SearchRequest, count: u32) -> Option<Growth> {
+    let fits =
+        |growth: &Growth| [0, ENLARGED].contains(&(cursor.request ^ hash(request, count, *growth)));
     [Growth::Quarter, Growth::Double].into_iter().find(fits)
-}
-
-/// Returns whether a search for this request in `count` shards made the cursor. This is false for the cursor of an
-/// earlier version that ran a history query as a code search.
-pub fn cursor_fits(cursor: &str, request: &SearchRequest, query: &Query, count: u32) -> bool {
-    let query = &query.for_text(&request.query);
-    Cursor::decode(cursor).is_some_and(|cursor| growth_of(&cursor, request, query, count).is_some())
 }

@@ -3,10 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use super::*;
+use crate::attributes::PathAttributes;
 use crate::bits::Bits;
 use crate::document::{
-    ContentId, ContentReader, ContentSource, FileEntry, OmitReason, PathAttributes, ReadError,
-    RepositoryId, RepositoryInfo, RepositoryUpdate, RevisionChange,
+    ContentId, ContentReader, ContentSource, FileEntry, OmitReason, ReadError, RepositoryId,
+    RepositoryInfo, RepositoryUpdate, RevisionChange,
 };
 use crate::options::{NoProgress, ShardOptions};
 use crate::segment::View;

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use super::*;
+use crate::attributes::PathAttributes;
 use crate::document::{
-    ContentId, ContentReader, ContentSource, FileEntry, PathAttributes, ReadError, RepositoryInfo,
+    ContentId, ContentReader, ContentSource, FileEntry, ReadError, RepositoryInfo,
     RepositoryUpdate, RevisionChange,
 };
 use crate::options::{NoProgress, ShardOptions};
