@@ -123,5 +123,7 @@ pub use shard::{
     MANIFEST_FILE, Maintenance, OmittedChange, OmittedContent, OmittedFile, Shard, ShardSet,
     ShardStats, Sharing, Snapshot, StoredCommits, Updates,
 };
-pub use shard::{ChangeLog, CommitSource, Erasure, LogPosition, RevisionSource, Scratch};
+pub use shard::{
+    ChangeLog, CommitSource, Erasure, LogPosition, RevisionSource, Scratch, StoredFile,
+};
 pub use ticket::Ticket;

@@ -100,6 +100,7 @@ mod tests {
             object: "2".repeat(40),
             kind: TreeKind::File,
             content,
+            declared_encoding: None,
         }
     }
 

@@ -97,7 +97,7 @@ impl Excerpt {
     ) -> Result<Self, Failure> {
         let name = one_line(&format!("{}:{}", location.repository, location.path));
         let file = fetch(api, location).await?;
-        if file.content.contains('\0') {
+        if file.is_binary() {
             return Err(Failure(format!("{name} is a binary file of {} bytes", file.size_bytes)));
         }
         let total = file.content.lines().count();

@@ -137,8 +137,9 @@ impl Fetched {
         }
         let key = (repository, Arc::clone(path), file.object);
         Ok(match navigator.sources.lookup(&key) {
-            Some(source) => Self::Parsed(source),
-            None => Self::Text(key, file.content),
+            // Another commit may declare another encoding for the same object.
+            Some(source) if source.text == file.content => Self::Parsed(source),
+            _ => Self::Text(key, file.content),
         })
     }
 

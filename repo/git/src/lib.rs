@@ -47,6 +47,7 @@ pub use imports::import::{Document, DocumentText};
 pub use store::mirror::Mirror;
 pub use store::objects::{ObjectDb, ObjectReader};
 pub use store::refs::{DETACHED_HEAD, RefSnapshot, SelectedRevision, Selector, check_glob};
+pub use trees::encodings::{DeclaredEncodings, DiffEncodings};
 pub use trees::patch::{Patch, PatchHunk};
 pub use trees::source::MirrorSource;
 pub use trees::tree::{Difference, Listing, Trees};

@@ -57,7 +57,7 @@ pub use model::types::{
 pub use model::validation::check_connection_branches;
 pub use reading::commits::{ChangedFile, Comparison, Diff};
 pub use reading::pushes::{PushReader, PushedFiles};
-pub use reading::scip::CommitFiles;
+pub use reading::scip::{CommitFile, CommitFiles};
 pub use reading::submodules::ResolvedSubmodule;
 pub use requests::exclusions::ExcludedFile;
 pub use requests::folders::{PendingWork, UpdateError, project_name};

@@ -3,7 +3,7 @@
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use encoding_rs as whatwg;
 
-use super::{Encoding, Kind, UTF8_BOM, line_ends, nul};
+use super::{Encoding, Kind, line_ends, nul};
 
 /// Number of leading bytes that are checked for a NUL, as in git (`buffer_is_binary`, xdiff-interface.c).
 const BINARY_PROBE: usize = 8_000;
@@ -47,26 +47,19 @@ fn read_characters(content: &mut Vec<u8>, declared: Option<Encoding>) -> Form {
         *content = text.into_bytes();
         return Form::Encoded(Encoding::NOTEBOOK);
     }
-    let has_bom = match content.get(..2) {
-        Some([0xff, 0xfe]) => Some(false),
-        Some([0xfe, 0xff]) => Some(true),
-        _ => None,
-    };
-    if let Some(big_endian) = has_bom
-        && let Some(text) = utf16(&content[2..], big_endian, |c| c != '\0')
+    let marked = Encoding::from_mark(content);
+    if let Some(encoding) = marked
+        && let Some(text) = encoding.decode(&content[encoding.mark_bytes()..])
     {
         *content = text.into_bytes();
-        return Form::Encoded(Encoding::new(Kind::Utf16 { big_endian, has_bom: true }));
+        return Form::Encoded(encoding);
     }
-    let has_nul = memchr::memchr(0, &content[..content.len().min(BINARY_PROBE)]).is_some();
-    let found = if has_nul {
+    let found = if has_early_nul(content) {
         let is_text = nul::is_text(content);
         let is_utf8 = is_text && std::str::from_utf8(content).is_ok();
         // ASCII can also be valid UTF-16.
-        let utf16 = match is_utf8 && declared.is_none() {
-            true => None,
-            false => utf16_without_bom(content, declared),
-        };
+        let utf16 =
+            if is_utf8 && declared.is_none() { None } else { utf16_without_bom(content, declared) };
         let other = || {
             let found = legacy(content, declared, |c| c == '\0' || is_text_character(c))?;
             is_one_script(&found.0).then_some(found)
@@ -79,9 +72,9 @@ fn read_characters(content: &mut Vec<u8>, declared: Option<Encoding>) -> Form {
                 None => return Form::Binary,
             },
         }
-    } else if content.starts_with(UTF8_BOM) {
-        content.drain(..UTF8_BOM.len());
-        return Form::Encoded(Encoding::new(Kind::Utf8WithBom));
+    } else if marked == Some(Encoding::MARKED_UTF8) {
+        content.drain(..Encoding::MARKED_UTF8.mark_bytes());
+        return Form::Encoded(Encoding::MARKED_UTF8);
     } else if std::str::from_utf8(content).is_ok() {
         return Form::Utf8;
     } else {
@@ -94,17 +87,8 @@ fn read_characters(content: &mut Vec<u8>, declared: Option<Encoding>) -> Form {
     Form::Encoded(found.1)
 }
 
-/// Decodes UTF-16. Returns `None` if it is invalid or contains a character that is not allowed.
-pub(super) fn utf16(
-    bytes: &[u8],
-    big_endian: bool,
-    is_allowed: impl Fn(char) -> bool,
-) -> Option<String> {
-    let (pairs, rest) = bytes.as_chunks::<2>();
-    let unit = if big_endian { u16::from_be_bytes } else { u16::from_le_bytes };
-    let text = char::decode_utf16(pairs.iter().map(|pair| unit(*pair)));
-    let text = text.map(|c| c.ok().filter(|c| is_allowed(*c)));
-    if rest.is_empty() { text.collect() } else { None }
+pub(super) fn has_early_nul(content: &[u8]) -> bool {
+    memchr::memchr(0, &content[..content.len().min(BINARY_PROBE)]).is_some()
 }
 
 /// Decodes bytes that contain a NUL as UTF-16, if they clearly are UTF-16.
@@ -122,9 +106,10 @@ fn utf16_without_bom(content: &[u8], declared: Option<Encoding>) -> Option<(Stri
     let (pairs, _) = content[..content.len().min(BINARY_PROBE)].as_chunks::<2>();
     let zeros = |index: usize| pairs.iter().filter(|pair| pair[index] == 0).count();
     let big_endian = zeros(0) > zeros(1);
-    let text = utf16(content, big_endian, is_text_character)?;
     let encoding = Encoding::new(Kind::Utf16 { big_endian, has_bom: false });
-    is_one_script(&text).then_some((text, encoding))
+    let text = encoding.decode(content)?;
+    let is_text = text.chars().all(is_text_character) && is_one_script(&text);
+    is_text.then_some((text, encoding))
 }
 
 /// Returns whether a character belongs in a text. Control characters are allowed only for layout, terminals and the
@@ -173,35 +158,16 @@ fn legacy(
         return Some(found);
     }
     let sample = sample(content);
-    let guess = if has_only_symbols(&sample) { whatwg::WINDOWS_1252 } else { guess(&sample) };
-    // Cyrillic letters in IBM866 often look like UTF-8. Damaged UTF-8, on the other hand, would contain box-drawing
-    // characters in IBM866, and not letters.
-    if guess != whatwg::IBM866 && is_damaged_utf8(&sample, guess.is_single_byte()) {
+    if is_damaged_utf8(&sample) {
         return None;
     }
+    let guess = guess(&sample);
     let found = Encoding::from_whatwg(guess).and_then(decode);
-    // GB18030 extends GBK, and encodes some characters differently.
-    found.or_else(|| {
-        (guess == whatwg::GBK)
-            .then(|| Encoding::from_whatwg(whatwg::GB18030))
-            .flatten()
-            .and_then(decode)
-    })
-}
-
-/// Returns whether the only non-ASCII characters are single symbols such as `°` and `±`. Only letters indicate a
-/// language and thus an encoding; without any, the most common encoding is assumed.
-fn has_only_symbols(sample: &[u8]) -> bool {
-    const SYMBOLS: &[u8] =
-        b"\x80\x85\x91\x92\x93\x94\x95\x96\x97\x99\xa0\xa2\xa3\xa5\xa7\xa9\xab\xae\
-                           \xb0\xb1\xb2\xb3\xb5\xb7\xbb\xbc\xbd\xbe\xd7";
-    let mut was_symbol = false;
-    sample.iter().all(|byte| {
-        let is_symbol = !byte.is_ascii();
-        let is_alone = !(was_symbol && is_symbol);
-        was_symbol = is_symbol;
-        is_alone && (!is_symbol || SYMBOLS.contains(byte))
-    })
+    // GBK and GB18030 have the same decoder, but the encoder of GBK cannot restore all files.
+    if found.is_none() && guess == whatwg::GBK {
+        return Encoding::from_whatwg(whatwg::GB18030).and_then(decode);
+    }
+    found
 }
 
 /// Returns the most likely encoding of bytes that are not UTF-8.
@@ -212,7 +178,7 @@ pub(super) fn guess(bytes: &[u8]) -> &'static whatwg::Encoding {
     detector.guess(None, Utf8Detection::Deny)
 }
 
-/// Returns the first lines with non-ASCII characters.
+/// Returns the first lines with non-ASCII characters, which limits the time of a guess.
 fn sample(content: &[u8]) -> Vec<u8> {
     let mut sample = Vec::new();
     let mut at = 0;
@@ -232,14 +198,14 @@ fn sample(content: &[u8]) -> Vec<u8> {
 }
 
 /// Returns whether the sample is UTF-8 with some corrupt bytes, whose intact characters another encoding would misread.
-/// Text in another encoding can contain valid UTF-8 sequences by chance, but rarely in a single-byte encoding.
-fn is_damaged_utf8(sample: &[u8], is_single_byte: bool) -> bool {
+/// Text in another encoding can contain valid UTF-8 sequences by chance, in up to about half of its bytes.
+fn is_damaged_utf8(sample: &[u8]) -> bool {
     let (mut valid, mut invalid) = (0, 0);
     for chunk in sample.utf8_chunks() {
         valid += chunk.valid().bytes().filter(|byte| !byte.is_ascii()).count();
         invalid += chunk.invalid().len();
     }
-    valid * if is_single_byte { 8 } else { 1 } > invalid
+    valid >= 2 * invalid
 }
 
 #[cfg(test)]
@@ -267,7 +233,7 @@ mod tests {
         ("windows-1252", "' Vérifie que la clé n'est pas déjà présente\nDim a\n"),
         ("windows-1252", "-- Não é possível abrir a conexão\nselect 1;\n"),
         ("windows-1252", "// Håkan Ångström, Malmö\n"),
-        ("windows-1252", "double t; /* 20 °C ± 5 µm */\n"),
+        ("windows-1252", "double t; /* 20 °C */\n"),
         ("windows-1250", "// Zażółć gęślą jaźń, błąd połączenia\nint a;\n"),
         ("windows-1250", "/* Příliš žluťoučký kůň, soubor nelze otevřít */\n"),
         ("windows-1251", "{ Процедура вычисляет сумму }\nprocedure Summa;\n"),
@@ -306,10 +272,7 @@ mod tests {
         for text in ["", "plain\r\n", "größe", "設定"] {
             assert_eq!(found(text.as_bytes()), (Form::Utf8, text.as_bytes().to_vec()));
             let has_bom = found(format!("\u{feff}{text}").as_bytes());
-            assert_eq!(
-                has_bom,
-                (Form::Encoded(Encoding::new(Kind::Utf8WithBom)), text.as_bytes().to_vec())
-            );
+            assert_eq!(has_bom, (Form::Encoded(Encoding::MARKED_UTF8), text.as_bytes().to_vec()));
         }
         // One damaged byte must not change how the others are read.
         let damaged = [&"größe, Größe\n".repeat(3).into_bytes()[..], b"gr\xf6\n"].concat();

@@ -2,8 +2,7 @@
 
 /// Returns whether more lines end with a carriage return alone than with a line feed. A few carriage returns in
 /// another file are no line ends, so that its lines have the numbers that git gives them.
-#[must_use]
-pub fn has_cr_line_ends(text: &[u8]) -> bool {
+pub(super) fn has_cr_line_ends(text: &[u8]) -> bool {
     let alone = memchr::memchr_iter(b'\r', text).filter(|at| is_alone(text, *at)).count();
     alone > 0 && alone > memchr::memchr_iter(b'\n', text).count()
 }

@@ -1,4 +1,4 @@
-//! Detects and decodes text in encodings other than UTF-8.
+//! Turns the bytes of a file into text: `read` in place for the index, and [`decode`] on a copy for all other readers.
 //!
 //! The index stores and searches UTF-8. Indexing decodes a file in another encoding only if encoding the text again
 //! gives the same bytes. Positions in the file and its exact bytes can therefore be computed from the text.
@@ -10,10 +10,13 @@ pub(crate) mod notebook;
 mod nul;
 
 pub(crate) use detect::{Form, read};
-pub use line_ends::has_cr_line_ends;
 pub(crate) use notebook::{code as notebook_code, has_notebook_name};
 
+use std::borrow::Cow;
+
+use aeterna_files::text::without_mark;
 use encoding_rs as whatwg;
+use line_ends::has_cr_line_ends;
 
 /// An encoding of a file, other than plain UTF-8.
 #[derive(
@@ -98,7 +101,30 @@ const ALIASES: [(&str, &whatwg::Encoding); 9] = [
     ("big-5", &whatwg::BIG5_INIT),
 ];
 
-const UTF8_BOM: &[u8] = b"\xef\xbb\xbf";
+/// The text of a file.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Text<'a> {
+    /// The bytes of the file: UTF-8, which keeps its byte-order mark, or text in an unknown encoding.
+    Unchanged(&'a [u8]),
+    /// The file is in another encoding, or its lines end with a carriage return alone.
+    Converted(String, Encoding),
+    /// Data that is neither searched nor shown.
+    Binary,
+}
+
+impl Text<'_> {
+    /// Returns `None` for binary data. Invalid bytes are replaced by U+FFFD.
+    #[must_use]
+    pub fn into_string(self) -> Option<String> {
+        match self {
+            Self::Unchanged(bytes) => {
+                Some(whatwg::UTF_8.decode_without_bom_handling(bytes).0.into_owned())
+            }
+            Self::Converted(text, _) => Some(text),
+            Self::Binary => None,
+        }
+    }
+}
 
 fn by_label(label: &[u8]) -> Option<&'static whatwg::Encoding> {
     let label = label.trim_ascii();
@@ -120,29 +146,47 @@ pub fn decode_in(part: &[u8], label: Option<&[u8]>, whole: &[u8]) -> String {
 
 /// Returns whether bytes are UTF-8 without a byte-order mark, and keep their line ends.
 pub(crate) fn is_plain(bytes: &[u8]) -> bool {
-    !bytes.starts_with(UTF8_BOM) && std::str::from_utf8(bytes).is_ok() && !has_cr_line_ends(bytes)
+    without_mark(bytes).len() == bytes.len()
+        && std::str::from_utf8(bytes).is_ok()
+        && !has_cr_line_ends(bytes)
 }
 
-/// Decodes a file that is not in UTF-8 or [has other line ends](has_cr_line_ends), and returns its encoding. Returns
-/// `None` for other UTF-8 and for binary data.
-/// `declared` is the encoding from [`PathAttributes`](crate::PathAttributes).
+/// Returns whether a declared encoding can change the text of a file. Otherwise it need not be looked up.
 #[must_use]
-pub fn decode(bytes: &[u8], declared: Option<Encoding>) -> Option<(String, Encoding)> {
-    if is_plain(bytes) && !bytes.contains(&0) {
-        return None;
+pub fn depends_on_declaration(bytes: &[u8]) -> bool {
+    detect::has_early_nul(bytes) || std::str::from_utf8(bytes).is_err()
+}
+
+/// Returns the text of a file, as the index reads it. `declared` is the encoding from
+/// [`PathAttributes`](crate::PathAttributes).
+#[must_use]
+pub fn decode(bytes: &[u8], declared: Option<Encoding>) -> Text<'_> {
+    if !detect::has_early_nul(bytes) && is_plain(bytes) {
+        return Text::Unchanged(bytes);
     }
     let mut content = bytes.to_vec();
     match read(&mut content, declared) {
-        Form::Encoded(encoding) if encoding != Encoding::new(Kind::Utf8WithBom) => {
-            Some((String::from_utf8_lossy(&content).into_owned(), encoding))
+        Form::Utf8 | Form::Bytes | Form::Encoded(Encoding::MARKED_UTF8) => Text::Unchanged(bytes),
+        Form::Encoded(encoding) => {
+            Text::Converted(String::from_utf8_lossy(&content).into_owned(), encoding)
         }
-        _ => None,
+        Form::Binary => Text::Binary,
     }
+}
+
+/// Returns whether the start of a file is binary data. It may end within a character.
+#[must_use]
+pub fn starts_as_binary(start: &[u8]) -> bool {
+    const MAX_CHARACTER_BYTES: usize = 4;
+    let mut ends = (0..=start.len()).rev().take(MAX_CHARACTER_BYTES);
+    detect::has_early_nul(start) && ends.all(|end| decode(&start[..end], None) == Text::Binary)
 }
 
 impl Encoding {
     /// Encoding of Jupyter notebooks. Their text cannot be mapped back to bytes of the file.
     pub(crate) const NOTEBOOK: Self = Self::new(Kind::Notebook);
+
+    const MARKED_UTF8: Self = Self::new(Kind::Utf8WithBom);
 
     const fn new(kind: Kind) -> Self {
         Self { kind, has_cr_line_ends: false }
@@ -167,6 +211,15 @@ impl Encoding {
             _ => label,
         };
         Self::from_whatwg(by_label(name)?)
+    }
+
+    /// Returns the encoding that the byte-order mark of a file states.
+    fn from_mark(bytes: &[u8]) -> Option<Self> {
+        let (encoding, _) = whatwg::Encoding::for_bom(bytes)?;
+        if encoding == whatwg::UTF_8 {
+            return Some(Self::MARKED_UTF8);
+        }
+        Some(Self::new(Kind::Utf16 { big_endian: encoding == whatwg::UTF_16BE, has_bom: true }))
     }
 
     fn from_whatwg(encoding: &whatwg::Encoding) -> Option<Self> {
@@ -195,7 +248,7 @@ impl Encoding {
 
     pub(crate) fn from_number(number: u8) -> Option<Self> {
         match number {
-            1 => Some(Self::new(Kind::Utf8WithBom)),
+            1 => Some(Self::MARKED_UTF8),
             2..=5 => {
                 let bits = number - 2;
                 Some(Self::new(Kind::Utf16 { big_endian: bits & 1 != 0, has_bom: bits & 2 != 0 }))
@@ -225,7 +278,7 @@ impl Encoding {
 
     pub(crate) fn mark_bytes(self) -> usize {
         match self.kind {
-            Kind::Utf8WithBom => UTF8_BOM.len(),
+            Kind::Utf8WithBom => 3,
             Kind::Utf16 { has_bom: true, .. } => 2,
             Kind::Utf8 | Kind::Utf16 { has_bom: false, .. } | Kind::Notebook | Kind::Legacy(_) => 0,
         }
@@ -257,7 +310,11 @@ impl Encoding {
         match self.kind {
             Kind::Utf8 | Kind::Utf8WithBom => None,
             Kind::Notebook => notebook::text(str::from_utf8(bytes).ok()?),
-            Kind::Utf16 { big_endian, .. } => detect::utf16(bytes, big_endian, |c| c != '\0'),
+            Kind::Utf16 { big_endian, .. } => {
+                let encoding = if big_endian { whatwg::UTF_16BE } else { whatwg::UTF_16LE };
+                let text = encoding.decode_without_bom_handling_and_without_replacement(bytes);
+                text.filter(|text| !text.contains('\0')).map(Cow::into_owned)
+            }
             Kind::Legacy(index) => {
                 let encoding = LEGACY[usize::from(index)];
                 let text = encoding.decode_without_bom_handling_and_without_replacement(bytes)?;
@@ -285,6 +342,15 @@ mod tests {
         for (label, expected) in wanted {
             assert_eq!(number(label.as_bytes()), Some(expected), "{label}");
         }
+    }
+
+    #[test]
+    fn a_character_that_is_cut_does_not_make_a_file_binary() {
+        let file = Encoding::from_label(b"utf-16le").unwrap().encode("\u{feff}a 😀");
+        for length in 4..=file.len() {
+            assert!(!starts_as_binary(&file[..length]), "{length}");
+        }
+        assert!(starts_as_binary(&[0; 100]));
     }
 
     #[test]

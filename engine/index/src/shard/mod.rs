@@ -79,6 +79,7 @@ pub(crate) use self::set::shard_number;
 use self::sharing::GroupsCache;
 pub use self::sharing::Sharing;
 pub use self::snapshot::Snapshot;
+pub use self::stored_file::StoredFile;
 pub use self::update::{Applied, Updates};
 use crate::IndexError;
 use crate::document::RepositoryId;

@@ -3,10 +3,22 @@
 use super::Snapshot;
 use crate::IndexError;
 use crate::document::{ContentId, RepositoryId, RevisionName};
+use crate::encoding::Encoding;
 use crate::segment::View;
 
+/// A file that was restored from its indexed text.
+#[derive(Debug)]
+pub struct StoredFile {
+    /// The id under which the content was indexed.
+    pub id: ContentId,
+    /// The exact bytes of the file.
+    pub bytes: Vec<u8>,
+    /// The encoding from which the text was decoded.
+    pub encoding: Option<Encoding>,
+}
+
 impl Snapshot {
-    /// Returns the id and the bytes of a file in the commit of an indexed revision. Returns `None` if the index lacks
+    /// Returns a file in the commit of an indexed revision. Returns `None` if the index lacks
     /// that commit or file, or cannot give its bytes: it omits some contents, converts some line ends, and keeps only
     /// the cells of notebooks.
     ///
@@ -19,7 +31,7 @@ impl Snapshot {
         id: RepositoryId,
         commit: &str,
         path: &[u8],
-    ) -> Result<Option<(ContentId, Vec<u8>)>, IndexError> {
+    ) -> Result<Option<StoredFile>, IndexError> {
         let Some(revision) = self.revision_at(id, commit) else { return Ok(None) };
         // An unchecked segment may have another repository's content under this repository's path.
         for loaded in self.segments.iter().filter(|loaded| !loaded.is_unchecked) {
@@ -73,7 +85,7 @@ impl Snapshot {
     }
 }
 
-fn read(view: &View<'_>, blob: u32) -> Result<Option<(ContentId, Vec<u8>)>, IndexError> {
+fn read(view: &View<'_>, blob: u32) -> Result<Option<StoredFile>, IndexError> {
     let (id, encoding) = view.text_id(blob)?;
     if view.blobs.get(blob).omitted != 0 || encoding.is_some_and(|one| !one.is_reversible()) {
         return Ok(None);
@@ -88,5 +100,5 @@ fn read(view: &View<'_>, blob: u32) -> Result<Option<(ContentId, Vec<u8>)>, Inde
             [encoding.encode(mark), encoding.encode(&text)].concat()
         }),
     };
-    Ok(bytes.map(|bytes| (id, bytes)))
+    Ok(bytes.map(|bytes| StoredFile { id, bytes, encoding }))
 }

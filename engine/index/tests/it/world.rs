@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use aeterna_index::encoding::{self, Encoding};
+use aeterna_index::encoding::{self, Encoding, Text};
 use aeterna_index::{
     ContentId, FileEntry, FileKind, ForgeTexts, NoProgress, RepositoryId, RepositoryInfo,
     RepositoryUpdate, RevisionChange, ShardSet,
@@ -66,7 +66,10 @@ fn with_line_feeds(text: &[u8]) -> Vec<u8> {
 }
 
 fn decoded(bytes: &[u8]) -> Option<(String, Encoding)> {
-    encoding::decode(bytes, None).filter(|(_, encoding)| encoding.name() != "UTF-8")
+    match encoding::decode(bytes, None) {
+        Text::Converted(text, encoding) if encoding.name() != "UTF-8" => Some((text, encoding)),
+        _ => None,
+    }
 }
 
 /// Returns the bytes that chunks are cut from: those of the file, with the line ends of its text.
@@ -107,7 +110,9 @@ fn places_of(file: &[u8], text: &[u8]) -> Option<Vec<(usize, usize)>> {
     if converted.strip_prefix(b"\xef\xbb\xbf") == Some(text) {
         return Some((0..=text.len()).map(|at| (at, at + 3)).collect());
     }
-    let (_, encoding) = encoding::decode(file, None).unwrap();
+    let Text::Converted(_, encoding) = encoding::decode(file, None) else {
+        panic!("not converted")
+    };
     let text = std::str::from_utf8(text).unwrap();
     let length = |c: char| encoding.encode(c.encode_utf8(&mut [0; 4])).len();
     let (mut at, mut place) = (0, file.len() - text.chars().map(length).sum::<usize>());

@@ -1,6 +1,6 @@
 //! The files and folders of a revision.
 
-use aeterna_index::encoding;
+use aeterna_index::encoding::{Text, decode};
 use aeterna_repo as repo;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -66,19 +66,31 @@ pub struct TreeEntry {
     pub size_bytes: Option<u64>,
 }
 
+impl File {
+    /// Returns whether the content cannot be shown as text.
+    pub fn is_binary(&self) -> bool {
+        if self.encoding.is_some() || !self.content.contains('\0') {
+            return false;
+        }
+        // Without `contentBase64`, the content has the exact bytes.
+        self.content_base64.is_some() || decode(self.content.as_bytes(), None) == Text::Binary
+    }
+}
+
 impl From<repo::FileContent> for File {
     fn from(file: repo::FileContent) -> Self {
         let (path, path_base64) = text_of(file.path);
         let size_bytes = file.content.len() as u64;
-        let (content, content_base64, encoding) = match encoding::decode(&file.content, None) {
-            Some((text, encoding)) => {
-                (text, Some(STANDARD.encode(&file.content)), Some(encoding.to_string()))
-            }
-            None => {
-                let (text, exact) = text_of(file.content);
-                (text, exact, None)
-            }
-        };
+        let (content, content_base64, encoding) =
+            match decode(&file.content, file.declared_encoding) {
+                Text::Converted(text, encoding) => {
+                    (text, Some(STANDARD.encode(&file.content)), Some(encoding.to_string()))
+                }
+                Text::Unchanged(_) | Text::Binary => {
+                    let (text, exact) = text_of(file.content);
+                    (text, exact, None)
+                }
+            };
         Self {
             path,
             path_base64,

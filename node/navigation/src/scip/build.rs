@@ -3,11 +3,10 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::io::{self, BufRead, BufReader, Read};
 
-use aeterna_index::encoding;
 use aeterna_node_api::navigation::{GZIP_MAGIC, ZSTD_MAGIC};
 use aeterna_proto::scip::Metadata;
 use aeterna_repo::ManagerError;
-use aeterna_repo::manager::CommitFiles;
+use aeterna_repo::manager::{CommitFile, CommitFiles};
 use aeterna_syntax::navigation::MAX_FILE_BYTES;
 use flate2::read::MultiGzDecoder;
 use prost::Message;
@@ -64,8 +63,8 @@ pub struct Built {
     pub skipped_paths: Vec<String>,
 }
 
-/// A file's object id and content; `None` if it is absent or too large, or was returned before.
-type Taken = Result<Option<(String, Vec<u8>)>, ManagerError>;
+/// `None` if the file is absent, binary or too large, or was returned before.
+type Taken = Result<Option<CommitFile>, ManagerError>;
 
 struct Builder<'a> {
     take_file: &'a mut dyn FnMut(&[u8]) -> Taken,
@@ -217,13 +216,10 @@ impl Builder<'_> {
 
     fn document(&mut self, document: &[u8]) -> Result<(), BuildError> {
         let (path, unit) = self.header(document)?;
-        let Some((object, content)) = (self.take_file)(path.as_bytes())? else {
+        let Some(CommitFile { object, size_bytes, text }) = (self.take_file)(path.as_bytes())?
+        else {
             self.skip(&path);
             return Ok(());
-        };
-        let text = match encoding::decode(&content, None) {
-            Some((text, _)) => text.into(),
-            None => String::from_utf8_lossy(&content),
         };
         let file = self.directory.paths.len() as u32;
         let Some(occurrences) = Occurrences::of(document, &text, unit, file)? else {
@@ -249,7 +245,7 @@ impl Builder<'_> {
         self.hold((self.classes.len() - known) * 2 * RELATIONSHIP_BYTES)?;
         self.directory.paths.push(path);
         self.directory.contents.push(content_key(&object));
-        self.built.text_bytes += content.len() as u64;
+        self.built.text_bytes += size_bytes;
         let mut rest = document;
         while let Some(field) = fields::next(&mut rest, MAX_ENTRY_BYTES)? {
             if let (3, Field::Bytes(bytes)) = field {

@@ -447,7 +447,7 @@ pub async fn colouring<T: Send + 'static>(
 async fn raw(visitor: &Visitor, at: &Location) -> Result<Response, Problem> {
     let file: File = visitor.get(&at.api("/file")).await?;
     let is_utf8 = file.content_base64.is_none() || file.encoding.as_deref() == Some("UTF-8");
-    let is_text = is_utf8 && !file.content.contains('\0');
+    let is_text = is_utf8 && !file.is_binary();
     let kind = if is_text { "text/plain; charset=utf-8" } else { "application/octet-stream" };
     let content = links::bytes(&file.content, file.content_base64.as_deref());
     let mut response = content.into_response();

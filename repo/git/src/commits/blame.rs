@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::rc::Rc;
 use std::time::Instant;
 
-use aeterna_index::encoding::decode;
+use aeterna_index::encoding::{Text, decode, depends_on_declaration};
 use gix::diff::blob::Algorithm;
 use gix::hash::ObjectId;
 use lru::LruCache;
@@ -17,6 +17,7 @@ use super::commit::CommitSummary;
 use super::file_log::{Position, Version, Versions};
 use super::ignored_commits::Lines;
 use crate::GitError;
+use crate::trees::encodings::DeclaredEncodings;
 use crate::trees::line_diff::{count_lines, hunks};
 use crate::trees::tree::Trees;
 
@@ -72,8 +73,10 @@ pub struct BlameWalk {
 impl BlameWalk {
     pub fn new(trees: &mut Trees<'_, '_>, path: &[u8], commit: ObjectId) -> Result<Self, GitError> {
         let first = Versions::new(trees, true).read((commit, path.into()))?;
-        let Some(id) = first.and_then(|first| first.object) else { return Ok(Self::default()) };
-        let count = Texts::default().read(trees, id)?.map_or(0, |text| count_lines(&text));
+        let Some(first) = first.filter(|first| first.object.is_some()) else {
+            return Ok(Self::default());
+        };
+        let count = Texts::default().read(trees, &first)?.map_or(0, |text| count_lines(&text));
         let all = (0..count).map(|number| Line { number, here: number, replaced: None });
         Ok(Self {
             found: vec![(None, 0); count as usize],
@@ -170,7 +173,8 @@ impl BlameWalk {
 
 /// Cached texts of versions, converted to UTF-8 if their encoding is known.
 struct Texts {
-    kept: LruCache<ObjectId, Rc<Vec<u8>>, RandomState>,
+    /// By the id of the content, and of the commit if its attributes can change the text.
+    kept: LruCache<(ObjectId, Option<ObjectId>), Rc<Vec<u8>>, RandomState>,
 }
 
 impl Default for Texts {
@@ -183,16 +187,24 @@ impl Texts {
     fn read(
         &mut self,
         trees: &mut Trees<'_, '_>,
-        id: ObjectId,
+        version: &Version,
     ) -> Result<Option<Rc<Vec<u8>>>, GitError> {
-        if let Some(text) = self.kept.get(&id) {
-            return Ok(Some(Rc::clone(text)));
+        let Some(id) = version.object else { return Ok(None) };
+        for commit in [None, Some(version.id)] {
+            if let Some(text) = self.kept.get(&(id, commit)) {
+                return Ok(Some(Rc::clone(text)));
+            }
         }
         let Some(bytes) = trees.content(&id, MAX_BLAMED_BYTES)? else { return Ok(None) };
-        let text =
-            decode(bytes, None).map_or_else(|| bytes.to_vec(), |(text, _)| text.into_bytes());
+        let bytes = bytes.to_vec();
+        let commit = depends_on_declaration(&bytes).then_some(version.id);
+        let declared = DeclaredEncodings::new(version.tree).lookup(trees, &version.path, &bytes)?;
+        let text = match decode(&bytes, declared) {
+            Text::Converted(text, _) => text.into_bytes(),
+            Text::Unchanged(_) | Text::Binary => bytes,
+        };
         let text = Rc::new(text);
-        self.kept.put(id, Rc::clone(&text));
+        self.kept.put((id, commit), Rc::clone(&text));
         if self.kept.len() > MAX_CACHED_TEXTS {
             self.kept.pop_lru();
         }
@@ -209,14 +221,11 @@ impl Texts {
         with_similar: bool,
         until: Instant,
     ) -> Result<Option<Vec<Line>>, GitError> {
-        let (Some(before), Some(after), false) = (parent.object, version.object, lines.is_empty())
-        else {
+        if parent.object.is_none() || version.object.is_none() || lines.is_empty() {
             return Ok(Some(Vec::new()));
-        };
-        let (Some(before), Some(after)) = (self.read(trees, before)?, self.read(trees, after)?)
-        else {
-            return Ok(None);
-        };
+        }
+        let Some(before) = self.read(trees, parent)? else { return Ok(None) };
+        let Some(after) = self.read(trees, version)? else { return Ok(None) };
         let Some(hunks) = hunks(Algorithm::Histogram, &before, &after, until) else {
             return Ok(None);
         };

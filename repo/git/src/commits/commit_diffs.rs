@@ -9,6 +9,7 @@ use gix::hash::ObjectId;
 use super::commit::details;
 use crate::GitError;
 use crate::trees::changes::{Change, changed_files};
+use crate::trees::encodings::DiffEncodings;
 use crate::trees::line_diff::hunks;
 use crate::trees::patch::{COMPARISON_DEADLINE, Patch, text};
 use crate::trees::remerge::{Changes, Text, resolution};
@@ -73,9 +74,11 @@ pub(crate) fn changes_of(
     mut bytes: usize,
 ) -> Result<(Vec<FileDiff>, usize), GitError> {
     let tree = trees.tree_of(&id)?;
+    let mut encodings = DiffEncodings::new(None, tree);
     let mut changes = match parents {
         [] | [_] => {
             let old = parents.first().map(|parent| trees.tree_of(parent)).transpose()?;
+            encodings = DiffEncodings::new(old, tree);
             let (files, is_complete) = changed_files(trees, old, tree)?;
             Changes { files, is_complete, ..Changes::default() }
         }
@@ -85,7 +88,7 @@ pub(crate) fn changes_of(
     let mut files = Vec::new();
     for change in &changes.files {
         let merged = change.old.as_ref().and_then(|old| changes.merged.remove(&old.path));
-        let file = file_diff(trees, (change, merged), bytes < COMMIT_BYTES)?;
+        let file = file_diff(trees, &mut encodings, change, merged, bytes < COMMIT_BYTES)?;
         bytes += file.bytes() + change.path().len();
         // A change without lines does not store its former path, which must still be found.
         if let (Some(old), Some(_), Some(reason)) =
@@ -105,7 +108,9 @@ pub(crate) fn changes_of(
 /// `merged` replaces the old text.
 fn file_diff(
     trees: &mut Trees<'_, '_>,
-    (change, merged): (&Change, Option<Text>),
+    encodings: &mut DiffEncodings,
+    change: &Change,
+    merged: Option<Text>,
     has_room: bool,
 ) -> Result<FileDiff, GitError> {
     let (old, new, path) = (change.old.as_ref(), change.new.as_ref(), change.path());
@@ -122,11 +127,11 @@ fn file_diff(
     if !has_room {
         return omitted(OmitReason::TooLarge);
     }
-    let old = merged.map_or_else(|| text(trees, old), Ok)?;
+    let old = merged.map_or_else(|| text(trees, &mut encodings.old, old), Ok)?;
     if old == Err(Patch::Binary) {
         return omitted(OmitReason::Binary);
     }
-    let (old, new) = match (old, text(trees, new)?) {
+    let (old, new) = match (old, text(trees, &mut encodings.new, new)?) {
         (Ok(old), Ok(new)) => (old, new),
         (_, Err(Patch::Binary)) => return omitted(OmitReason::Binary),
         (Err(Patch::TooLarge), _) | (_, Err(Patch::TooLarge)) => {

@@ -39,7 +39,7 @@ pub(crate) type Position = (ObjectId, Rc<[u8]>);
 pub(crate) struct Version {
     pub(crate) id: ObjectId,
     pub(crate) about: CommitSummary,
-    tree: ObjectId,
+    pub(crate) tree: ObjectId,
     parents: Vec<ObjectId>,
     pub(crate) path: Rc<[u8]>,
     pub(crate) object: Option<ObjectId>,

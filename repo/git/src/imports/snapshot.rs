@@ -15,6 +15,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::SystemTime;
 
+use aeterna_index::encoding::starts_as_binary;
 use aeterna_repo_folder::{Stamp, open_file};
 use aeterna_repo_model::repository::{Phase, Progress};
 use gix::hash::ObjectId;
@@ -28,7 +29,7 @@ use crate::store::loose::LooseWriter;
 use crate::trees::tree::{Entry, Trees, unreadable};
 
 const AUTHOR: &str = "Not Committed Yet <not.committed.yet>";
-/// Bytes at the start of a large file in which a NUL byte marks it as binary.
+/// Bytes at the start of a large file that decide whether it is binary.
 const SNIFFED_BYTES: u64 = 8 << 10;
 /// Number of files between two reports of progress, and minimum number of files for each thread.
 const BATCH: usize = 256;
@@ -213,8 +214,7 @@ fn read(
     if before.len() > shown.min(indexed) {
         (&file).take(SNIFFED_BYTES).read_to_end(content)?;
     }
-    let is_utf16 = matches!(content[..], [0xff, 0xfe, ..] | [0xfe, 0xff, ..]);
-    if content.contains(&0) && !is_utf16 {
+    if starts_as_binary(content) {
         *content =
             format!("\0\0\0\0A binary file of {} bytes, which is not stored.\n", before.len())
                 .into_bytes();

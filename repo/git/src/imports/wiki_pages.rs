@@ -1,11 +1,13 @@
 //! Reads the pages of a wiki from its git repository.
 
+use aeterna_index::encoding;
 use aeterna_repo_model::git::percent::{decode, encode};
 use gix::hash::ObjectId;
 
 use crate::commits::history::{LastChangesQuery, last_changes};
 use crate::store::mirror::Mirror;
 use crate::store::objects::object_id;
+use crate::trees::encodings::DeclaredEncodings;
 use crate::trees::tree::Trees;
 use crate::{File, GitError};
 
@@ -43,12 +45,12 @@ pub fn read_pages<E: From<GitError>>(
     let (tips, files_of) = ([commit], files.clone());
     let wanted = LastChangesQuery { tips: &tips, known: &[], files: files_of, limit: MAX_COMMITS };
     let changes = last_changes(&mut trees, wanted, &|_| {})?;
+    let mut encodings = DeclaredEncodings::new(trees.tree_of(&commit)?);
     for file in files {
         let Some(bytes) = trees.content(&file.1, MAX_PAGE_BYTES)? else { continue };
-        if bytes.contains(&0) {
-            continue;
-        }
-        let text = String::from_utf8_lossy(bytes).into_owned();
+        let bytes = bytes.to_vec();
+        let declared = encodings.lookup(&mut trees, &file.0, &bytes)?;
+        let Some(text) = encoding::decode(&bytes, declared).into_string() else { continue };
         let (changed_at, author) = changes.found.get(&file).copied().unzip();
         let author = author.and_then(|number| changes.authors.get(number as usize));
         let author = author.and_then(|author| author.split(" <").next()).unwrap_or_default();

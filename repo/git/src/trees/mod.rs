@@ -1,6 +1,7 @@
 //! Lists and reads the files of commits, and compares trees and texts.
 
 pub(crate) mod changes;
+pub(crate) mod encodings;
 pub(crate) mod line_diff;
 pub(crate) mod patch;
 pub(crate) mod remerge;

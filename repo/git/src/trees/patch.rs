@@ -3,11 +3,12 @@
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use aeterna_index::encoding::{decode, has_cr_line_ends};
+use aeterna_index::encoding::decode;
 use gix::diff::blob::{Algorithm, Hunk};
 use gix::objs::tree::EntryKind;
 
 use super::changes::{Change, Side};
+use super::encodings::{DeclaredEncodings, DiffEncodings};
 use super::line_diff::hunks;
 use super::tree::Trees;
 use crate::GitError;
@@ -43,13 +44,19 @@ pub struct PatchHunk {
     pub lines: Vec<String>,
 }
 
-pub fn patch(trees: &mut Trees<'_, '_>, change: &Change) -> Result<Patch, GitError> {
+pub fn patch(
+    trees: &mut Trees<'_, '_>,
+    encodings: &mut DiffEncodings,
+    change: &Change,
+) -> Result<Patch, GitError> {
     if let (Some(old), Some(new)) = (&change.old, &change.new)
         && old.id == new.id
     {
         return Ok(Patch::Text { old: String::new(), new: String::new(), hunks: Vec::new() });
     }
-    let (old, new) = match (text(trees, change.old.as_ref())?, text(trees, change.new.as_ref())?) {
+    let old = text(trees, &mut encodings.old, change.old.as_ref())?;
+    let new = text(trees, &mut encodings.new, change.new.as_ref())?;
+    let (old, new) = match (old, new) {
         (Ok(old), Ok(new)) => (old, new),
         (Err(instead), _) | (_, Err(instead)) => return Ok(instead),
     };
@@ -63,6 +70,7 @@ pub fn patch(trees: &mut Trees<'_, '_>, change: &Change) -> Result<Patch, GitErr
 /// Returns the text of a version, or the reason why it has none.
 pub(crate) fn text(
     trees: &mut Trees<'_, '_>,
+    encodings: &mut DeclaredEncodings,
     side: Option<&Side>,
 ) -> Result<Result<String, Patch>, GitError> {
     let Some(side) = side else { return Ok(Ok(String::new())) };
@@ -73,19 +81,9 @@ pub(crate) fn text(
         let is_large = trees.size(&side.id).is_some_and(|size| size > MAX_COMPARED_BYTES);
         return Ok(Err(if is_large { Patch::TooLarge } else { Patch::Unreadable }));
     };
-    let has_nul = memchr::memchr(0, bytes).is_some();
-    if !has_nul
-        && let Ok(text) = std::str::from_utf8(bytes)
-        && !text.starts_with('\u{feff}')
-        && !has_cr_line_ends(bytes)
-    {
-        return Ok(Ok(text.to_owned()));
-    }
-    Ok(match decode(bytes, None) {
-        Some((text, _)) if !text.contains('\0') => Ok(text),
-        None if !has_nul => Ok(String::from_utf8_lossy(bytes).into_owned()),
-        _ => Err(Patch::Binary),
-    })
+    let bytes = bytes.to_vec();
+    let declared = encodings.lookup(trees, &side.path, &bytes)?;
+    Ok(decode(&bytes, declared).into_string().ok_or(Patch::Binary))
 }
 
 fn unified(old: &str, new: &str, differences: &[Hunk]) -> Vec<PatchHunk> {

@@ -12,6 +12,7 @@ use gix::hash::ObjectId;
 use gix::objs::tree::EntryKind;
 
 use super::changes::{Change, Side, changed_files};
+use super::encodings::DeclaredEncodings;
 use super::line_diff::hunks;
 use super::patch::{COMPARISON_DEADLINE, Patch, text};
 use super::renames::find_renames;
@@ -47,7 +48,13 @@ pub(crate) fn resolution(
     }
     let ours = trees.tree_of(&first)?;
     let (mut made, mut is_complete) = changed_files(trees, Some(ours), tree)?;
-    let mut merge = Merge { trees, ours, files: BTreeMap::new(), bytes: 0 };
+    let mut merge = Merge {
+        trees,
+        encodings: DeclaredEncodings::new(tree),
+        ours,
+        files: BTreeMap::new(),
+        bytes: 0,
+    };
     for other in others {
         let Some(base) = base_tree(merge.trees, first, *other)? else {
             return Ok(Changes::default());
@@ -70,8 +77,9 @@ pub(crate) fn resolution(
         let (old, merged) = file.map(|file| (file.side, file.merged)).unzip();
         let is_same = match merged.flatten() {
             Some(merged) => {
-                let is_same =
-                    merged.is_ok() && new.is_some() && merged == text(merge.trees, new.as_ref())?;
+                let is_same = merged.is_ok()
+                    && new.is_some()
+                    && merged == text(merge.trees, &mut merge.encodings, new.as_ref())?;
                 changes.merged.extend((!is_same).then_some((path, merged)));
                 is_same
             }
@@ -128,6 +136,8 @@ impl File {
 
 struct Merge<'t, 'r, 'a> {
     trees: &'t mut Trees<'r, 'a>,
+    /// The declarations of the merge commit, which apply to all versions.
+    encodings: DeclaredEncodings,
     /// The tree of the first parent.
     ours: ObjectId,
     /// The files that replace those of `ours`.
@@ -200,9 +210,11 @@ impl Merge<'_, '_, '_> {
     ) -> Result<File, GitError> {
         let our_text = match ours.merged {
             Some(merged) => merged,
-            None => text(self.trees, Some(&ours.side))?,
+            None => text(self.trees, &mut self.encodings, Some(&ours.side))?,
         };
-        let merged = match (text(self.trees, base)?, our_text, text(self.trees, theirs)?) {
+        let base_text = text(self.trees, &mut self.encodings, base)?;
+        let their_text = text(self.trees, &mut self.encodings, theirs)?;
+        let merged = match (base_text, our_text, their_text) {
             (Err(why), ..) | (_, Err(why), _) | (.., Err(why)) => Err(why),
             _ if self.bytes > MAX_MERGED_BYTES => Err(Patch::TooLarge),
             (Ok(base), Ok(ours), Ok(theirs)) => {

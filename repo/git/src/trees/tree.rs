@@ -13,7 +13,7 @@ use crate::commits::commit::Node;
 use crate::store::objects::{ObjectReader, content_id};
 
 const MAX_STRUCTURE_BYTES: u64 = 1 << 30;
-const MAX_ATTRIBUTES_BYTES: u64 = 1 << 20;
+pub(super) const MAX_ATTRIBUTES_BYTES: u64 = 1 << 20;
 const MAX_TAG_DEPTH: usize = 16;
 /// Maximum length of a path, in bytes. A hostile repository can nest folders without end.
 pub(crate) const MAX_PATH: usize = 1 << 16;

@@ -5,6 +5,7 @@ use std::hash::Hash;
 use std::time::Duration;
 
 use aeterna_index::document::OmitReason;
+use aeterna_index::encoding::Encoding;
 use gix::hash::ObjectId;
 use serde::Serialize;
 use time::OffsetDateTime;
@@ -29,6 +30,8 @@ pub struct FileContent {
     /// A symbolic link's content is its target.
     pub kind: TreeKind,
     pub content: Vec<u8>,
+    /// The encoding to [decode](aeterna_index::encoding::decode) `content` with.
+    pub declared_encoding: Option<Encoding>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]

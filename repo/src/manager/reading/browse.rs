@@ -10,8 +10,8 @@ use gix::objs::tree::EntryKind;
 
 use super::revisions::{Resolved, Revisions, indexed, unknown};
 use crate::git::{
-    Blame, BlameWalk, FileLog, GitError, MAX_BLAMED_BYTES, Mirror, Trees, file_log,
-    ignored_commits, parse_cursor,
+    Blame, BlameWalk, DeclaredEncodings, FileLog, GitError, MAX_BLAMED_BYTES, Mirror, Trees,
+    file_log, ignored_commits, parse_cursor,
 };
 use crate::manager::model::types::{FileContent, TreeEntry, TreeKind};
 use crate::manager::model::validation::{check_path, shortened};
@@ -135,6 +135,8 @@ impl ReadRequest {
                 Err(ReadError::TooLarge(size)) => return Err(self.too_large(size, limit)),
                 Err(error) => return Err(unreadable(&id.to_string(), error)),
             }
+            let mut encodings = DeclaredEncodings::new(trees.tree_of(&at.commit)?);
+            let declared_encoding = encodings.lookup(trees, &self.path, &content)?;
             Ok(FileContent {
                 path: self.path.clone(),
                 revision: at.name,
@@ -142,6 +144,7 @@ impl ReadRequest {
                 object: id.to_string(),
                 kind,
                 content,
+                declared_encoding,
             })
         })
     }
@@ -152,16 +155,17 @@ impl ReadRequest {
         let (repository, path) = (self.repository.id, self.path.as_slice());
         let wanted = self.revision.as_deref().unwrap_or("HEAD");
         let Some(revision) = indexed((&self.repository).into(), wanted) else { return Ok(None) };
-        let Some((id, content)) = index.file(repository, &revision.commit, path)? else {
+        let Some(file) = index.file(repository, &revision.commit, path)? else {
             return match index.lacks_path(repository, &revision.commit, path)? {
                 true => Err(self.not_found(&revision.name)),
                 false => Ok(None),
             };
         };
+        let content = file.bytes;
         let is_exact = |id: &ObjectId| {
             gix::objs::compute_hash(id.kind(), Kind::Blob, &content).is_ok_and(|hash| hash == *id)
         };
-        let Some(id) = ObjectId::try_from(id.as_bytes()).ok().filter(is_exact) else {
+        let Some(id) = ObjectId::try_from(file.id.as_bytes()).ok().filter(is_exact) else {
             return Ok(None);
         };
         let limit = self.inner.config.git.max_file_bytes;
@@ -175,6 +179,7 @@ impl ReadRequest {
             object: id.to_string(),
             kind: TreeKind::File,
             content,
+            declared_encoding: file.encoding,
         }))
     }
 

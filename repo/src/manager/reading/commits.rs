@@ -9,8 +9,8 @@ use gix::hash::ObjectId;
 use super::browse::{HISTORY_CACHE_BYTES, tree_entry, unreadable};
 use super::revisions::{Revisions, unknown};
 use crate::git::{
-    CommitDetails, CommitLog, Patch, Side, Trees, changed_files, commit_log, details, find_renames,
-    node, patch,
+    CommitDetails, CommitLog, DiffEncodings, Patch, Side, Trees, changed_files, commit_log,
+    details, find_renames, node, patch,
 };
 use crate::manager::model::types::TreeEntry;
 use crate::manager::requests::operations::Operations;
@@ -158,10 +158,11 @@ fn diff(
     let (mut changes, has_all_files) = changed_files(trees, old, new)?;
     let has_all_renames = find_renames(trees, &mut changes)?;
     let file_count = changes.len();
+    let mut encodings = DiffEncodings::new(old, new);
     let until = Instant::now() + PAGE_DEADLINE;
     let (mut files, mut bytes, mut lines) = (Vec::new(), 0, 0);
     for change in changes.into_iter().skip(wanted.offset).take(wanted.limit) {
-        let patch = with_patches.then(|| patch(trees, &change)).transpose()?;
+        let patch = with_patches.then(|| patch(trees, &mut encodings, &change)).transpose()?;
         if let Some(Patch::Text { old, new, hunks }) = &patch {
             bytes += old.len() + new.len();
             lines += hunks.iter().map(|hunk| hunk.lines.len()).sum::<usize>();

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use aeterna_index::encoding::{Encoding, decode};
 use aeterna_index::{ContentId, ReadError, RepositoryId};
 use aeterna_repo_boxed::boxed;
 use uuid::Uuid;
@@ -12,9 +13,18 @@ use crate::git::{ObjectReader, object_id};
 use crate::manager::requests::operations::Operations;
 use crate::{ManagerError, blocking};
 
+pub struct CommitFile {
+    /// Git object id, in hex.
+    pub object: String,
+    /// Size of the file before decoding.
+    pub size_bytes: u64,
+    pub text: String,
+}
+
 pub struct CommitFiles<'a> {
     commit: String,
-    unread: HashMap<Vec<u8>, ContentId>,
+    /// The content and the declared encoding of each path.
+    unread: HashMap<Vec<u8>, (ContentId, Option<Encoding>)>,
     reader: ObjectReader<'a>,
 }
 
@@ -23,19 +33,18 @@ impl CommitFiles<'_> {
         &self.commit
     }
 
-    /// Returns a file's object id in hex, and its content. Returns `None` if the commit lacks the file, the file
-    /// exceeds `limit` bytes, or an earlier call already returned it.
-    pub fn take(
-        &mut self,
-        path: &[u8],
-        limit: u64,
-    ) -> Result<Option<(String, Vec<u8>)>, ManagerError> {
-        let Some(id) = self.unread.remove(path).as_ref().and_then(object_id) else {
-            return Ok(None);
-        };
+    /// Returns `None` if the commit lacks the file, the file is binary or exceeds `limit` bytes, or an
+    /// earlier call already returned it.
+    pub fn take(&mut self, path: &[u8], limit: u64) -> Result<Option<CommitFile>, ManagerError> {
+        let Some((id, declared)) = self.unread.remove(path) else { return Ok(None) };
+        let Some(id) = object_id(&id) else { return Ok(None) };
         let mut content = Vec::new();
         match self.reader.read(&id, limit, &mut content) {
-            Ok(_) => Ok(Some((id.to_string(), content))),
+            Ok(_) => {
+                let text = decode(&content, declared).into_string();
+                let size_bytes = content.len() as u64;
+                Ok(text.map(|text| CommitFile { object: id.to_string(), size_bytes, text }))
+            }
             Err(ReadError::TooLarge(_) | ReadError::Missing) => Ok(None),
             Err(error) => Err(unreadable(&id.to_string(), error)),
         }
@@ -57,7 +66,9 @@ impl Operations<'_> {
                 let files = trees.list(&at.commit)?.files.into_iter();
                 Ok(work(&mut CommitFiles {
                     commit: at.commit.to_string(),
-                    unread: files.map(|file| (file.path, file.content)).collect(),
+                    unread: files
+                        .map(|file| (file.path, (file.content, file.attributes.encoding)))
+                        .collect(),
                     reader: revisions.objects.reader(),
                 }))
             })

@@ -100,7 +100,7 @@ impl Preview {
 
     pub async fn of(location: Location, file: &File, view: &View) -> Result<Self, Problem> {
         let kind = binary::kind(&binary::head(file));
-        let is_binary = file.content.contains('\0');
+        let is_binary = file.is_binary();
         let size = text::size(file.size_bytes);
         let absent = |title: String, reason: &str, download: Option<String>| Self {
             forms: None,

@@ -13,7 +13,7 @@ use uuid::Uuid;
 use super::MAX_FILE_BYTES;
 use crate::catalog::alerts::{AlertEvent, AlertMatch};
 use crate::catalog::pushes::NO_COMMIT;
-use crate::git::{GitError, Trees, node, pull_request_of};
+use crate::git::{DeclaredEncodings, GitError, Trees, node, pull_request_of};
 use crate::manager::model::types::revisions_of;
 use crate::manager::state::inner::Inner;
 use crate::repository::Repository;
@@ -77,11 +77,16 @@ fn without_gone_lines(
     let mut changed = Vec::new();
     for (tip, events) in events {
         let head = pull_request_of(&mut trees, tip)?.map(|one| one.head);
-        let base = node(&mut trees, tip)?.and_then(|one| one.parents.first().copied());
+        let base = first_parent(&mut trees, tip)?;
+        // The parent of the base has the attributes of the base branch.
+        let root = first_parent(&mut trees, base.unwrap_or(tip))?;
+        let mut encodings = DeclaredEncodings::new(trees.tree_of(&root.unwrap_or(tip))?);
         for mut event in events.into_iter().filter(|event| event.content.commit != head) {
             let before = event.content.matches.len();
             for one in std::mem::take(&mut event.content.matches) {
-                if has_match(&mut trees, Some(tip), &one)? || has_match(&mut trees, base, &one)? {
+                if has_match(&mut trees, &mut encodings, Some(tip), &one)?
+                    || has_match(&mut trees, &mut encodings, base, &one)?
+                {
                     event.content.matches.push(one);
                 }
             }
@@ -93,16 +98,23 @@ fn without_gone_lines(
     Ok(changed)
 }
 
+fn first_parent(trees: &mut Trees<'_, '_>, commit: ObjectId) -> Result<Option<ObjectId>, GitError> {
+    Ok(node(trees, commit)?.and_then(|one| one.parents.first().copied()))
+}
+
 fn has_match(
     trees: &mut Trees<'_, '_>,
+    encodings: &mut DeclaredEncodings,
     commit: Option<ObjectId>,
     one: &AlertMatch,
 ) -> Result<bool, GitError> {
     let Some(commit) = commit else { return Ok(false) };
     // An event has only a part of a long line.
     let line = one.text.trim_matches('…');
-    Ok(trees.file(&commit, &one.path, MAX_FILE_BYTES)?.is_some_and(|(_, bytes)| {
-        String::from_utf8_lossy(bytes).contains(line)
-            || decode(bytes, None).is_some_and(|(text, _)| text.contains(line))
-    }))
+    let Some((_, bytes)) = trees.file(&commit, &one.path, MAX_FILE_BYTES)? else {
+        return Ok(false);
+    };
+    let bytes = bytes.to_vec();
+    let declared = encodings.lookup(trees, one.path.as_bytes(), &bytes)?;
+    Ok(decode(&bytes, declared).into_string().is_some_and(|text| text.contains(line)))
 }
