@@ -64,12 +64,8 @@ type Probe = dyn Fn(&Path) -> io::Result<DiskUsage> + Send + Sync;
 pub struct DiskProbe(Arc<Probe>);
 
 impl DiskProbe {
-    pub fn new(measure: impl Fn(&Path) -> io::Result<DiskSpace> + Send + Sync + 'static) -> Self {
-        Self::with_inodes(move |folder| Ok((measure(folder)?, 0)))
-    }
-
-    /// Like [`Self::new`]; `measure` also returns the percentage of used inodes.
-    pub fn with_inodes(
+    /// `measure` returns the space, and the percentage of used inodes.
+    pub fn new(
         measure: impl Fn(&Path) -> io::Result<(DiskSpace, u64)> + Send + Sync + 'static,
     ) -> Self {
         Self(Arc::new(move |folder| {

@@ -119,9 +119,8 @@ fn damage_bundles(folder: &Path) -> u64 {
 
 async fn with_archives(data: &TempDir) -> Arc<RepoManager> {
     let folder = data.path().join("cold");
-    let mut remotes = RemoteAccess::default();
     let cold = ColdStorage::open(ColdStorageConfig::Local { folder }, Default::default()).unwrap();
-    remotes.archive = Some(Arc::new(cold));
+    let remotes = RemoteAccess { archive: Some(Arc::new(cold)), ..RemoteAccess::default() };
     RepoManager::open(ManagerConfig { remotes, ..config(data) }).await.unwrap()
 }
 

@@ -228,7 +228,7 @@ async fn low_disk_space_cancels_a_running_job_until_space_is_free() {
         let mut config = config(&data);
         let shared_used = used.clone();
         config.disk = DiskProbe::new(move |_| {
-            Ok(DiskSpace { total: 100, free: 100 - shared_used.load(Ordering::Acquire) })
+            Ok((DiskSpace { total: 100, free: 100 - shared_used.load(Ordering::Acquire) }, 0))
         });
         config.disk_look_every = Duration::from_millis(5);
         let manager = RepoManager::open(config).await.unwrap();
@@ -418,11 +418,11 @@ async fn an_interrupted_first_indexing_is_not_outdated() {
     let activated = b.activate_shard(0, 2, quiet()).await.unwrap();
     assert_eq!(activated.source, ShardSource::ColdStorage);
     assert!(b.index().shard_of(id).unwrap().revisions(id).is_some());
-    assert_eq!(b.outdated(&[0]), [""; 0]);
+    assert_eq!(b.outdated(&[0], &Visible::All), [""; 0]);
     fail::remove("job-indexed");
     b.for_tenant(DEFAULT_TENANT).sync(id).await.unwrap();
     wait(&b, id, |now| now.state == State::Ready).await;
-    assert_eq!(b.outdated(&[0]), [""; 0]);
+    assert_eq!(b.outdated(&[0], &Visible::All), [""; 0]);
     b.shutdown().await;
     scenario.teardown();
 }

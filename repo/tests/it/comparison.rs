@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use aeterna_index::search::NotInIndex;
+use aeterna_index::search::{NotInIndex, Visible};
 use aeterna_index::{IndexError, RepositoryId};
 use aeterna_repo::catalog::naming::RepositoryChanges;
 use aeterna_repo::catalog::{Catalog, CatalogError, Fence, ForgeDescription, IndexedFacts};
@@ -172,7 +172,11 @@ async fn a_copy_with_other_attributes_differs() {
         let recorded = pair.replica.recorded_attributes();
         let recorded = recorded.get(&pair.id).map(|(info, texts)| (info.public, &texts.topics));
         assert_eq!(recorded, (!is_same).then_some((to.public, &to.topics)));
-        assert_eq!(pair.replica.outdated(&[pair.shard]).is_empty(), is_same, "{to:?}");
+        assert_eq!(
+            pair.replica.outdated(&[pair.shard], &Visible::All).is_empty(),
+            is_same,
+            "{to:?}"
+        );
     }
     pair.stop().await;
 }
@@ -234,7 +238,7 @@ async fn the_attributes_of_a_repository_that_a_copy_lacks_are_known() {
     let facts = IndexedFacts { revisions, document_count: 1 };
     catalog.set_indexed(other.id, &facts, &Default::default(), None, -1).await.unwrap();
     assert!(!pair.are_equal().await);
-    assert_eq!(pair.replica.outdated(&[pair.shard]), ["acme/other"]);
+    assert_eq!(pair.replica.outdated(&[pair.shard], &Visible::All), ["acme/other"]);
     assert_eq!(pair.replica.recorded_attributes()[&other.id].0.name, "acme/other");
     pair.replica.activate_shard(pair.shard, 2, quiet()).await.unwrap();
     assert!(pair.replica.recorded_attributes().contains_key(&other.id));

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
+use aeterna_index::search::Visible;
 use aeterna_repo::catalog::Catalog;
 use aeterna_repo::cold_storage::ColdAction;
 use aeterna_repo::{DEFAULT_TENANT, RepoManager, Repository, ShardSource, ShardState};
@@ -112,7 +113,7 @@ async fn a_copy_reports_repositories_not_yet_uploaded_as_outdated() {
     replicate_all(&b, 1).await;
     followed(&shared, &b).await;
     let all: Vec<u32> = (0..SHARDS).collect();
-    assert_eq!(b.outdated(&all), [""; 0]);
+    assert_eq!(b.outdated(&all, &Visible::All), [""; 0]);
 
     // A file in place of the folder makes all writes fail.
     let shards = shared.cold_folder().join("shards");
@@ -127,8 +128,12 @@ async fn a_copy_reports_repositories_not_yet_uploaded_as_outdated() {
     let shard = number_of(b.index(), *id);
     let outdated = async |wanted: &[String]| {
         let deadline = Instant::now() + TIMEOUT;
-        while b.outdated(&[shard]) != wanted {
-            assert!(Instant::now() < deadline, "{:?} is not {wanted:?}", b.outdated(&[shard]));
+        while b.outdated(&[shard], &Visible::All) != wanted {
+            assert!(
+                Instant::now() < deadline,
+                "{:?} is not {wanted:?}",
+                b.outdated(&[shard], &Visible::All)
+            );
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
@@ -158,7 +163,7 @@ async fn a_new_owner_forgets_removed_repositories() {
     let Repository { id, name, .. } = add(&a, &origin.url(), &[]).await;
     let shard = number_of(b.index(), id);
     compare_copies(&b).await;
-    assert_eq!(b.outdated(&[shard]), [name]);
+    assert_eq!(b.outdated(&[shard], &Visible::All), [name]);
 
     a.for_tenant(DEFAULT_TENANT).remove(id).await.unwrap();
     let deadline = Instant::now() + TIMEOUT;
@@ -169,7 +174,7 @@ async fn a_new_owner_forgets_removed_repositories() {
     }
     a.release_shard(shard, true).await.unwrap();
     b.activate_shard(shard, 2, quiet()).await.unwrap();
-    assert_eq!(b.outdated(&[shard]), [""; 0]);
+    assert_eq!(b.outdated(&[shard], &Visible::All), [""; 0]);
     a.shutdown().await;
     b.shutdown().await;
 }

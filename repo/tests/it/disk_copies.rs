@@ -105,7 +105,7 @@ async fn a_replica_searches_its_disk_and_reports_later_pushes_until_it_has_them(
     push(&origin, "b.txt");
     sync(&a, id).await;
     until("the push is reported", async || {
-        b.searched_copy(shard).unwrap().is_stale && b.outdated(&[shard]).len() == 1
+        b.searched_copy(shard).unwrap().is_stale && b.outdated(&[shard], &Visible::All).len() == 1
     })
     .await;
 

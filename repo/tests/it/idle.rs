@@ -18,11 +18,13 @@ fn today() -> i64 {
 }
 
 async fn open(node: &Node, usual: u32) -> Arc<RepoManager> {
-    let mut remotes = RemoteAccess::default();
     let folder = node.data.path().join("cold");
     let cold = ColdStorage::open(ColdStorageConfig::Local { folder }, Default::default()).unwrap();
-    remotes.archive = Some(Arc::new(cold));
-    remotes.idle = IdleDays { usual, tenants: [("other".to_owned(), 1)].into() };
+    let remotes = RemoteAccess {
+        archive: Some(Arc::new(cold)),
+        idle: IdleDays { usual, tenants: [("other".to_owned(), 1)].into() },
+        ..RemoteAccess::default()
+    };
     RepoManager::open(ManagerConfig { remotes, ..node.config() }).await.unwrap()
 }
 

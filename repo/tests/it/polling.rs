@@ -4,9 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use aeterna_repo::{
-    DatabaseUrl, ManagerConfig, RemoteAccess, RemoteObserver, RepoManager, Repository, State,
-};
+use aeterna_repo::{DatabaseUrl, RemoteObserver, RepoManager, Repository, State};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -19,15 +17,15 @@ type Counter = Arc<AtomicUsize>;
 
 /// Returns a manager that polls often, and the number of polls that have read a remote.
 async fn open(node: &Node, database: Option<DatabaseUrl>) -> (Arc<RepoManager>, Counter) {
-    let (mut config, mut remotes) = (node.config(), RemoteAccess::default());
+    let mut config = node.config();
     config.sync_interval = Some(INTERVAL);
     config.database = database.unwrap_or(config.database);
     let looks = Counter::default();
     let counted = Arc::clone(&looks);
-    remotes.observer = RemoteObserver::new(move |call| {
+    config.remotes.observer = RemoteObserver::new(move |call| {
         counted.fetch_add(usize::from(call.operation == "look"), Ordering::SeqCst);
     });
-    (RepoManager::open(ManagerConfig { remotes, ..config }).await.unwrap(), looks)
+    (RepoManager::open(config).await.unwrap(), looks)
 }
 
 /// Returns the URL of a proxy for the database, and the number of requests that it has passed on.

@@ -100,8 +100,8 @@ impl Forge {
 
     /// Opens a manager with one shard and without a history, and adds both repositories unless it has them.
     async fn follow(&self, mut config: ManagerConfig, url: &str, epoch: u64) -> Followed {
-        let mut remotes = RemoteAccess::default();
-        remotes.documents = Some(self.list.clone());
+        let remotes =
+            RemoteAccess { documents: Some(self.list.clone()), ..RemoteAccess::default() };
         (config.shards, config.sync_interval) = (1, Some(OFTEN));
         // On a busy machine, the git servers that answer the frequent polls would starve the jobs.
         config.background_nice = 0;

@@ -184,7 +184,7 @@ impl Orphan {
         config.disk_critical_percent = 50;
         config.disk = DiskProbe::new(move |_| {
             let total = 2 * room.load(Ordering::Acquire);
-            Ok(DiskSpace { total, free: total })
+            Ok((DiskSpace { total, free: total }, 0))
         });
         RepoManager::open(config).await.unwrap()
     }

@@ -5,6 +5,7 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
+use aeterna_index::search::Visible;
 use aeterna_repo::catalog::{Catalog, JobKind};
 use aeterna_repo::cold_storage::Depth;
 use aeterna_repo::{
@@ -193,15 +194,19 @@ async fn outdated_repositories_are_reported_until_indexed_again() {
     std::fs::rename(&git, &gone).unwrap();
     let b = shared.open("b").await;
     activate_all(&b, 2).await;
-    assert!(b.outdated(&[shard]).contains(&name), "{:?}", b.outdated(&[shard]));
+    assert!(
+        b.outdated(&[shard], &Visible::All).contains(&name),
+        "{:?}",
+        b.outdated(&[shard], &Visible::All)
+    );
     let others: Vec<u32> = (0..SHARDS).filter(|other| *other != shard).collect();
-    assert_eq!(b.outdated(&others), [""; 0]);
+    assert_eq!(b.outdated(&others, &Visible::All), [""; 0]);
     std::fs::rename(&gone, &git).unwrap();
     b.for_tenant(DEFAULT_TENANT).sync(*id).await.unwrap();
     wait(&b, *id, |repository| repository.state == State::Ready).await;
     let deadline = Instant::now() + TIMEOUT;
-    while b.outdated(&[shard]).contains(&name) {
-        assert!(Instant::now() < deadline, "{:?}", b.outdated(&[shard]));
+    while b.outdated(&[shard], &Visible::All).contains(&name) {
+        assert!(Instant::now() < deadline, "{:?}", b.outdated(&[shard], &Visible::All));
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     b.shutdown().await;

@@ -31,8 +31,8 @@ impl DocumentSource for LateSource {
 #[tokio::test(flavor = "multi_thread")]
 async fn no_job_starts_before_the_source_of_documents_is_set_up() {
     let (node, origin) = (Node::new(), Origin::with_file("a", "one"));
-    let (source, mut remotes) = (Arc::new(LateSource::default()), RemoteAccess::default());
-    remotes.documents = Some(source.clone());
+    let source = Arc::new(LateSource::default());
+    let remotes = RemoteAccess { documents: Some(source.clone()), ..RemoteAccess::default() };
     let manager = RepoManager::open(ManagerConfig { remotes, ..node.config() }).await.unwrap();
     let id =
         manager.for_tenant(DEFAULT_TENANT).add(adding(&origin.url())).await.unwrap().repository.id;

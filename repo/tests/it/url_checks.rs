@@ -6,8 +6,7 @@ use aeterna_repo::catalog::resolver::UrlCheck;
 use aeterna_repo::catalog::{CatalogError, NewConnection, now};
 use aeterna_repo::git::RemoteUrl;
 use aeterna_repo::{
-    Arrival, DEFAULT_TENANT, ManagerConfig, PermissionLoader, RemoteAccess, RemoteCall,
-    RemoteObserver, RepoManager,
+    Arrival, DEFAULT_TENANT, PermissionLoader, RemoteCall, RemoteObserver, RepoManager,
 };
 use aeterna_testkit::server::{Response, serve};
 use futures_util::future::BoxFuture;
@@ -29,14 +28,14 @@ impl PermissionLoader for Reporting {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_fetch_over_ssh_waits_for_the_readers_after_a_refusal_over_http() {
     let (origin, node) = (Origin::with_file("a", "text"), Node::new());
-    let (mut config, mut remotes) = (node.config(), RemoteAccess::default());
+    let mut config = node.config();
     config.git.ssh_program = fake_ssh(node.data.path(), RUN_LAST);
     let (sender, calls) = mpsc::channel();
     let loader = Arc::new(Reporting(sender.clone()));
-    remotes.observer = RemoteObserver::new(move |call: RemoteCall| {
+    config.remotes.observer = RemoteObserver::new(move |call: RemoteCall| {
         _ = sender.send(call.operation);
     });
-    let manager = RepoManager::open(ManagerConfig { remotes, ..config }).await.unwrap();
+    let manager = RepoManager::open(config).await.unwrap();
     manager.set_permission_loader(Arc::<Reporting>::downgrade(&loader));
     let added = add(&manager, &format!("ssh://git@localhost{}/.git", origin.url()), &[]).await;
 

@@ -16,7 +16,7 @@ async fn a_nearly_full_disk_stops_fetching_and_indexing_until_there_is_room() {
     let mut config = node.config();
     let reported = used.clone();
     config.disk = DiskProbe::new(move |_| {
-        Ok(DiskSpace { total: 100, free: 100 - reported.load(Ordering::Acquire) })
+        Ok((DiskSpace { total: 100, free: 100 - reported.load(Ordering::Acquire) }, 0))
     });
     config.disk_critical_percent = 90;
     config.disk_look_every = Duration::from_millis(5);
@@ -58,7 +58,7 @@ async fn a_disk_without_inodes_is_unwritable_until_it_has_some_to_spare() {
     let (inodes, looks) = (Arc::new(AtomicU64::new(50)), Arc::new(AtomicU64::new(0)));
     let mut config = node.config();
     let (reported, counted) = (inodes.clone(), looks.clone());
-    config.disk = DiskProbe::with_inodes(move |_| {
+    config.disk = DiskProbe::new(move |_| {
         counted.fetch_add(1, Ordering::SeqCst);
         Ok((DiskSpace { total: 100, free: 90 }, reported.load(Ordering::SeqCst)))
     });

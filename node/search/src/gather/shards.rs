@@ -108,7 +108,7 @@ pub fn searchable_shards(
     let mut visible = access.visible_for(caller, query);
     let others = selection.without_replicas();
     let is_behind =
-        selection.has_stale_copy(&table, now) || !manager.outdated_of(&others, &visible).is_empty();
+        selection.has_stale_copy(&table, now) || !manager.outdated(&others, &visible).is_empty();
     let mut outdated = Vec::new();
     if is_behind {
         outdated = Handle::current().block_on(manager.update_copies(&others, &visible));

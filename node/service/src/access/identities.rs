@@ -43,18 +43,20 @@ pub fn remotes(
         Some(cold) => Box::new(ColdCredentials::new(cold)),
         None => Box::new(FolderDocuments::new(config.data.join(CREDENTIALS_FOLDER))),
     };
-    let mut remotes = RemoteAccess::default();
     let places = SecretStores::new(vault(config)?);
     let store = IdentityStore::new(documents, keys, places);
-    remotes.identities = Some(Arc::new(match copy {
+    let store = match copy {
         Some(file) => store.with_copy(file),
         None => store,
-    }));
-    remotes.public_only = !config.allow_private_addresses;
-    remotes.documents = Some(issues);
-    remotes.observer = observer;
-    remotes.quiet_interval = Some(Duration::from_secs(config.quiet_sync_interval_seconds));
-    Ok(remotes)
+    };
+    Ok(RemoteAccess {
+        identities: Some(Arc::new(store)),
+        public_only: !config.allow_private_addresses,
+        documents: Some(issues),
+        observer,
+        quiet_interval: Some(Duration::from_secs(config.quiet_sync_interval_seconds)),
+        ..RemoteAccess::default()
+    })
 }
 
 /// Returns the file with the keys that encrypt credentials.

@@ -42,11 +42,11 @@ impl Loaded {
         let home = std::env::home_dir().map(|home| IN_HOME.map(|name| home.join(name)));
         let fixed = [aeterna_node_system::folders::config(), PathBuf::from(KUBERNETES_SECRETS)];
         let private = settings.chain(files).chain(variables).chain(home.into_iter().flatten());
-        let mut own = OwnFiles::default();
-        own.data = Some(config.data.clone());
-        own.stores = vec![config.cold_path.clone()];
-        own.private = private.chain(fixed).filter(|path| !path.as_os_str().is_empty()).collect();
-        own
+        OwnFiles {
+            data: Some(config.data.clone()),
+            stores: vec![config.cold_path.clone()],
+            private: private.chain(fixed).filter(|path| !path.as_os_str().is_empty()).collect(),
+        }
     }
 }
 

@@ -315,18 +315,6 @@ impl Catalog {
         tx.commit().await
     }
 
-    /// Returns what [`Self::record_connected_with_ids`] has stored, by the forge's id of each repository.
-    pub async fn reader_ids(
-        &self,
-        connection: Uuid,
-    ) -> Result<HashMap<String, String>, CatalogError> {
-        let sql = "SELECT forge_id, account_ids FROM codesearch_issue_readers \
-             WHERE connection_id = $1 AND account_ids IS NOT NULL";
-        let rows: Vec<(String, String)> =
-            self.all("reading the ids of readers", sql, &[&connection]).await?;
-        Ok(rows.into_iter().collect())
-    }
-
     /// Returns how a person is recognised among the readers of a connection's repositories.
     pub async fn forge_reader(
         &self,

@@ -248,11 +248,11 @@ impl Catalog {
 
 #[cfg(test)]
 mod tests {
-    use aeterna_repo_model::stage::Stage;
     use std::time::Duration;
 
     use aeterna_repo_model::DatabaseUrl;
     use aeterna_repo_model::repository::State;
+    use aeterna_repo_model::stage::Stage;
 
     use super::*;
     use crate::{InsertOutcome, NewRepository};

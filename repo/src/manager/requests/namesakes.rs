@@ -128,7 +128,7 @@ impl Operations<'_> {
             Lineage::Known { root, .. } => root,
             Lineage::Empty => return Ok(apart),
             // Large repositories gain most from sharing.
-            _ => return Ok(beside(namesakes.first())),
+            Lineage::Unknown => return Ok(beside(namesakes.first())),
         };
         for namesake in &namesakes {
             let other = inner.lineage((tenant, &namesake.url), Some(namesake.id), deadline).await?;

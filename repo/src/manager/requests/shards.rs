@@ -218,15 +218,10 @@ impl RepoManager {
         self.inner.cluster.as_ref()?.searches(shard)
     }
 
-    /// Returns the names of the repositories in these shards whose index is behind the catalog, because the shard's
+    /// Returns the visible repositories in these shards whose index is behind the catalog, because the shard's
     /// previous owner died before its last upload. They are being indexed again. If called before a search, the result
     /// includes every repository that the search may miss.
-    pub fn outdated(&self, shards: &[u32]) -> Vec<String> {
-        self.outdated_of(shards, &Visible::All)
-    }
-
-    /// Like [`RepoManager::outdated`], for visible repositories only.
-    pub fn outdated_of(&self, shards: &[u32], visible: &Visible) -> Vec<String> {
+    pub fn outdated(&self, shards: &[u32], visible: &Visible) -> Vec<String> {
         self.inner.visibility.outdated(shards, visible).into_iter().map(|(name, _)| name).collect()
     }
 
