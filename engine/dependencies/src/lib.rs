@@ -10,7 +10,7 @@
 //!
 //! let question = Question::parse("lodash@<4.17.23")?;
 //! let manifest = br#"{"dependencies": {"lodash": "^4.17.0"}}"#;
-//! let found = Reader::new(&question).find("package.json", manifest, &mut |_: &str| None)?;
+//! let found = Reader::new(&question).find("package.json", manifest, &mut |_: &str| None, &|| true)?;
 //! assert_eq!(found[0].version, Version::Range("^4.17.0".into()));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```

@@ -66,22 +66,9 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     ///
-    /// Fails if the file names the package and cannot be read.
+    /// Fails if the file names the package and cannot be read, and with [`Unread::Interrupted`] once `go_on` returns
+    /// false. It is called every few milliseconds.
     pub fn find(
-        &mut self,
-        path: &str,
-        content: &[u8],
-        files: &mut Files<'_>,
-    ) -> Result<Vec<Entry>, Unread> {
-        self.find_until(path, content, files, &|| true)
-    }
-
-    /// Like [`find`](Self::find), but calls `go_on` every few milliseconds.
-    ///
-    /// # Errors
-    ///
-    /// Fails with [`Unread::Interrupted`] once `go_on` returns false.
-    pub fn find_until(
         &mut self,
         path: &str,
         content: &[u8],

@@ -253,7 +253,7 @@ async fn an_upload_does_not_bring_back_attributes_that_the_catalog_has_withdrawn
     let owned = pair.owner.index().shard_of(pair.id).unwrap();
     let mut info = owned.repository(pair.id).unwrap();
     info.public = true;
-    owned.set_repository(info).unwrap();
+    owned.describe(info, None).unwrap();
     pair.owner.hand_over_shard(pair.shard).await.unwrap();
     assert!(!pair.are_equal_after_poll().await);
     assert!(!pair.replica.recorded_attributes()[&pair.id].0.public);

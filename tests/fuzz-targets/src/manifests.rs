@@ -21,8 +21,10 @@ pub fn run(input: &[u8]) {
     let Ok(question) = Question::parse(&String::from_utf8_lossy(question)) else { return };
     let mut files = |path: &str| (path.as_bytes() == related_path).then(|| related.to_vec());
     let any_version = question.for_any_version();
-    let all = capped(input, GROWTH, || Reader::new(&any_version).find(&path, content, &mut files));
-    let some = Reader::new(&question).find(&path, content, &mut files);
+    let all = capped(input, GROWTH, || {
+        Reader::new(&any_version).find(&path, content, &mut files, &|| true)
+    });
+    let some = Reader::new(&question).find(&path, content, &mut files, &|| true);
     assert_eq!(all.as_ref().err(), some.as_ref().err());
     let all = all.unwrap_or_default();
     check_places(&all, content);

@@ -53,7 +53,8 @@ fn large_lock_files(count: usize) -> [(&'static str, String); 4] {
 fn large_lock_files_are_read() {
     let question = Question::parse("p14999@1.0.0").unwrap();
     for (path, text) in large_lock_files(15_000) {
-        let found = Reader::new(&question).find(path, text.as_bytes(), &mut |_: &str| None);
+        let found =
+            Reader::new(&question).find(path, text.as_bytes(), &mut |_: &str| None, &|| true);
         let marked: Vec<_> = found.unwrap().into_iter().map(|one| &text[one.range]).collect();
         assert_eq!(marked, ["p14999"], "{path}");
     }
@@ -68,9 +69,12 @@ fn a_reader_stops_when_told_and_remembers_nothing_of_it() {
             calls.set(calls.get() + 1);
             false
         };
-        let stopped = reader.find_until(path, text.as_bytes(), &mut |_: &str| None, &go_on);
+        let stopped = reader.find(path, text.as_bytes(), &mut |_: &str| None, &go_on);
         assert_eq!((stopped, calls.get()), (Err(Unread::Interrupted), 1), "{path}");
-        assert_eq!(reader.find(path, text.as_bytes(), &mut |_: &str| None).unwrap().len(), 1);
+        assert_eq!(
+            reader.find(path, text.as_bytes(), &mut |_: &str| None, &|| true).unwrap().len(),
+            1
+        );
     }
 }
 
@@ -80,6 +84,6 @@ fn a_build_with_endless_modules_is_too_large() {
         <groupId>g</groupId><artifactId>lib</artifactId><version>${v}</version></dependency></project>";
     let question = Question::parse("lib").unwrap();
     let mut files = |path: &str| (path.len() < 60).then(|| pom.as_bytes().to_vec());
-    let found = Reader::new(&question).find("pom.xml", pom.as_bytes(), &mut files);
+    let found = Reader::new(&question).find("pom.xml", pom.as_bytes(), &mut files, &|| true);
     assert_eq!(found, Err(Unread::TooLarge));
 }

@@ -204,7 +204,7 @@ fn an_unreadable_file_is_an_error_only_if_it_names_the_package() {
 fn damaged_text_is_read_or_reported() {
     let question = Question::parse("ab").unwrap();
     let find = |content: &[u8]| {
-        Reader::new(&question).find("requirements.txt", content, &mut |_: &str| None)
+        Reader::new(&question).find("requirements.txt", content, &mut |_: &str| None, &|| true)
     };
     assert_eq!(find(b"# \xE9\nab").unwrap()[0].range, 4..6);
     assert_eq!(find(b"# x\rab\r").unwrap()[0].range, 4..6);

@@ -182,7 +182,7 @@ fn a_lock_file_is_fetched_once() {
     let mut files =
         |path: &str| (path == NPM_LOCK.0).then(|| NPM_LOCK.1.into()).inspect(|_| reads += 1);
     for path in ["package.json", "web/package.json"] {
-        reader.find(path, MANIFEST.as_bytes(), &mut files).unwrap();
+        reader.find(path, MANIFEST.as_bytes(), &mut files, &|| true).unwrap();
     }
     assert_eq!(reads, 1);
 }

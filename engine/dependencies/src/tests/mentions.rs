@@ -3,7 +3,9 @@ use crate::{Entry, Mention, Question, Reader, entries};
 fn mentions(question: &str, path: &str, text: &str) -> Vec<Mention> {
     let question = Question::parse(question).unwrap();
     let any_version = question.for_any_version();
-    let all = Reader::new(&any_version).find(path, text.as_bytes(), &mut |_: &str| None).unwrap();
+    let all = Reader::new(&any_version)
+        .find(path, text.as_bytes(), &mut |_: &str| None, &|| true)
+        .unwrap();
     let lines = Vec::from_iter(all.iter().map(|entry| entry.line));
     question.mentions(path, text.as_bytes(), &lines)
 }

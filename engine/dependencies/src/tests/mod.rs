@@ -16,7 +16,12 @@ fn ask(question: &str, files: &[(&str, &str)]) -> String {
         let mut read = |path: &str| {
             files.iter().find(|file| file.0 == path).map(|file| save(file.1).into_bytes())
         };
-        describe(Reader::new(&question).find(files[0].0, save(files[0].1).as_bytes(), &mut read))
+        describe(Reader::new(&question).find(
+            files[0].0,
+            save(files[0].1).as_bytes(),
+            &mut read,
+            &|| true,
+        ))
     };
     let plain = answer(str::to_owned);
     assert_eq!(answer(|text| format!("\u{feff}{}", text.replace('\n', "\r\n"))), plain);

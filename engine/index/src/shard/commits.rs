@@ -316,17 +316,6 @@ impl Shard {
     /// As [`Shard::maintain`].
     pub fn maintain_commits(
         &self,
-        cancelled: &(dyn Fn() -> bool + Sync),
-    ) -> Result<Maintenance, IndexError> {
-        self.maintain_commits_sharing(Sharing::default(), cancelled)
-    }
-
-    /// Like [`Shard::maintain_commits`], with a choice of the repositories that may share contents.
-    ///
-    /// # Errors
-    /// As [`Shard::maintain`].
-    pub fn maintain_commits_sharing(
-        &self,
         sharing: Sharing,
         cancelled: &(dyn Fn() -> bool + Sync),
     ) -> Result<Maintenance, IndexError> {

@@ -44,7 +44,7 @@ pub struct LastChange {
     pub author: u32,
 }
 
-/// The last changes of a repository's files, for [`Shard::set_history`].
+/// The last changes of a repository's files, for [`Shard::set_histories`].
 #[derive(Clone, Debug, Default)]
 pub struct HistoryUpdate {
     /// Indexed revisions whose files are covered, with their commits.
@@ -329,40 +329,14 @@ fn key(path: &[u8], content: &ContentId) -> u128 {
 }
 
 impl Shard {
-    /// Replaces the last changes of a repository's files. Unknown repositories are no error.
+    /// Replaces the last changes of the files of distinct repositories, with one manifest for all of them. The gaps say
+    /// why an incomplete update lacks some files. Unknown repositories are no error.
     ///
     /// # Errors
     /// When they cannot be written, or the shard is closed. Nothing has changed then.
     ///
     /// # Panics
     /// If a change has an author index that is out of range.
-    pub fn set_history(&self, id: RepositoryId, update: &HistoryUpdate) -> Result<(), IndexError> {
-        self.set_history_with_gaps(id, update, None)
-    }
-
-    /// Like [`Shard::set_history`], with the reason why an incomplete update lacks some files.
-    ///
-    /// # Errors
-    /// As [`Shard::set_history`].
-    ///
-    /// # Panics
-    /// As [`Shard::set_history`].
-    pub fn set_history_with_gaps(
-        &self,
-        id: RepositoryId,
-        update: &HistoryUpdate,
-        gaps: Option<&HistoryGaps>,
-    ) -> Result<(), IndexError> {
-        self.set_histories(&[(id, update, gaps)])
-    }
-
-    /// Like [`Shard::set_history_with_gaps`], for distinct repositories, with one manifest for all of them.
-    ///
-    /// # Errors
-    /// As [`Shard::set_history`].
-    ///
-    /// # Panics
-    /// As [`Shard::set_history`].
     pub fn set_histories(
         &self,
         updates: &[(RepositoryId, &HistoryUpdate, Option<&HistoryGaps>)],

@@ -73,22 +73,11 @@ impl Shard {
         &self,
         cancelled: &(dyn Fn() -> bool + Sync),
     ) -> Result<Maintenance, IndexError> {
-        self.maintain_sharing(Sharing::default(), cancelled)
+        self.maintain_except(Sharing::default(), &BTreeSet::new(), cancelled)
     }
 
-    /// Like [`Shard::maintain`], with a choice of the repositories that may share contents.
-    ///
-    /// # Errors
-    /// As [`Shard::maintain`].
-    pub fn maintain_sharing(
-        &self,
-        sharing: Sharing,
-        cancelled: &(dyn Fn() -> bool + Sync),
-    ) -> Result<Maintenance, IndexError> {
-        self.maintain_except(sharing, &BTreeSet::new(), cancelled)
-    }
-
-    /// Like [`Shard::maintain_sharing`], but leaves the segments that hold one of these repositories as they are.
+    /// Like [`Shard::maintain`], with a choice of the repositories that may share contents. The segments that hold a
+    /// repository of `except` stay as they are.
     ///
     /// # Errors
     /// As [`Shard::maintain`].

@@ -264,18 +264,11 @@ impl Shard {
     }
 
     /// Updates a repository's metadata. Unknown repositories are no error. Its [part](RepositoryInfo::part) is kept,
-    /// because that says which files the shard holds, and so only changes with them.
+    /// because that says which files the shard holds, and so only changes with them. Without `texts`, its topics and
+    /// its description are kept too.
     ///
     /// # Errors
     /// When the manifest cannot be written, or the shard is closed.
-    pub fn set_repository(&self, info: RepositoryInfo) -> Result<(), IndexError> {
-        self.describe(info, None)
-    }
-
-    /// Like [`Shard::set_repository`], with new topics and a new description; `None` keeps the current ones.
-    ///
-    /// # Errors
-    /// As [`Shard::set_repository`].
     pub fn describe(
         &self,
         info: RepositoryInfo,

@@ -71,7 +71,7 @@ pub fn operation(set: &ShardSet, source: &Memory, number: usize) -> Result<(), I
         }
         6 => {
             let info = RepositoryInfo { name: "b/renamed".to_owned(), ..one() };
-            set.shards()[0].set_repository(info)
+            set.shards()[0].describe(info, None)
         }
         7 => set.shards()[0].remove_repository(two().id),
         9 => set_history(set, source, &["a"]),
@@ -95,7 +95,7 @@ fn set_history(set: &ShardSet, source: &Memory, names: &[&str]) -> Result<(), In
         changes: listing(source, names, 2).into_iter().map(change).collect(),
         ..HistoryUpdate::default()
     };
-    set.shards()[0].set_history(one().id, &update)
+    set.shards()[0].set_histories(&[(one().id, &update, None)])
 }
 
 /// Returns the second commit on `main` of the first repository.

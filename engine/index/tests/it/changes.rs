@@ -54,7 +54,7 @@ fn apply_history_at(set: &ShardSet, source: &Memory, repository: &RepositoryInfo
     ];
     set.shard_of(repository.id)
         .unwrap()
-        .set_history(repository.id, &history(commit, changes))
+        .set_histories(&[(repository.id, &history(commit, changes), None)])
         .unwrap();
 }
 
@@ -109,7 +109,7 @@ fn a_history_with_gaps_makes_an_answer_incomplete_if_a_file_without_a_change_may
     let repository = prepared(&set, &source);
     let changes = vec![change("ada.rs", source.put(b"needle a"), MARCH, 0)];
     let shallow = HistoryUpdate { complete: false, ..history("c0ffee", changes) };
-    set.shard_of(repository.id).unwrap().set_history(repository.id, &shallow).unwrap();
+    set.shard_of(repository.id).unwrap().set_histories(&[(repository.id, &shallow, None)]).unwrap();
     for (query, unknown) in [
         ("needle author:ada", Some("2: ")),
         ("needle updated:2026 -file:bob", Some("1: ")),
@@ -165,7 +165,7 @@ fn a_new_history_applies_immediately() {
     let changes = vec![change("ada.rs", ada, JULY, 0), change("nobody.rs", nobody, MARCH, 1)];
     let authors = vec![BOB.to_owned(), "Cy <cy@else.org>".to_owned()];
     let later = HistoryUpdate { authors, keep: true, ..history("c0ffee", changes) };
-    shard.set_history(repository.id, &later).unwrap();
+    shard.set_histories(&[(repository.id, &later, None)]).unwrap();
     assert_eq!(
         (found("bob"), found("cy")),
         (vec!["ada.rs".into(), "bob.rs".into()], vec!["nobody.rs".into()])
@@ -177,7 +177,7 @@ fn a_new_history_applies_immediately() {
     let authors = vec!["Cy <cy@else.org>".to_owned()];
     let replacement =
         HistoryUpdate { authors, ..history("c0ffee", vec![change("ada.rs", ada, JULY, 0)]) };
-    shard.set_history(repository.id, &replacement).unwrap();
+    shard.set_histories(&[(repository.id, &replacement, None)]).unwrap();
     assert_eq!((found("cy"), found("bob")), (vec!["ada.rs".to_owned()], vec![]));
 }
 

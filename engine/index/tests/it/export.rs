@@ -69,7 +69,7 @@ fn prepared(set: &ShardSet, source: &Memory) -> RepositoryInfo {
             }],
             ..HistoryUpdate::default()
         };
-        set.shards()[0].set_history(id, &history).unwrap();
+        set.shards()[0].set_histories(&[(id, &history, None)]).unwrap();
     }
     repository
 }

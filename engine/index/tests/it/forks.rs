@@ -1,5 +1,6 @@
 //! Tests that forks store their common contents once, and only where that reveals nothing private.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use aeterna_index::search::{SearchRequest, Visible};
@@ -34,7 +35,9 @@ fn add(set: &ShardSet, repository: &RepositoryInfo, seeds: impl Iterator<Item = 
 }
 
 fn settle(set: &ShardSet, sharing: Sharing) {
-    while set.shards()[0].maintain_sharing(sharing, &|| false).unwrap() != Maintenance::Idle {}
+    while set.shards()[0].maintain_except(sharing, &BTreeSet::new(), &|| false).unwrap()
+        != Maintenance::Idle
+    {}
 }
 
 pub fn private(number: u128) -> RepositoryInfo {

@@ -515,7 +515,7 @@ fn written_by(set: &ShardSet, source: &Memory, repository: &RepositoryInfo, auth
         changes: authors.zip(0..).map(change).collect(),
         ..HistoryUpdate::default()
     };
-    shard.set_history(repository.id, &history).unwrap();
+    shard.set_histories(&[(repository.id, &history, None)]).unwrap();
 }
 
 #[test]

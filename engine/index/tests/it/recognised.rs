@@ -205,7 +205,7 @@ fn changes_are_known_only_to_repositories_that_may_share_them_and_want_no_furthe
     assert_eq!(format!("{:?}", shard.known_changes(&found, 1).unwrap()[&id]), format!("{files:?}"));
     assert!(shard.known_changes(&found, 0).unwrap().is_empty());
 
-    shard.set_repository(private(1)).unwrap();
+    shard.describe(private(1), None).unwrap();
     assert_eq!(counts(Sharing::Public), [0; 4]);
     for id in [1, 3].map(repository_id) {
         shard.change_exclusions(id, |one| one.rules.patterns.push("*.md".to_owned())).unwrap();

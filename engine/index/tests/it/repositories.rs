@@ -103,7 +103,7 @@ fn topics_and_descriptions_find_repositories_and_change_without_their_files() {
     assert_eq!(facets("text"), ["web 4", "cli 2"]);
     // Topics and description stay if an update has none.
     let renamed = RepositoryInfo { name: "acme/store".to_owned(), ..all[0].clone() };
-    set.shard_of(renamed.id).unwrap().set_repository(renamed.clone()).unwrap();
+    set.shard_of(renamed.id).unwrap().describe(renamed.clone(), None).unwrap();
     index(&set, &source, &renamed, &[("a", b"text\n"), ("b", b"text\n")]);
     assert_eq!(found("type:repo topic:cli"), "acme/store");
     describe(&renamed, &["api"], "");

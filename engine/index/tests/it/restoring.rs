@@ -82,7 +82,7 @@ fn prepared(noise_files: usize) -> (TempDir, ShardSet) {
         changes: vec![LastChange { path, content, seconds: 9, author: 0 }],
         ..HistoryUpdate::default()
     };
-    shard.set_history(large.id, &history).unwrap();
+    shard.set_histories(&[(large.id, &history, None)]).unwrap();
     shard.apply_commits(&commits(large, &mut random)).unwrap();
     (folder, set)
 }

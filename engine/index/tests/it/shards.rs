@@ -81,8 +81,8 @@ fn a_closed_shard_refuses_writes() {
         ("apply", shard.apply(&update, &source, &NoProgress).map(drop)),
         ("maintain", shard.maintain(&|| false).map(drop)),
         ("remove", shard.remove_repository(repository.id)),
-        ("rename", shard.set_repository(renamed)),
-        ("history", shard.set_history(repository.id, &Default::default())),
+        ("rename", shard.describe(renamed, None)),
+        ("history", shard.set_histories(&[(repository.id, &Default::default(), None)])),
         ("scrub", shard.scrub()),
     ];
     for (what, result) in refused {

@@ -223,7 +223,7 @@ pub(crate) fn merge(inner: &Arc<Inner>) {
             // These segments are small, so their merges are not counted. They only wait for suspects.
             let is_cancelled = || inner.stopping();
             let turn = inner.block_on(Attempt::begin(inner, Work::Merge, None, &is_cancelled));
-            let result = shard.maintain_commits_sharing(inner.config.sharing, &is_cancelled);
+            let result = shard.maintain_commits(inner.config.sharing, &is_cancelled);
             inner.block_on(turn.end(|_| result.is_ok()));
             match result {
                 Ok(Maintenance::Idle) => {}

@@ -70,7 +70,7 @@ impl<'a> Readers<'a> {
             Some(_) => None,
             None => read(path).map_err(|error| failure = Some(error)).ok().flatten(),
         };
-        let entries = reader.find_until(path, text, &mut files, &|| pace.go_on());
+        let entries = reader.find(path, text, &mut files, &|| pace.go_on());
         // The reader has taken a file for absent, and is dropped.
         if let Some(failure) = failure {
             return Err(failure);

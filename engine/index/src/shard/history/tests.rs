@@ -138,7 +138,7 @@ fn pushes_write_only_recent_changes_which_earlier_versions_take_for_unread() {
             authors: vec![format!("author {seconds}")],
             changes: files.map(change).collect(),
         };
-        shard.set_history(id, &update).unwrap();
+        shard.set_histories(&[(id, &update, None)]).unwrap();
         let newest = shard.history(id).unwrap().entry.newest().file();
         std::fs::metadata(folder.path().join(newest)).unwrap().len()
     };

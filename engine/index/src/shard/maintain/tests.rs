@@ -246,7 +246,7 @@ fn cached_groups_follow_the_snapshot_and_the_sharing_setting() {
     let may_share = |sharing| shard.groups.get(sharing, &shard.snapshot()).contains_key(&id);
     add(&set, 1);
     assert!(may_share(Sharing::Public));
-    shard.set_repository(RepositoryInfo { public: false, ..repository(1) }).unwrap();
+    shard.describe(RepositoryInfo { public: false, ..repository(1) }, None).unwrap();
     assert!(!may_share(Sharing::Public), "the repository has become private");
     assert!(may_share(Sharing::All));
     assert!(!may_share(Sharing::Public));

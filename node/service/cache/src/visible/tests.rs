@@ -201,7 +201,7 @@ fn only_changed_repositories_are_decided_again() {
     node.push(RepositoryInfo { fork: true, ..info(3) }, &texts, 3);
     assert_eq!(node.check("ann"), (19, 1));
     let archived = RepositoryInfo { archived: true, ..info(4) };
-    node.replace_shard(id(4), |shard| shard.set_repository(archived).unwrap());
+    node.replace_shard(id(4), |shard| shard.describe(archived, None).unwrap());
     assert_eq!(node.check("ann"), (18, 1));
     node.restrict(id(5), "bob");
     assert_eq!(node.check("ann"), (17, 1));
