@@ -35,6 +35,7 @@ mod credentials;
 mod dashboards;
 mod databases;
 mod dependencies;
+mod encodings;
 mod error_codes;
 mod exclusions;
 mod folders;
