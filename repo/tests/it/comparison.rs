@@ -1,12 +1,13 @@
 //! Tests of the conditions under which a copy may answer in place of its owner.
 
 use std::fs;
+use std::io::Write;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
+use aeterna_index::RepositoryId;
 use aeterna_index::search::{NotInIndex, Visible};
-use aeterna_index::{IndexError, RepositoryId};
 use aeterna_repo::catalog::naming::RepositoryChanges;
 use aeterna_repo::catalog::{Catalog, CatalogError, Fence, ForgeDescription, IndexedFacts};
 use aeterna_repo::{Arrival, DEFAULT_TENANT, PermissionLoader, RepoManager, State};
@@ -92,14 +93,14 @@ impl Pair {
         for entry in fs::read_dir(self.replica.index().folder_of(self.shard)).unwrap() {
             let path = entry.unwrap().path();
             if path.extension().is_some_and(|extension| extension == "segment") {
-                // The open file is mapped, so it is replaced, by one of the same length.
+                // The open file is mapped, so it keeps its length.
                 let zeros = vec![0; path.metadata().unwrap().len() as usize];
-                fs::remove_file(&path).unwrap();
-                fs::write(&path, zeros).unwrap();
+                let mut file = fs::File::options().write(true).open(&path).unwrap();
+                file.write_all(&zeros).unwrap();
+                file.set_modified(SystemTime::UNIX_EPOCH).unwrap();
             }
         }
-        // The repair may begin before the scrub has ended.
-        assert!(matches!(copy.scrub(), Ok(()) | Err(IndexError::Closed { .. })));
+        assert!(!copy.is_untouched(self.id));
         copy.generation()
     }
 

@@ -13,12 +13,10 @@ mod map;
 mod tests;
 mod writer;
 
-use std::fs::File;
-use std::io::Read;
 use std::ops::Range;
 use std::path::Path;
 
-use self::checksums::{COARSE, Checksums, PageSet};
+use self::checksums::{Checksums, PageSet};
 use self::footer::Footer;
 pub(crate) use self::footer::tail_of;
 use self::map::Map;
@@ -192,25 +190,6 @@ impl SectionFile {
     /// Returns the error for bytes that are not what they must be.
     pub(crate) fn damaged(&self, detail: impl Into<String>) -> IndexError {
         self.map.damaged(detail)
-    }
-
-    /// Checks the footer and all pages, which are read from the file instead of the map. The fine checksums are among
-    /// these pages.
-    pub(crate) fn scrub(path: &Path) -> Result<(), IndexError> {
-        let map = Map::open(path, None)?;
-        let table = Footer::read(&map)?.coarse;
-        footer::check(&map, table)?;
-        let mut file = File::open(path).map_err(IndexError::io("cannot open", path))?;
-        let mut buffer = vec![0; COARSE.page_bytes()];
-        for page in table.all_pages() {
-            let one = page..page + 1;
-            let bytes = &mut buffer[..table.bytes_of(&one).len()];
-            file.read_exact(bytes).map_err(IndexError::io("cannot read", path))?;
-            if !COARSE.fits(bytes, map.read(table.checksums_of(&one))?) {
-                return Err(mismatch(&map, page));
-            }
-        }
-        Ok(())
     }
 
     #[cold]

@@ -8,12 +8,11 @@ use std::path::{Path, PathBuf};
 
 use super::live::Live;
 use super::manifest::{MANIFEST, Manifest, SegmentEntry, sync_folder};
-use super::snapshot::{Broken, Snapshot, is_damage};
+use super::snapshot::{Broken, Snapshot};
 use super::{Shard, discard, now_ms};
 use crate::IndexError;
 use crate::document::RepositoryId;
 use crate::segment::Segment;
-use crate::segment::file::SectionFile;
 
 pub(super) const QUARANTINE: &str = "quarantine";
 /// Number of files to keep in the quarantine, newest first.
@@ -62,54 +61,6 @@ impl Shard {
         let segments = snapshot.segments.iter().filter(|loaded| loaded.live.of(id).is_some());
         let errors = segments.filter_map(|loaded| loaded.segment.file().check_unchanged().err());
         errors.inspect(|error| self.report(error)).count() == 0
-    }
-
-    /// Reads all files completely and quarantines damaged ones. A damaged manifest is written again from memory.
-    ///
-    /// # Errors
-    /// When a file cannot be read at all, a damaged file cannot be quarantined, or the shard is closed.
-    pub fn scrub(&self) -> Result<(), IndexError> {
-        let _writing = self.writing()?;
-        let snapshot = self.snapshot();
-        for name in snapshot.manifest.segments.iter().flat_map(SegmentEntry::files) {
-            if self.gate.is_closed() {
-                return Err(self.closed());
-            }
-            let path = self.folder.join(&name);
-            match SectionFile::scrub(&path) {
-                // Updates and merges may have removed the file meanwhile, which does not count as damage.
-                Err(error)
-                    if is_damage(&error) && self.snapshot().manifest.names().contains(&name) =>
-                {
-                    self.report(&IndexError::Damaged { path, detail: error.to_string() });
-                }
-                Err(error) if !is_damage(&error) => return Err(error),
-                _ => {}
-            }
-        }
-        self.scrub_manifest()
-    }
-
-    fn scrub_manifest(&self) -> Result<(), IndexError> {
-        let _commit = self.commit.lock();
-        let manifest = &self.snapshot().manifest;
-        if manifest.generation == 0 {
-            return Ok(());
-        }
-        let detail = match Manifest::read(&self.folder) {
-            Ok(found) if found.generation == manifest.generation => return Ok(()),
-            Ok(found) => {
-                format!("it is of commit {}, not {}", found.generation, manifest.generation)
-            }
-            Err(error) if is_damage(&error) => error.to_string(),
-            Err(error) => return Err(error),
-        };
-        tracing::error!(detail, "a damaged manifest is written again");
-        manifest.write(&self.folder)?;
-        sync_folder(&self.folder)?;
-        let path = self.folder.join(MANIFEST);
-        self.damage.lock().push(Damage { path, detail, repositories: Vec::new() });
-        Ok(())
     }
 
     /// Removes damaged segments from the manifest and quarantines their files. Results of their repositories are marked

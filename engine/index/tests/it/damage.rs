@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use aeterna_testkit::Random;
 use tempfile::TempDir;
@@ -99,16 +100,24 @@ fn a_flipped_bit_is_found_and_indexing_again_heals() {
     let folder = tempfile::tempdir().unwrap();
     let (source, repository) = prepared(folder.path());
     for (name, good) in files_of(&shard_folder(folder.path())) {
+        let mut found = 0;
         for at in (0..good.len()).step_by(good.len() / 40 + 1).chain([good.len() - 1]) {
             let place = format!("{name} byte {at}");
             let (other, set) = flipped(folder.path(), &name, at);
-            set.shards().iter().for_each(|shard| shard.scrub().unwrap());
+            all(&set, "needle");
+            all(&set, "sym:needle");
             let damage = damage(&set);
+            // No search has read the byte.
+            if damage.is_empty() {
+                continue;
+            }
+            found += 1;
             assert_eq!(damage.len(), 1, "{place}");
             assert_eq!(damage[0].repositories, [repository.id], "{place}");
             assert!(shard_folder(other.path()).join("quarantine").join(&name).exists(), "{place}");
             check_damaged(&set, &source, &repository, &place);
         }
+        assert!(found > 0, "{name}");
     }
 }
 
@@ -184,31 +193,20 @@ fn searches_never_answer_from_flipped_bits() {
 }
 
 #[test]
-fn a_scrub_finds_what_changed_under_an_open_shard() {
+fn a_segment_that_changed_under_an_open_shard_is_set_aside() {
     let folder = tempfile::tempdir().unwrap();
     let (source, repository) = prepared(folder.path());
-    for (name, bytes) in files_of(&shard_folder(folder.path())) {
-        for at in [bytes.len() / 2, bytes.len() - 1] {
-            let other = copied(folder.path());
-            let set = open(other.path());
-            set.shards().iter().for_each(|shard| shard.scrub().unwrap());
-            assert_eq!(damage(&set).len(), 0, "nothing is damaged yet");
-            flip(&shard_folder(other.path()).join(&name), at);
-            set.shards().iter().for_each(|shard| shard.scrub().unwrap());
-            let place = format!("{name} byte {at}");
-            let damage = damage(&set);
-            assert_eq!(damage.len(), 1, "{place}");
-            if name == "manifest" {
-                // The open shard has its manifest in memory, so no repository is affected yet.
-                assert!(damage[0].repositories.is_empty());
-                drop(set);
-                assert_eq!(all(&open(other.path()), "needle").results.len(), 3, "{place}");
-            } else {
-                assert_eq!(damage[0].repositories, [repository.id], "{place}");
-                check_damaged(&set, &source, &repository, &place);
-            }
-        }
-    }
+    let set = open(folder.path());
+    let shard = set.shard_of(repository.id).unwrap();
+    assert!(shard.is_untouched(repository.id));
+
+    let files = shard_folder(folder.path());
+    let name = files_of(&files).into_keys().find(|name| name.ends_with(".segment")).unwrap();
+    let segment = fs::File::options().write(true).open(files.join(&name)).unwrap();
+    segment.set_modified(SystemTime::UNIX_EPOCH).unwrap();
+    assert!(!shard.is_untouched(repository.id));
+    assert_eq!(damage(&set)[0].repositories, [repository.id]);
+    check_damaged(&set, &source, &repository, &name);
 }
 
 #[test]

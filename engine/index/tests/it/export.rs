@@ -108,7 +108,6 @@ fn an_export_is_the_shard_as_it_was() {
     let (_copy, copy) = opened(&exported, &into);
     assert_eq!(answers(&copy), before);
     assert_eq!(paths(&go_on(&copy).unwrap()), rest, "cursors go on where the copy is");
-    copy.shards()[0].scrub().unwrap();
     assert!(copy.shards()[0].take_damage().is_empty());
 
     // Files that two commits share have the same name and bytes.
@@ -223,9 +222,8 @@ fn exports_are_consistent_during_changes() {
         let into = folder.path().join(format!("export{number}"));
         let exported = shard.export(&into).unwrap();
         let (_copy, copy) = opened(&exported, &into);
-        copy.shards()[0].scrub().unwrap();
-        assert!(copy.shards()[0].take_damage().is_empty());
         let found = all(&copy, "together");
+        assert!(copy.shards()[0].take_damage().is_empty());
         let texts: Vec<_> = found.results.iter().map(|r| r.chunks[0].content.clone()).collect();
         assert!(texts.windows(2).all(|pair| pair[0] == pair[1]), "files of one update");
         assert!([0, 3].contains(&texts.len()));

@@ -77,13 +77,12 @@ fn a_closed_shard_refuses_writes() {
     let before = files_of(&set.folder_of(shard.number()));
     let update = replace(&repository, "2", vec![file("new", source.put(b"word\n"))]);
     let renamed = RepositoryInfo { name: "a/c".to_owned(), ..repository.clone() };
-    let refused: [(&str, Result<(), IndexError>); 6] = [
+    let refused: [(&str, Result<(), IndexError>); 5] = [
         ("apply", shard.apply(&update, &source, &NoProgress).map(drop)),
         ("maintain", shard.maintain(&|| false).map(drop)),
         ("remove", shard.remove_repository(repository.id)),
         ("rename", shard.describe(renamed, None)),
         ("history", shard.set_histories(&[(repository.id, &Default::default(), None)])),
-        ("scrub", shard.scrub()),
     ];
     for (what, result) in refused {
         assert!(matches!(result, Err(IndexError::Closed { .. })), "{what}: {result:?}");
@@ -277,6 +276,5 @@ fn acknowledged_updates_survive_closing() {
     let found = all(&set, "word");
     assert!(found.results.iter().all(|result| path(result).ends_with(" of 25")));
     assert_eq!(found.results.len(), 6);
-    set.shards().iter().for_each(|shard| shard.scrub().unwrap());
     assert!(set.shards().iter().all(|shard| shard.take_damage().is_empty()));
 }

@@ -65,7 +65,6 @@ fn sections_round_trip_in_a_format_that_earlier_versions_read() {
         }
         assert_eq!(file.section(9).unwrap(), b"");
         assert!(file.bytes(0..length + 10).is_err());
-        SectionFile::scrub(&path).unwrap();
 
         let fine = fine_section(&path);
         assert_eq!(fine.is_empty(), length <= 65_527);
@@ -87,7 +86,7 @@ fn a_read_checks_only_its_fine_pages() {
 }
 
 #[test]
-fn a_flipped_bit_is_never_read_and_a_scrub_finds_it() {
+fn a_flipped_bit_is_never_read() {
     let folder = tempfile::tempdir().unwrap();
     let long = noise(100_000, 1);
     let sections = [(1, &long[..]), (2, &b"two parts"[..])];
@@ -101,8 +100,7 @@ fn a_flipped_bit_is_never_read_and_a_scrub_finds_it() {
                 .and_then(|file| Ok(file.section(1)? == long && file.section(2)? == b"two parts"));
             // A flip in a checksum that no read needs leaves the data readable.
             assert!(matches!(read, Ok(true) | Err(IndexError::Damaged { .. })), "byte {at}");
-            let scrubbed = SectionFile::scrub(&other);
-            assert!(matches!(scrubbed, Err(IndexError::Damaged { .. })), "byte {at}");
+            assert!(read.is_err() || at >= long.len(), "byte {at}");
             fs::remove_file(other).unwrap();
         }
     }
@@ -122,7 +120,6 @@ fn fine_checksums_that_were_copied_from_another_file_are_no_damage() {
         let file = SectionFile::open(&path).unwrap();
         assert_eq!(file.footer.finest.grain == FINE, length == 200_000);
         assert!(file.numbers().eq([1]) && file.section(1).unwrap() == other, "{length} bytes");
-        SectionFile::scrub(&path).unwrap();
 
         bytes[50] ^= 1;
         fs::remove_file(&path).unwrap();
