@@ -408,7 +408,7 @@ fn whole_literal(input: &str, broken: &Broken) -> Tree {
     }
     let position = end - text.len()..end;
     let matcher = Matcher::Literal(text.to_owned());
-    let pattern = Pattern::new(matcher, Case::Insensitive, Scope::Either, position);
+    let pattern = Pattern { matcher, case: Case::Insensitive, scope: Scope::Either, position };
     Tree {
         alerts: vec![Alert {
             code: AlertCode::LiteralQuery,

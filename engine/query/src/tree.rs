@@ -82,18 +82,6 @@ pub struct Pattern {
     pub position: Range<usize>,
 }
 
-impl Pattern {
-    pub fn new(matcher: Matcher, case: Case, scope: Scope, position: Range<usize>) -> Self {
-        Self { matcher, case, scope, position }
-    }
-
-    /// Returns the same pattern for other parts of a document.
-    #[must_use]
-    pub fn with_scope(self, scope: Scope) -> Self {
-        Self { scope, ..self }
-    }
-}
-
 impl PartialEq for Pattern {
     fn eq(&self, other: &Self) -> bool {
         (&self.matcher, self.case, &self.scope) == (&other.matcher, other.case, &other.scope)

@@ -32,7 +32,12 @@ fn whole_name(name: &str) -> String {
 }
 
 fn regex(scope: Scope, source: String) -> Node {
-    Node::Pattern(Pattern::new(Matcher::Regex(source), Case::Sensitive, scope, 0..0))
+    Node::Pattern(Pattern {
+        matcher: Matcher::Regex(source),
+        case: Case::Sensitive,
+        scope,
+        position: 0..0,
+    })
 }
 
 pub fn has_word(name: &str) -> Node {

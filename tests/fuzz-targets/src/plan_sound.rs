@@ -37,7 +37,7 @@ pub fn run(input: &[u8]) {
         true => Case::Sensitive,
         false => Case::Insensitive,
     };
-    let pattern = Pattern::new(matcher, case, Scope::Content, 0..source.len());
+    let pattern = Pattern { matcher, case, scope: Scope::Content, position: 0..source.len() };
     let Ok(plan) = plan_pattern(&pattern) else { return };
     assert!(plan.expr.gram_count() <= MAX_GRAMS);
     let Ok(regex) = compile(&pattern) else { return };

@@ -12,7 +12,7 @@ use crate::fourgram::{folded_row, folded_slots, written_row};
 use crate::trigram::{Gram, fold_text, forms, gram};
 
 fn pattern(matcher: Matcher, case: Case) -> Pattern {
-    Pattern::new(matcher, case, Scope::Either, 0..0)
+    Pattern { matcher, case, scope: Scope::Either, position: 0..0 }
 }
 
 fn plan_regex(source: &str) -> Plan {

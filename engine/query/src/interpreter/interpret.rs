@@ -126,7 +126,12 @@ impl Interpreter<'_> {
                 if self.mode.about == About::Code =>
             {
                 let matcher = Matcher::Literal(self.input[term.position.clone()].to_owned());
-                let pattern = Pattern::new(matcher, case, Scope::Either, term.position.clone());
+                let pattern = Pattern {
+                    matcher,
+                    case,
+                    scope: Scope::Either,
+                    position: term.position.clone(),
+                };
                 Ok(Some(Node::Pattern(pattern)))
             }
             Name::Other(name) => Err(self.unknown(name, term)),
@@ -191,7 +196,7 @@ impl Interpreter<'_> {
             return self.pattern(term, true, scope, case);
         }
         let matcher = Matcher::Literal(name.to_owned());
-        Ok(Node::Pattern(Pattern::new(matcher, case, scope, value.position.clone())))
+        Ok(Node::Pattern(Pattern { matcher, case, scope, position: value.position.clone() }))
     }
 
     fn unknown(&self, name: &str, term: &Term) -> QueryError {

@@ -87,7 +87,7 @@ impl Tree {
         if matches!(pattern.scope, Scope::Field(field) if field.is_person()) {
             pattern.case = Case::Insensitive;
         }
-        if is_content { pattern.with_scope(Scope::Content) } else { pattern }
+        if is_content { Pattern { scope: Scope::Content, ..pattern } } else { pattern }
     }
 
     fn printed(&self, root: &Node) -> Option<String> {

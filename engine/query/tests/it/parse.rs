@@ -175,5 +175,10 @@ proptest! {
 
 fn literal(text: &str) -> Node {
     let matcher = Matcher::Literal(text.to_owned());
-    Node::Pattern(Pattern::new(matcher, Case::Insensitive, Scope::Either, 0..0))
+    Node::Pattern(Pattern {
+        matcher,
+        case: Case::Insensitive,
+        scope: Scope::Either,
+        position: 0..0,
+    })
 }

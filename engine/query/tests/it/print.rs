@@ -174,8 +174,12 @@ fn abbreviations_are_printed_in_full() {
 fn a_tree_is_never_printed_with_another_meaning() {
     let part = Filter::Repository(NameMatch::Substring("a/b".to_owned()));
     assert_eq!(Tree::new(Node::Filter(part)).print(), None);
-    let word =
-        Pattern::new(Matcher::Literal("a".to_owned()), Case::Insensitive, Scope::Either, 0..0);
+    let word = Pattern {
+        matcher: Matcher::Literal("a".to_owned()),
+        case: Case::Insensitive,
+        scope: Scope::Either,
+        position: 0..0,
+    };
     let mut question = Tree::new(Node::Not(Box::new(Node::Pattern(word))));
     question.mode.pattern_type = PatternType::Question;
     assert_eq!(question.print(), None);

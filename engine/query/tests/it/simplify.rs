@@ -8,7 +8,12 @@ use proptest::prelude::*;
 
 fn word(name: &str) -> Node {
     let matcher = Matcher::Literal(name.to_owned());
-    Node::Pattern(Pattern::new(matcher, Case::Insensitive, Scope::Either, 0..0))
+    Node::Pattern(Pattern {
+        matcher,
+        case: Case::Insensitive,
+        scope: Scope::Either,
+        position: 0..0,
+    })
 }
 
 /// Returns conditions that are independent of each other.

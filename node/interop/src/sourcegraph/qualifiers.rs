@@ -124,7 +124,7 @@ pub fn meaning(name: &str, value: &str, kind: PatternType) -> Result<Meaning, St
 
 fn field(field: Field, source: &str) -> Meaning {
     let (matcher, scope) = (Matcher::Regex(regex::translated(source)), Scope::Field(field));
-    let pattern = tree::Pattern::new(matcher, tree::Case::Insensitive, scope, 0..0);
+    let pattern = tree::Pattern { matcher, case: tree::Case::Insensitive, scope, position: 0..0 };
     Meaning::OfCommits(Query::Filter(Node::Pattern(pattern)))
 }
 

@@ -208,7 +208,7 @@ impl Pattern {
             Some(Case::Auto) | None => regex::has_capitals(&self.source),
         };
         let case = if is_sensitive { tree::Case::Sensitive } else { tree::Case::Insensitive };
-        Node::Pattern(tree::Pattern::new(matcher, case, self.scope.clone(), 0..0))
+        Node::Pattern(tree::Pattern { matcher, case, scope: self.scope.clone(), position: 0..0 })
     }
 }
 

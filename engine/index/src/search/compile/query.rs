@@ -333,7 +333,7 @@ impl Compiled {
 
     fn any_definition(&self, positive: bool) -> Result<Atom, SearchFailure> {
         let (matcher, scope) = (Matcher::Regex(String::new()), Scope::Symbol { container: None });
-        self.atom(Pattern::new(matcher, Case::Sensitive, scope, 0..0), positive)
+        self.atom(Pattern { matcher, case: Case::Sensitive, scope, position: 0..0 }, positive)
     }
 
     /// Makes each unqualified name of a definition match the names that it may be a typo of.
@@ -393,7 +393,7 @@ impl Compiled {
             Scope::Regions(regions) => {
                 let mut refinement = Box::<Refinement>::default();
                 refinement.regions = Some(regions);
-                let atom = self.atom(pattern.with_scope(Scope::Content), positive)?;
+                let atom = self.atom(Pattern { scope: Scope::Content, ..pattern }, positive)?;
                 Atom { refinement: Some(refinement), ..atom }
             }
             Scope::Dependency => self.package_atom(pattern, positive)?,
@@ -545,7 +545,12 @@ fn required_languages(node: &Node) -> Option<Vec<Language>> {
 /// Returns a pattern for `text` in the content, with the case and position of another one.
 fn in_content(pattern: &Pattern, text: &str) -> Pattern {
     let matcher = Matcher::Literal(text.to_owned());
-    Pattern::new(matcher, pattern.case, Scope::Content, pattern.position.clone())
+    Pattern {
+        matcher,
+        case: pattern.case,
+        scope: Scope::Content,
+        position: pattern.position.clone(),
+    }
 }
 
 fn compile_filter(

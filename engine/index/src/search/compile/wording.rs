@@ -186,7 +186,12 @@ impl Wording {
 fn phrase(words: &[&str]) -> Option<(Plan, RowExpr)> {
     let separator = if words.len() <= MAX_NAME_WORDS { SEPARATORS } else { " " };
     let source = Vec::from_iter(words.iter().copied().map(escaped)).join(separator);
-    let pattern = Pattern::new(Matcher::Regex(source), Case::Insensitive, Scope::Content, 0..0);
+    let pattern = Pattern {
+        matcher: Matcher::Regex(source),
+        case: Case::Insensitive,
+        scope: Scope::Content,
+        position: 0..0,
+    };
     Some(plan_with_rows(&pattern, &syntax(&pattern).ok()?))
 }
 

@@ -55,7 +55,12 @@ impl Compiled {
             rewrite: None,
         })?;
         let name = Matcher::Regex(question.content_pattern());
-        let name = Pattern::new(name, Case::Insensitive, Scope::Content, pattern.position);
+        let name = Pattern {
+            matcher: name,
+            case: Case::Insensitive,
+            scope: Scope::Content,
+            position: pattern.position,
+        };
         let mut refinement = Box::<Refinement>::default();
         let any_version = question.for_any_version();
         refinement.package = Some(Package { question, any_version, required: Vec::new() });

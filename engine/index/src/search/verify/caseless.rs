@@ -133,7 +133,7 @@ mod tests {
             word in "[aAkS@`]{1,3}",
             text in prop_oneof!["[aAkKsS@`\né]{0,60}", "(x{0,70}[aAkKsS@`]{1,4}){0,4}", "[aks\u{212a}\u{17f}]{0,20}"],
         ) {
-            let pattern = Pattern::new(Matcher::Literal(word), Case::Insensitive, Scope::Content, 0..0);
+            let pattern = Pattern { matcher: Matcher::Literal(word), case: Case::Insensitive, scope: Scope::Content, position: 0..0 };
             let (caseless, regex) = (Caseless::new(&pattern).unwrap(), compile(&pattern).unwrap());
             let text = text.as_bytes();
             prop_assert!(caseless.suits(text) || !text.is_ascii());
