@@ -132,7 +132,8 @@ pub async fn store(
     let folder = root.clone();
     // The work continues if the client disconnects, so it holds the permit.
     let converted = repository.with_files(Some(&commit), move |files| {
-        let built = scip::build(&parts, (&folder, indexer.as_deref()), files);
+        let mut take_file = |path: &[u8], limit| files.take(path, limit);
+        let built = scip::build(&parts, &folder, indexer.as_deref(), &mut take_file);
         (built, files.commit().to_owned(), permit)
     });
     let (built, commit, _permit) = converted.await?;

@@ -2,7 +2,7 @@
 
 use aeterna_index::encoding::decode;
 use aeterna_index::{Attributes, fuzzing};
-use aeterna_node_navigation::scip::build::build_with;
+use aeterna_node_navigation::scip::build;
 use aeterna_node_web::fuzzing as previews;
 use aeterna_repo::manager::CommitFile;
 use aeterna_syntax::languages::Language;
@@ -62,9 +62,7 @@ pub fn scip(input: &[u8]) {
     let size_bytes = content.len() as u64;
     let text = decode(content, None).into_string();
     let mut file = text.map(|text| CommitFile { object: "0".repeat(40), size_bytes, text });
-    let mut take_file = |_: &[u8]| Ok(file.take());
+    let mut take_file = |_: &[u8], _: u64| Ok(file.take());
     // Empty metadata comes first, so that the index is not decompressed: the caps are for its plain size.
-    _ = capped(input, 64, || {
-        build_with(&[b"\x0a\x00".as_slice(), index], ("", None), &mut take_file)
-    });
+    _ = capped(input, 64, || build(&[b"\x0a\x00".as_slice(), index], "", None, &mut take_file));
 }

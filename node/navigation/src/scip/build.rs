@@ -6,7 +6,7 @@ use std::io::{self, BufRead, BufReader, Read};
 use aeterna_node_api::navigation::{GZIP_MAGIC, ZSTD_MAGIC};
 use aeterna_proto::scip::Metadata;
 use aeterna_repo::ManagerError;
-use aeterna_repo::manager::{CommitFile, CommitFiles};
+use aeterna_repo::manager::CommitFile;
 use aeterna_syntax::navigation::MAX_FILE_BYTES;
 use flate2::read::MultiGzDecoder;
 use prost::Message;
@@ -67,7 +67,7 @@ pub struct Built {
 type Taken = Result<Option<CommitFile>, ManagerError>;
 
 struct Builder<'a> {
-    take_file: &'a mut dyn FnMut(&[u8]) -> Taken,
+    take_file: &'a mut dyn FnMut(&[u8], u64) -> Taken,
     root: &'a str,
     built: Built,
     directory: Directory,
@@ -100,20 +100,12 @@ fn decompressed(parts: &[impl AsRef<[u8]>]) -> io::Result<Box<dyn Read + '_>> {
 }
 
 /// Encodes the index in the parts of a body. Its paths begin at the folder `root`. `indexer` replaces the name of the
-/// indexer in the index.
+/// indexer in the index. `take_file` gets the path of a file and its maximum size in bytes.
 pub fn build(
     parts: &[impl AsRef<[u8]>],
-    names: (&str, Option<&str>),
-    files: &mut CommitFiles<'_>,
-) -> Result<Built, BuildError> {
-    build_with(parts, names, &mut |path| files.take(path, MAX_FILE_BYTES as u64))
-}
-
-/// Like [`build`], with files from any source.
-pub fn build_with(
-    parts: &[impl AsRef<[u8]>],
-    (root, indexer): (&str, Option<&str>),
-    take_file: &mut dyn FnMut(&[u8]) -> Taken,
+    root: &str,
+    indexer: Option<&str>,
+    take_file: &mut dyn FnMut(&[u8], u64) -> Taken,
 ) -> Result<Built, BuildError> {
     let (input, indexer) = (decompressed(parts)?, indexer.map(shortened));
     let mut input = BufReader::new(input.take(MAX_INDEX_BYTES + 1));
@@ -216,7 +208,8 @@ impl Builder<'_> {
 
     fn document(&mut self, document: &[u8]) -> Result<(), BuildError> {
         let (path, unit) = self.header(document)?;
-        let Some(CommitFile { object, size_bytes, text }) = (self.take_file)(path.as_bytes())?
+        let Some(CommitFile { object, size_bytes, text }) =
+            (self.take_file)(path.as_bytes(), MAX_FILE_BYTES as u64)?
         else {
             self.skip(&path);
             return Ok(());
