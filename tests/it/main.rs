@@ -55,6 +55,7 @@ mod history_clients;
 mod http;
 mod idle_connections;
 mod image;
+mod interface;
 mod ledger;
 mod line_ends;
 mod listeners;
