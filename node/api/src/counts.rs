@@ -43,7 +43,6 @@ pub struct Counts {
     /// Number of all matches.
     pub total: u64,
     /// `gte` if repositories or matches were left out, so that the numbers are lower bounds.
-    #[serde(default = "exact")]
     pub relation: Relation,
     /// Whether the numbers in `values` are exact. By `repo` or `folder`, they are even if other repositories are missing.
     #[serde(default)]
@@ -87,14 +86,9 @@ impl Counts {
         Figure::new(self.total, self.is_exact())
     }
 
-    /// A server of an earlier release sends no relation.
     fn is_exact(&self) -> bool {
-        self.relation == Relation::Eq && !self.skipped.iter().any(lowers_counts)
+        self.relation == Relation::Eq
     }
-}
-
-fn exact() -> Relation {
-    Relation::Eq
 }
 
 fn relation(is_exact: bool) -> Relation {

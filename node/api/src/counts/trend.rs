@@ -6,7 +6,7 @@ use aeterna_index::search::GapReason;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::{CountedValue, Row, TrendStep, add_skipped, lowers_counts, relation};
+use super::{CountedValue, Row, TrendStep, add_skipped, relation};
 use crate::search::{Relation, SearchNotice, Skipped};
 
 /// The cursor that asks for the first part of a trend.
@@ -63,9 +63,8 @@ struct TrendPoint {
     files: u64,
     /// The query that finds these matches.
     query: Option<String>,
-    /// `gte` if repositories or matches of this day were left out. Earlier releases do not send it.
-    #[serde(default)]
-    relation: Option<Relation>,
+    /// `gte` if repositories or matches of this day were left out.
+    relation: Relation,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
@@ -126,7 +125,7 @@ impl Trend {
             }
             match is_exact || count > 0 {
                 true => {
-                    let relation = Some(relation(is_exact));
+                    let relation = relation(is_exact);
                     points.push(TrendPoint { value, count, files, query, relation });
                 }
                 false => uncounted.push(UncountedDay { value, query }),
@@ -176,10 +175,9 @@ impl Trend {
     }
 
     fn days(&self, also_exact: &[String]) -> BTreeMap<String, Day> {
-        let usual = relation(!self.skipped.iter().any(lowers_counts));
         let points = self.points.iter().cloned().map(|point| {
             let TrendPoint { value, count, files, query, relation } = point;
-            (CountedValue { value, count, files, query }, relation.unwrap_or(usual) == Relation::Eq)
+            (CountedValue { value, count, files, query }, relation == Relation::Eq)
         });
         let uncounted = self.uncounted.iter().cloned().map(|UncountedDay { value, query }| {
             (CountedValue { value, count: 0, files: 0, query }, false)
