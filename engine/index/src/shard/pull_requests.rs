@@ -14,10 +14,13 @@ const BRANCH_PREFIX: &str = "pull/";
 /// An open pull request.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PullRequest {
+    /// Number on the forge.
     pub number: u64,
+    /// Title on the forge.
     pub title: String,
     /// The author's login.
     pub author: String,
+    /// Address of its page on the forge.
     pub url: String,
     /// The latest commit on the forge.
     pub head: String,
@@ -48,6 +51,7 @@ pub struct PullRequests {
 }
 
 impl PullRequests {
+    /// Returns the pull request with this number.
     pub fn get(&self, number: u64) -> Option<&PullRequest> {
         self.open.get(self.open.binary_search_by_key(&number, |one| one.number).ok()?)
     }

@@ -14,7 +14,10 @@ macro_rules! causes {
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
         #[serde(rename_all = "camelCase")]
         pub enum GapCause {
-            $($cause,)*
+            $(
+                #[doc = concat!("A cause of [`GapReason::", stringify!($reason), "`].")]
+                $cause,
+            )*
         }
 
         impl GapCause {

@@ -107,6 +107,7 @@ pub struct Gap {
     pub unlisted: u64,
     /// Whether `unlisted` is a lower bound.
     pub may_have_more: bool,
+    /// The state of the repositories that `items` names; `None` for other gaps.
     pub cause: Option<GapCause>,
     /// A few of the files that `items` counts, as `repository:path`.
     pub files: Vec<String>,

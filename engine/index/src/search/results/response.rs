@@ -424,6 +424,7 @@ pub struct SearchOutcome {
     pub has_exact_repositories: bool,
     /// Number of submodules and files in Git LFS that were not searched. An alert reports it.
     pub content_elsewhere: u64,
+    /// The submodules that the search has listed or left out.
     pub submodules: SubmoduleReport,
     /// Facets, if requested.
     pub facets: Option<Facets>,
