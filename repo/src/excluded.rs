@@ -170,9 +170,10 @@ mod tests {
     use super::*;
 
     fn excluded(patterns: &[&str], ignore_file: &str) -> Excluded {
-        let mut rules = ExclusionRules::default();
-        rules.patterns = patterns.iter().map(|one| (*one).to_owned()).collect();
-        rules.ignore_file = ignore_file.to_owned();
+        let rules = ExclusionRules {
+            patterns: patterns.iter().map(|one| (*one).to_owned()).collect(),
+            ignore_file: ignore_file.to_owned(),
+        };
         Excluded::new(&rules)
     }
 
