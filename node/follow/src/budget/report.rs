@@ -62,11 +62,14 @@ impl Forges {
         let (quota, text) = (spent.quotas.get(CORE), |at| aeterna_node_api::time_of(time_of(at)));
         let repositories = catalog.count_connected(connection.id).await?.wanted;
 
-        let mut budget = ConnectionBudget::default();
-        budget.requests_last_hour = spent.requests.values().sum();
-        (budget.limit, budget.remaining) = quota.map(|one| (one.limit, one.remaining)).unzip();
-        budget.resets_at = quota.map(|quota| text(quota.resets_at));
-        budget.paused_until = (spent.paused_until > 0).then(|| text(spent.paused_until));
+        let mut budget = ConnectionBudget {
+            requests_last_hour: spent.requests.values().sum(),
+            limit: quota.map(|quota| quota.limit),
+            remaining: quota.map(|quota| quota.remaining),
+            resets_at: quota.map(|quota| text(quota.resets_at)),
+            paused_until: (spent.paused_until > 0).then(|| text(spent.paused_until)),
+            ..ConnectionBudget::default()
+        };
         let has_other_work =
             filter_of(connection).issues || catalog.indexes_pull_requests(connection.id).await?;
         budget.warnings.extend(shortage(&spent, signed.is_some(), has_other_work));
